@@ -64,6 +64,7 @@ PRIMITIVES = {
     "float64": "number",
     "[]byte": "bytes",
 }
+# Lines of Go source: an import, a type declaration, a struct field, one of its tags, and a `// +marker=value` comment.
 _ALIAS = re.compile(r'^\s*(?:(\w+) )?"(k8s\.io/[\w./-]+)"', re.MULTILINE)
 _TYPE = re.compile(r"^type (\w+) (struct|[^\s{]+)")
 _FIELD = re.compile(r"^\t(?:(\w+)\s+)?([\w.*\[\]]+)\s+`(.*)`")
@@ -152,6 +153,7 @@ class TypeTable:
         fields: dict[str, Any] = {}
         for item in self._declared[name].fields:
             json_name, *options = item.tags.get("json", "").split(",")
+            # A protobuf tag looks like "bytes,2,opt,name=spec". The second item is the field number.
             number = int(item.tags.get("protobuf", ",0").split(",")[1])
             if "inline" in options:
                 if item.type == "meta.v1.TypeMeta":

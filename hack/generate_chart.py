@@ -42,9 +42,8 @@ def rendered() -> dict[Path, str]:
     }
     for manifest in manifests:
         path = GENERATED / f"{manifest.part}.yaml"
-        files[path] = files.get(path, f"{{{{- /* {GENERATED_NOTE} */}}}}\n") + render_document(
-            manifest.body, manifest.actions
-        )
+        files.setdefault(path, "{{- /* " + GENERATED_NOTE + " */}}\n")
+        files[path] += render_document(manifest.body, manifest.actions)
     return files
 
 

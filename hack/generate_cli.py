@@ -39,7 +39,8 @@ def rendered() -> str:
 
 def _command_sections(group: Any, parent_path: tuple[str, ...]) -> Iterator[str]:
     for name in group.list_commands(None):
-        command, path = group.get_command(None, name), (*parent_path, name)
+        command = group.get_command(None, name)
+        path = (*parent_path, name)
         if command.hidden:
             continue
         yield f"{'#' * (len(path) + 1)} {' '.join(path)}"
@@ -69,8 +70,10 @@ def _parameter_row(parameter: Any) -> str:
         default_text = parameter.show_default
     elif isinstance(default, bool):
         default_text = "on" if default else "off"
+    elif default in (None, "") or not parameter.show_default:
+        default_text = ""
     else:
-        default_text = "" if default in (None, "") or not parameter.show_default else f"`{default}`"
+        default_text = f"`{default}`"
     cells = (names, " ".join(description), "*required*" if parameter.required else default_text)
     return "| " + " | ".join(_escape_html(" ".join(cell.split())).replace("|", r"\|") for cell in cells) + " |"
 

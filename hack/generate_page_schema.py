@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from homelab_autoscaler.web.responses import schema
+from homelab_autoscaler.web.api import schema
 
 FILE = Path(__file__).resolve().parents[1] / "docs" / "api-v1.schema.json"
 

@@ -39,7 +39,7 @@ AGENT_HEADER = (
     "# Generated from homelab_autoscaler/install/agent.py by hack/generate_rbac.py. Do not edit.\n"
     "# That file explains the design.\n"
 )
-AUTOSCALER_HEADER = AGENT_HEADER.replace("agent.py", "autoscaler.py")
+AUTOSCALER_HEADER = AGENT_HEADER.replace("agent.py", "roles.py")
 WAKE_HEADER = AGENT_HEADER.replace("agent.py", "wake_on_lan.py")
 
 

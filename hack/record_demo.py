@@ -50,7 +50,8 @@ def main() -> int:
             break
         stream.feed(data)
         screen_text = "\n".join(screen.display)
-        if not captured and SCREENSHOT_TRIGGER in screen_text and screen_text.count("● on") == 2:
+        both_machines_on = screen_text.count("● on") == 2
+        if not captured and SCREENSHOT_TRIGGER in screen_text and both_machines_on:
             captured = True
             save_screenshot(screen, "demo.svg", "homelab-autoscaler demo")
     code = demo.wait()
@@ -85,9 +86,12 @@ def screen_line(screen: pyte.Screen, number: int) -> Text:
 
 def cell_style(cell: pyte.screens.Char) -> str:
     """Return the Rich style of a cell."""
-    return " ".join(
-        part for part in ("bold" if cell.bold else "", "" if cell.fg == "default" else rich_color(cell.fg)) if part
-    )
+    parts = []
+    if cell.bold:
+        parts.append("bold")
+    if cell.fg != "default":
+        parts.append(rich_color(cell.fg))
+    return " ".join(parts)
 
 
 def rich_color(name: str) -> str:

@@ -16,6 +16,7 @@ import yaml
 ROOT = Path(__file__).resolve().parent.parent
 SBOM = "venv/sbom.cdx.json"
 PINNED_IMAGE = re.compile(r"[a-z0-9][\w.:/-]*(:(?!latest$)\w[\w.-]*|@sha256:[0-9a-f]{64})")
+"""An image name with a digest, or with a tag other than `latest`."""
 
 
 def manifests(image: str) -> dict[str, bytes]:

@@ -58,7 +58,9 @@ def uv_environment(pip: list[str]) -> dict[str, str]:
         variables["SSL_CERT_FILE"] = bundle
     for section in ("global", "install", ":env:"):  # later sections take precedence, as in pip
         for option, names in UV_VARIABLES.items():
-            if value := " ".join(ast.literal_eval(settings.get(f"{section}.{option}", "''")).split()):
+            quoted = settings.get(f"{section}.{option}", "''")  # pip prints values as Python string literals
+            value = " ".join(ast.literal_eval(quoted).split())
+            if value:
                 variables |= dict.fromkeys(names, os.path.expanduser(value))  # noqa: PTH111 - Path would corrupt a URL
     return variables | {name: value for name, value in os.environ.items() if name.startswith("UV_")}
 

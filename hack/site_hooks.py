@@ -20,6 +20,7 @@ ROOT = Path(__file__).resolve().parent.parent
 DOCS = ROOT / "docs"
 ROOT_PAGES = ("CHANGELOG.md", "CONTRIBUTING.md")
 _LINK = re.compile(r"\[([^\[\]`]*|`[^`]*`)\]\(([\w./-]+)(#[\w-]+)?\)")
+"""A relative Markdown link. The groups are its label, path and optional anchor."""
 _log = logging.getLogger("mkdocs.hooks")
 
 
@@ -60,8 +61,9 @@ def _reindent_lists(text: str) -> str:
     for item in tokens:
         if item.type == "list_item_open" and item.map:
             first, end = item.map
-            padding = " " * (3 - len(item.info + item.markup))
-            lines[first + 1 : end] = [line and padding + line for line in lines[first + 1 : end]]
+            marker = item.info + item.markup  # For example "-" or "1."
+            padding = " " * (3 - len(marker))  # With the marker and the space after it, this makes four columns.
+            lines[first + 1 : end] = [padding + line if line else "" for line in lines[first + 1 : end]]
             if "" in lines[first:end]:
                 blank_before |= {first, end}
     return "\n".join(f"\n{line}" if number in blank_before else line for number, line in enumerate(lines))

@@ -79,11 +79,9 @@ class PodPolicy:
         for name, step in _custom_steps(slot):
             yield from self._container_violations(f"spec.power.{name}", step)
         if slot.spec.power is not None:
-            if (
-                not self.allow_wake_on_lan
-                and slot.spec.power.startup
-                and slot.spec.power.startup.wake_on_lan is not None
-            ):
+            startup = slot.spec.power.startup
+            uses_wake_on_lan = startup is not None and startup.wake_on_lan is not None
+            if uses_wake_on_lan and not self.allow_wake_on_lan:
                 yield "spec.power.startup.wakeOnLan", _WAKE_ON_LAN_DISABLED
             for field, secret in _secret_references(slot.spec.power.to_json(), "spec.power"):
                 yield from self._secret_violations(field, secret)
@@ -143,9 +141,9 @@ def _secret_references(config: object, path: str) -> Iterator[tuple[str, str]]:
     match config:
         case dict():
             for key, value in config.items():
-                if key.endswith("ecretName") and isinstance(value, str):
+                if key.endswith("ecretName") and isinstance(value, str):  # `secretName` or `<prefix>SecretName`
                     yield f"{path}.{key}", value
-                elif key not in {"before", "after"}:
+                elif key not in {"before", "after"}:  # These containers are checked through `_custom_steps`.
                     yield from _secret_references(value, f"{path}.{key}")
         case list():
             for index, value in enumerate(config):

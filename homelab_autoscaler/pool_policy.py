@@ -40,7 +40,7 @@ def missing_capacity_message(group: Group, slots: Sequence[Node]) -> str | None:
     """
     template = group.spec.template
     known = {*template.capacity, *template.allocatable} if template else set()
-    if not known:
+    if not known:  # Without a template, a resource is known if every slot that has a capacity includes it.
         declared = [set(slot.spec.capacity) for slot in slots if slot.spec.capacity]
         known = set.intersection(*declared) if declared else set()
     missing = [name for name in _REQUIRED_RESOURCES if name not in known]

@@ -19,8 +19,8 @@ from homelab_api.meta import parse_duration
 
 ENV_PREFIX: Final = "HOMELAB_AUTOSCALER_"
 """Prefix of the environment variables. Their names are case-insensitive."""
-SPEC_JOB_TIMEOUT: Final = 300.0
-"""The Job `timeoutSeconds` that the boot budget includes. Any excess in a slot's spec is added to it."""
+_BUDGETED_JOB_TIMEOUT: Final = 300.0
+"""The Job `timeoutSeconds` that `Settings.boot_budget` allows for. A slot's excess over it is added on top."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -251,4 +251,4 @@ class Settings(BaseModel):
 
 
 def _extra_job_timeout(timeout_seconds: float | None) -> float:
-    return max(0.0, (timeout_seconds or 0.0) - SPEC_JOB_TIMEOUT)
+    return max(0.0, (timeout_seconds or 0.0) - _BUDGETED_JOB_TIMEOUT)

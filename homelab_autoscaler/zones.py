@@ -6,6 +6,7 @@ Time zone rules change several times a year. With bundled data, managers of the 
 
 from __future__ import annotations
 
+import math
 from datetime import UTC, datetime, timedelta, tzinfo
 from functools import cache
 from importlib import resources
@@ -72,7 +73,7 @@ def next_offset_change(tz: ZoneInfo, start: datetime, end: datetime) -> datetime
 
 def _bisect(tz: ZoneInfo, low: datetime, high: datetime, old_offset: timedelta) -> datetime:
     """Return the second in (low, high] at which the offset changes. It must differ at `high`."""
-    first, last = 0, -(-(high - low) // _SECOND)
+    first, last = 0, math.ceil((high - low) / _SECOND)  # Seconds after `low`.
     while last - first > 1:
         middle = (first + last) // 2
         if utc_offset(tz, low + middle * _SECOND) == old_offset:

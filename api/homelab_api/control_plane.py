@@ -29,13 +29,19 @@ def has_control_plane_role(node: CoreNode) -> bool:
 def control_plane_marker(node: CoreNode) -> str | None:
     """Describe the first control plane marker on the node, for example "label k8sd.io/role". None for a worker."""
     labels = node.metadata.labels
-    markers = (
-        *(f"label {key}" for key in CONTROL_PLANE_LABELS if key in labels),
-        *(f"label {key}" for key, value in _KUBELET_LABELS.items() if key in labels and value in {None, labels[key]}),
-        *(f"annotation {key}" for key in _ETCD_MEMBER_ANNOTATIONS if key in node.metadata.annotations),
-        *(f"taint {taint.key}" for taint in node.spec.taints if taint.key in CONTROL_PLANE_LABELS),
-    )
-    return next(iter(markers), None)
+    for key in CONTROL_PLANE_LABELS:
+        if key in labels:
+            return f"label {key}"
+    for key, required_value in _KUBELET_LABELS.items():
+        if key in labels and required_value in {None, labels[key]}:
+            return f"label {key}"
+    for key in _ETCD_MEMBER_ANNOTATIONS:
+        if key in node.metadata.annotations:
+            return f"annotation {key}"
+    for taint in node.spec.taints:
+        if taint.key in CONTROL_PLANE_LABELS:
+            return f"taint {taint.key}"
+    return None
 
 
 def is_control_plane(node: CoreNode) -> bool:

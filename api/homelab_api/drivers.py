@@ -15,8 +15,9 @@ from homelab_api.meta import KubeModel
 from homelab_api.schema import Bounds, CelRule, DnsSubdomain, ExplicitDefault, LabelValue, ListType
 
 
-def _pattern_rule(pattern: str, kind: str, fix: str) -> CelRule:
-    text = f"is not {kind}: {fix}"
+def _pattern_rule(pattern: str, expected: str, fix: str) -> CelRule:
+    """Return a rule that requires a match. `expected` describes a valid value, for example "a host"."""
+    text = f"is not {expected}: {fix}"
     return CelRule(f"self.matches('{pattern}')", f"this {text}", f"'\"' + self + '\" {text}'")
 
 

@@ -19,8 +19,9 @@ from homelab_api.schema import Bounds, CelRule, ListType, OneOf
 # Raw JSON, before a model has validated it.
 JsonObject: TypeAlias = dict[str, Any]
 
-_UNITS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "µs": 1e-6, "ns": 1e-9}
+_SECONDS_PER_UNIT = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "µs": 1e-6, "ns": 1e-9}
 _DURATION_PART = re.compile(r"(\d+(?:\.\d+)?|\.\d+)(ns|us|µs|ms|h|m|s)")
+"""One number and its unit, such as `12m` or `1.5s`."""
 MAX_SCALAR_LENGTH = 64
 """Characters of a duration, quantity, timestamp or number. Longer text is rejected before it is parsed."""
 
@@ -44,7 +45,7 @@ def parse_duration(text: str) -> timedelta:
     if not parts or "".join(number + unit for number, unit in parts) != text:
         raise ValueError(f'duration "{text}" is not understood: write a number with a unit, like "90s" or "12m10s"')
     try:
-        return timedelta(seconds=sum(float(number) * _UNITS[unit] for number, unit in parts))
+        return timedelta(seconds=sum(float(number) * _SECONDS_PER_UNIT[unit] for number, unit in parts))
     except OverflowError as error:
         raise ValueError(f'duration "{text}" is longer than can be waited for') from error
 
@@ -54,8 +55,8 @@ def format_duration(value: timedelta) -> str:
     seconds = value.total_seconds()
     if seconds < 0:
         return "-" + format_duration(-value)
-    whole, fraction = divmod(seconds, 1)
-    hours, remainder = divmod(int(whole), 3600)
+    whole_seconds, fraction = divmod(seconds, 1)
+    hours, remainder = divmod(int(whole_seconds), 3600)
     minutes, secs = divmod(remainder, 60)
     tail = f"{secs + fraction:.6f}".rstrip("0").rstrip(".") + "s"
     if hours:
@@ -82,7 +83,8 @@ def format_time(value: datetime) -> str:
         utc = value.astimezone(UTC).replace(tzinfo=None)
     except OverflowError:  # The API server accepts times whose offset puts them outside the years 1 to 9999.
         utc = value.replace(tzinfo=None)
-    return utc.isoformat(timespec="microseconds" if utc.microsecond else "seconds") + "Z"
+    timespec = "microseconds" if utc.microsecond else "seconds"
+    return utc.isoformat(timespec=timespec) + "Z"
 
 
 def format_micro_time(value: datetime) -> str:

@@ -27,11 +27,10 @@ class Spec(KubeModel):
     @property
     def unsupported_reason(self) -> str:
         """A message naming the setting that needs a newer version of the operator, or "" if there is none."""
-        return (
-            f'{self.unreadable_field[0]}: this version cannot read "{self.unreadable_field[1]}"'
-            if self.unreadable_field
-            else ""
-        )
+        if self.unreadable_field is None:
+            return ""
+        path, value = self.unreadable_field
+        return f'{path}: this version cannot read "{value}"'
 
 
 class TolerantObject(KubeObject):
@@ -53,18 +52,19 @@ class TolerantObject(KubeObject):
         try:
             return super().from_json(body)
         except ValidationError:
-            if not (body.get("metadata") or {}).get("resourceVersion"):
+            is_stored = bool((body.get("metadata") or {}).get("resourceVersion"))
+            if not is_stored:
                 raise
         sections = {section: dict(body.get(section) or {}) for section in ("spec", "status")}
         unreadable = cls._replace_unknown_values(sections["spec"], sections["status"])
         models: dict[str, Any] = {section: cls.model_fields[section].annotation for section in sections}
-        spec, left_out = _parse_partially(models["spec"], sections["spec"])
+        spec, dropped = _parse_partially(models["spec"], sections["spec"])
         status, _ = _parse_partially(models["status"], sections["status"])
-        unreadable |= {f"spec.{path}": value for path, value in left_out.items()}
+        unreadable |= {f"spec.{path}": value for path, value in dropped.items()}
         if unreadable:
             path, value = next(iter(unreadable.items()))
             shown = "…" if isinstance(value, dict | list) else str(value)
-            spec = _partial_spec_class(models["spec"])(**vars(spec), left_out=(path, shown))
+            spec = _partial_spec_class(models["spec"])(**vars(spec), dropped_field=(path, shown))
         return super().from_json({**body, "spec": spec, "status": status})
 
     @classmethod
@@ -75,11 +75,11 @@ class TolerantObject(KubeObject):
 
 
 class _PartialSpec(Spec):
-    left_out: tuple[str, str]
+    dropped_field: tuple[str, str]
 
     @property
     def unreadable_field(self) -> tuple[str, str]:
-        return self.left_out
+        return self.dropped_field
 
 
 @cache
@@ -106,14 +106,17 @@ def _parse_partially(model: type[T], body: JsonObject) -> tuple[T, dict[str, obj
             if not steps:
                 raise
             container, key = steps[-1]
-            dropped[".".join(str(step) for _, step in steps)] = container.pop(key)
+            path = ".".join(str(step) for _, step in steps)
+            dropped[path] = container.pop(key)
 
 
 def _walk_path(value: Any, location: tuple[int | str, ...]) -> list[tuple[Any, int | str]]:
     """Follow a validation error's location as far as it exists. Return (container, key) for each step."""
     steps: list[tuple[Any, int | str]] = []
     for key in location:
-        if not (key in value if isinstance(value, dict) else isinstance(value, list) and isinstance(key, int)):
+        is_dict_key = isinstance(value, dict) and key in value
+        is_list_index = isinstance(value, list) and isinstance(key, int)
+        if not (is_dict_key or is_list_index):
             break
         steps.append((value, key))
         value = value[key]

@@ -43,7 +43,7 @@ class Bounds:
 
     def to_json(self) -> dict[str, int]:
         """Return the limits that are set, as OpenAPI keywords."""
-        found = {
+        keywords = {
             "minLength": self.min_length,
             "maxLength": self.max_length,
             "minimum": self.minimum,
@@ -52,7 +52,7 @@ class Bounds:
             "maxItems": self.max_items,
             "maxProperties": self.max_properties,
         }
-        return {key: value for key, value in found.items() if value is not None}
+        return {key: value for key, value in keywords.items() if value is not None}
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,31 +117,32 @@ def immutable(field: str, fix: str) -> CelRule:
     )
 
 
-def _pattern_rule(pattern: str, kind: str, fix: str) -> CelRule:
+def _pattern_rule(pattern: str, expected: str, fix: str) -> CelRule:
+    """Return a rule that requires a match. `expected` describes a valid value, for example "a quantity"."""
     return CelRule(
         f"self.matches('{pattern}')",
-        f"not {kind}: {fix}",
-        f"'\"' + self + '\" is not {kind}: {fix}'",
+        f"not {expected}: {fix}",
+        f"'\"' + self + '\" is not {expected}: {fix}'",
     )
 
 
-_LABEL: Final = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
-_SUBDOMAIN: Final = f"{_LABEL}([.]{_LABEL})*"
-_VALUE: Final = "([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?"
-
-_NAME: Final = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?"
+_DNS_LABEL: Final = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
+_DNS_SUBDOMAIN: Final = f"{_DNS_LABEL}([.]{_DNS_LABEL})*"
+_LABEL_VALUE: Final = "([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?"
+_KEY_NAME: Final = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?"
+"""The part of a label key after the optional prefix and slash."""
 
 
 def _is_key(key: str) -> str:
     """Return a CEL expression that checks a label, taint or resource key. Its prefix can have up to 253 characters."""
-    return f"{key}.matches('^({_SUBDOMAIN}/)?{_NAME}$') && {key}.matches('^([^/]{{1,253}}/)?[^/]*$')"
+    return f"{key}.matches('^({_DNS_SUBDOMAIN}/)?{_KEY_NAME}$') && {key}.matches('^([^/]{{1,253}}/)?[^/]*$')"
 
 
 DnsLabel: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=63),
     _pattern_rule(
-        f"^{_LABEL}$",
+        f"^{_DNS_LABEL}$",
         "a valid name",
         "use lower-case letters, digits and dashes, beginning and ending with a letter or digit",
     ),
@@ -150,7 +151,7 @@ DnsSubdomain: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=253),
     _pattern_rule(
-        f"^{_SUBDOMAIN}$",
+        f"^{_DNS_SUBDOMAIN}$",
         "a valid name",
         "use lower-case letters, digits, dashes and dots, beginning and ending with a letter or digit",
     ),
@@ -159,7 +160,7 @@ GroupName: TypeAlias = Annotated[
     str,
     Bounds(min_length=1, max_length=63),
     _pattern_rule(
-        f"^{_SUBDOMAIN}$",
+        f"^{_DNS_SUBDOMAIN}$",
         "a name of a Group",
         "use at most 63 lower-case letters, digits, dashes and dots",
     ),
@@ -169,7 +170,7 @@ LabelValue: TypeAlias = Annotated[
     str,
     Bounds(max_length=63),
     _pattern_rule(
-        f"^{_VALUE}$",
+        f"^{_LABEL_VALUE}$",
         "a valid label value",
         "use letters, digits, dashes, dots and underscores, beginning and ending with a letter or digit",
     ),

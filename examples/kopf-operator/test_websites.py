@@ -21,11 +21,11 @@ if TYPE_CHECKING:
     from kube_sandbox.testing import ControlPlane, FaultInjection, WriteLogView
 
 HERE = Path(__file__).parent
-KIND = {"apiVersion": "example.dev/v1", "kind": "Website"}
+WEBSITE_TYPE = {"apiVersion": "example.dev/v1", "kind": "Website"}
 
 
 @pytest.fixture
-def websites(cluster: ControlPlane, namespace: str) -> Iterator[str]:
+def websites_path(cluster: ControlPlane, namespace: str) -> Iterator[str]:
     """Run the operator as its own user, and yield the API path of the Websites in the test's namespace."""
     cluster.install_crds(HERE / "crd.yaml")
     kubeconfig = cluster.kubeconfig_of("website-operator", ("system:masters",))
@@ -38,26 +38,27 @@ def websites(cluster: ControlPlane, namespace: str) -> Iterator[str]:
     operator.wait(30)
 
 
-def test_website_status_reports_available_pods(cluster: ControlPlane, websites: str) -> None:
+def test_website_status_reports_available_pods(cluster: ControlPlane, websites_path: str) -> None:
     spec = {"image": "nginx", "replicas": 2}
-    cluster.client.create(websites, {**KIND, "metadata": {"name": "shop"}, "spec": spec})
+    cluster.client.create(websites_path, {**WEBSITE_TYPE, "metadata": {"name": "shop"}, "spec": spec})
 
     cluster.eventually(
-        lambda: cluster.client.get(f"{websites}/shop").get("status", {}).get("available") == 2,
+        lambda: cluster.client.get(f"{websites_path}/shop").get("status", {}).get("available") == 2,
         "both pods are available",
     )
 
 
 def test_lost_create_response_results_in_exactly_one_deployment(
-    cluster: ControlPlane, websites: str, faults: FaultInjection, write_log: WriteLogView
+    cluster: ControlPlane, websites_path: str, faults: FaultInjection, write_log: WriteLogView
 ) -> None:
     """The Deployment is created but the response is lost, so the operator's retry must find the existing object."""
     fault = faults.add(Fault(kind="drop-reply", verb="create", resource="deployments", count=1))
 
-    cluster.client.create(websites, {**KIND, "metadata": {"name": "shop"}, "spec": {"image": "nginx"}})
+    cluster.client.create(websites_path, {**WEBSITE_TYPE, "metadata": {"name": "shop"}, "spec": {"image": "nginx"}})
 
     cluster.eventually(
-        lambda: cluster.client.get(f"{websites}/shop").get("status", {}).get("available") == 1, "the pod is available"
+        lambda: cluster.client.get(f"{websites_path}/shop").get("status", {}).get("available") == 1,
+        "the pod is available",
     )
     assert fault.hits == 1
     creates = write_log.select("create", "deployments")

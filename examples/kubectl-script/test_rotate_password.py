@@ -35,10 +35,10 @@ class Database:
         """Create the Secret and the Deployment."""
         self.cluster = cluster
         self.namespace = namespace
-        self.secrets = f"/api/v1/namespaces/{namespace}/secrets"
-        self.deployments = f"/apis/apps/v1/namespaces/{namespace}/deployments"
-        cluster.client.create(self.secrets, {"metadata": {"name": "old"}, "stringData": {"PASSWORD": "1234"}})
-        cluster.client.create(self.deployments, DEPLOYMENT)
+        self.secrets_path = f"/api/v1/namespaces/{namespace}/secrets"
+        self.deployments_path = f"/apis/apps/v1/namespaces/{namespace}/deployments"
+        cluster.client.create(self.secrets_path, {"metadata": {"name": "old"}, "stringData": {"PASSWORD": "1234"}})
+        cluster.client.create(self.deployments_path, DEPLOYMENT)
 
     def rotate(self) -> subprocess.CompletedProcess[str]:
         """Run the script."""
@@ -52,11 +52,11 @@ class Database:
 
     def secret_names(self) -> list[str]:
         """Return the names of all Secrets in the namespace."""
-        return [secret["metadata"]["name"] for secret in self.cluster.client.list(self.secrets)["items"]]
+        return [secret["metadata"]["name"] for secret in self.cluster.client.list(self.secrets_path)["items"]]
 
     def secret_in_use(self) -> str:
         """Return the name of the Secret that the Deployment's pods use."""
-        pod = self.cluster.client.get(f"{self.deployments}/db")["spec"]["template"]["spec"]
+        pod = self.cluster.client.get(f"{self.deployments_path}/db")["spec"]["template"]["spec"]
         return str(pod["containers"][0]["envFrom"][0]["secretRef"]["name"])
 
 
@@ -70,7 +70,9 @@ def test_old_secret_is_deleted_after_deployment_uses_new_one(database: Database,
     result = database.rotate()
 
     assert result.returncode == 0, result.stderr
-    assert database.secret_names() == [database.secret_in_use()] != ["old"]
+    in_use = database.secret_in_use()
+    assert in_use != "old"
+    assert database.secret_names() == [in_use]
     written = [(write.verb, write.resource) for write in write_log.select(agent="kubectl*")]
     assert written == [("create", "secrets"), ("patch", "deployments"), ("delete", "secrets")]
 

@@ -32,12 +32,12 @@ from homelab_autoscaler.runtime import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
 
 FINALIZER = "example.dev/mirror"
 MIRROR_LABEL = "example.dev/mirror"
-BY_SOURCE = "source"
-BY_MIRROR = "mirror"
+SOURCE_INDEX = "source"
+OWNER_INDEX = "mirror"
 
 
 class ConfigMap(KubeObject):
@@ -78,15 +78,15 @@ class MirrorReconciler:
         self._client = manager.client
         self._clock = manager.clock
         self._recorder = manager.recorder
-        self._mirrors = manager.cache.informer(Mirror, indexers={BY_SOURCE: source_keys}).lister
-        self._config_maps = manager.cache.informer(ConfigMap, indexers={BY_MIRROR: owning_mirror_keys}).lister
+        self._mirrors = manager.cache.informer(Mirror, indexers={SOURCE_INDEX: source_keys}).lister
+        self._config_maps = manager.cache.informer(ConfigMap, indexers={OWNER_INDEX: owning_mirror_keys}).lister
 
     def reconcile(self, request: Request) -> Result:
         """Reconcile one Mirror. No state is kept between calls, so a crash at any point is safe."""
         mirror = self._mirrors.get(request.name, request.namespace)
         if mirror is None:
             return Result()
-        copies = self._config_maps.by_index(BY_MIRROR, mirror_key(mirror))
+        copies = self._config_maps.by_index(OWNER_INDEX, mirror_key(mirror))
         if mirror.deleting:
             self._delete(copies)
             self._set_finalizers(mirror, [name for name in mirror.metadata.finalizers if name != FINALIZER])
@@ -94,6 +94,10 @@ class MirrorReconciler:
         # Add the finalizer before creating a copy, so that no copy can be orphaned.
         if FINALIZER not in mirror.metadata.finalizers:
             mirror = self._set_finalizers(mirror, [*mirror.metadata.finalizers, FINALIZER])
+        return self._sync_copies(mirror, copies)
+
+    def _sync_copies(self, mirror: Mirror, copies: Sequence[ConfigMap]) -> Result:
+        """Create, update and delete copies, and report the result in the Ready condition."""
         generation = mirror.metadata.generation
         source = self._config_maps.get(mirror.spec.source, mirror.namespace)
         if source is None:
@@ -185,12 +189,11 @@ def build(options: ManagerOptions) -> Manager:
         """Map a copy to its Mirror, and a source to all Mirrors that copy it."""
         for owner in owning_mirror_keys(config_map):
             yield Request(*owner.split("/", 1))
-        for mirror in mirrors.by_index(BY_SOURCE, f"{config_map.namespace}/{config_map.name}"):
+        for mirror in mirrors.by_index(SOURCE_INDEX, f"{config_map.namespace}/{config_map.name}"):
             yield Request(mirror.namespace, mirror.name)
 
-    ControllerBuilder(manager, "mirror").for_(Mirror).watches(ConfigMap, requests_for_config_map).with_options(
-        workers=2
-    ).complete(reconciler)
+    builder = ControllerBuilder(manager, "mirror").for_(Mirror).watches(ConfigMap, requests_for_config_map)
+    builder.with_options(workers=2).complete(reconciler)
     return manager
 
 

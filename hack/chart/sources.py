@@ -8,7 +8,7 @@ import sys
 import tempfile
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import yaml
 
@@ -35,7 +35,16 @@ _OTHER_FOLDERS = {"default", "agent", "agent-older-kernels", "samples", "compone
 A chart cannot install `samples` together with their CRDs, and the `resources` value replaces `components/guaranteed`.
 """
 
-ObjectsByKey = dict[tuple[str, str, str], dict[str, Any]]
+
+class ObjectKey(NamedTuple):
+    """Identifies a Kubernetes object."""
+
+    kind: str
+    namespace: str
+    name: str
+
+
+ObjectsByKey = dict[ObjectKey, dict[str, Any]]
 
 
 @dataclass
@@ -67,14 +76,15 @@ def read_config() -> list[Manifest]:
     folders = {path.parent.relative_to(CONFIG).as_posix() for path in CONFIG.rglob("kustomization.yaml")}
     if unlisted := sorted(folders - {*parts, *COMPONENTS, *_OTHER_FOLDERS}):
         raise SystemExit(f"the chart lacks {', '.join(unlisted)} of config/: see COMPONENTS in hack/chart/sources.py")
-    manifests: dict[tuple[str, str, str], Manifest] = {}
+    manifests: dict[ObjectKey, Manifest] = {}
 
     def add(part: str, before: ObjectsByKey, after: ObjectsByKey, *actions: str) -> None:
+        """Add the objects that are new in `after`, and make its changes to existing objects conditional."""
         for key, body in after.items():
             if key in before:
                 manifests[key].body = _merge_conditional(manifests[key].body, before[key], body, actions[-1])
             else:
-                manifests[key] = Manifest(part, key[0], key[2], body, list(actions))
+                manifests[key] = Manifest(part, key.kind, key.name, body, list(actions))
 
     for part in parts:
         add(part, {}, _kustomize_build([part]))
@@ -82,7 +92,8 @@ def read_config() -> list[Manifest]:
     base = _kustomize_build(parts)
     for folder, value in COMPONENTS.items():
         add(Path(folder).name, base, _kustomize_build(parts, folder), f"if {value}")
-    agent, enabled = _kustomize_build(["agent"]), "if .Values.agent.enabled"
+    agent = _kustomize_build(["agent"])
+    enabled = "if .Values.agent.enabled"
     add("agent", {}, agent, enabled)
     add("agent", agent, _kustomize_build(["agent-older-kernels"]), enabled, "if .Values.agent.olderKernels")
     extra_pool_manifests = [
@@ -106,13 +117,11 @@ def _kustomize_build(resources: list[str], *components: str) -> ObjectsByKey:
         }
         Path(folder, "kustomization.yaml").write_text(yaml.safe_dump(overlay), encoding="utf-8")
         text = subprocess.check_output([Path(sys.executable).with_name("kubectl"), "kustomize", folder])
-    return {
-        (body["kind"], body["metadata"].get("namespace", ""), body["metadata"]["name"]): {
-            **dict.fromkeys(("apiVersion", "kind", "metadata")),
-            **body,
-        }
-        for body in yaml.load_all(text, yaml.CSafeLoader)
-    }
+    objects = {}
+    for body in yaml.load_all(text, yaml.CSafeLoader):
+        key = ObjectKey(body["kind"], body["metadata"].get("namespace", ""), body["metadata"]["name"])
+        objects[key] = dict.fromkeys(("apiVersion", "kind", "metadata")) | body  # Puts these three fields first.
+    return objects
 
 
 def _merge_conditional(merged: Any, before: Any, after: Any, action: str) -> Any:
@@ -123,12 +132,13 @@ def _merge_conditional(merged: Any, before: Any, after: Any, action: str) -> Any
     if before == after:
         return merged
     if isinstance(merged, dict) and before.keys() <= after.keys():
-        return merged | {
-            key: _merge_conditional(merged[key], before[key], value, action)
-            if key in before
-            else InAction(action, value)
-            for key, value in after.items()
-        }
+        result = dict(merged)
+        for key, value in after.items():
+            if key in before:
+                result[key] = _merge_conditional(merged[key], before[key], value, action)
+            else:
+                result[key] = InAction(action, value)
+        return result
     if isinstance(merged, list) and len(before) <= len(after):
         common = [_merge_conditional(*versions, action) for versions in zip(merged, before, after, strict=False)]
         return [*common, *merged[len(before) :], *(InAction(action, value) for value in after[len(before) :])]

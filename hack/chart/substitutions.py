@@ -6,8 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from chart.template import Block, ExtraEntries, InAction, Inline
 from homelab_api.names import DEFAULT_NAMESPACE, LABEL_MANAGER
-from homelab_autoscaler.install.autoscaler import AUTOSCALER, FIRST_MINOR_VERSION
-from homelab_autoscaler.install.roles import AGENT, MANAGER, POOLS_NAMESPACE
+from homelab_autoscaler.install.roles import AGENT, AUTOSCALER, FIRST_MINOR_VERSION, MANAGER, POOLS_NAMESPACE
 
 if TYPE_CHECKING:
     from chart.sources import Manifest
@@ -128,12 +127,13 @@ def substitute_values(manifests: list[Manifest]) -> dict[str, Any]:
     manifests[:] = [entry for entry in manifests if (entry.kind, entry.name) != ("Namespace", DEFAULT_NAMESPACE)]
     defaults: dict[str, Any] = {}
     for manifest in manifests:
-        replacements = _TEXT_REPLACEMENTS | (
-            {POOLS_NAMESPACE: "{{ $pools }}"} if manifest.part == "further-pools" else {}
-        )
+        replacements = dict(_TEXT_REPLACEMENTS)
+        if manifest.part == "further-pools":
+            replacements[POOLS_NAMESPACE] = "{{ $pools }}"
         _template_names(manifest)
         manifest.body["metadata"].setdefault("labels", {})["common"] = ExtraEntries(f"{_include('labels')} | fromYaml")
-        original, manifest.body = manifest.body, _replace_text(manifest.body, replacements)
+        original = manifest.body  # The defaults come from here, because they must not contain template syntax.
+        manifest.body = _replace_text(original, replacements)
         if manifest.part == "wake-on-lan":
             # The privileged pools' namespace is kept after an uninstall, so the policies that protect it must be kept
             # too.
@@ -147,7 +147,8 @@ def substitute_values(manifests: list[Manifest]) -> dict[str, Any]:
                 _set_path(manifest.body, path, value)
                 previous = _set_path(original, path, value)
                 if previous is not None and isinstance(value, Block | Inline):
-                    defaults[value.pipeline.split()[0].removeprefix(".Values.")] = previous
+                    value_path = value.pipeline.split()[0].removeprefix(".Values.")
+                    defaults[value_path] = previous
         if (manifest.kind, manifest.name) == ("ClusterRole", AUTOSCALER):
             manifest.body["rules"] = [_conditional_on_version(rule) for rule in manifest.body["rules"]]
     return defaults
@@ -170,9 +171,11 @@ def _replace_text(value: Any, replacements: dict[str, str], key: str = "") -> An
 
 
 def _template_names(manifest: Manifest) -> None:
+    """Replace the operator's default name with the Helm helper that applies the user's override."""
     body = manifest.body
     name_fields = [(body["metadata"], "fullname"), (body.get("roleRef", {}), "fullname")]
-    for parent, helper in (*name_fields, *((subject, "serviceAccountName") for subject in body.get("subjects", ()))):
+    name_fields += [(subject, "serviceAccountName") for subject in body.get("subjects", ())]
+    for parent, helper in name_fields:
         if parent.get("name") == MANAGER:
             parent["name"] = _include_quoted(helper)
 
@@ -183,12 +186,14 @@ def _set_path(parent: Any, path: str, value: Any) -> Any:
     for step in steps:
         parent = parent[int(step)] if isinstance(parent, list) else parent.setdefault(step, {})
     if isinstance(parent, dict):
-        previous, parent[last] = parent.get(last), value
+        previous = parent.get(last)
+        parent[last] = value
     elif last == "+":
         previous = None
         parent.append(value)
     else:
-        previous, parent[int(last)] = parent[int(last)], value
+        previous = parent[int(last)]
+        parent[int(last)] = value
     return previous
 
 

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
 _UNQUOTED_SCALAR = re.compile(r"(?!(?i:y|n|yes|no|on|off|true|false|null)$)(--|/)?[A-Za-z][\w./=-]*")
+"""Words, flags and paths that need no quotes in YAML. Words that YAML reads as a boolean or null are excluded."""
 
 
 @dataclass(frozen=True)
@@ -81,7 +82,7 @@ def _render_entry(head: str, value: Any, indent: str) -> list[str]:
             return [f"{indent}- {first.lstrip()}", *rest] if same_line else [indent + head, first, *rest]
         case str() if "\n" in value:
             style = "|" if value.endswith("\n") else "|-"
-            return [f"{indent}{head} {style}", *(line and child_indent + line for line in value.splitlines())]
+            return [f"{indent}{head} {style}", *(child_indent + line if line else "" for line in value.splitlines())]
         case _:
             return [f"{indent}{head} {_render_scalar(value)}"]
 

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from chart.values import ChartValue
 
 _JSON_TYPES = {bool: "boolean", int: "integer", str: "string", list: "array", dict: "object"}
+_MAX_DEFAULT_WIDTH = 50
 _README_HEADER = """# homelab-autoscaler
 
 Powers physical machines on and off for Cluster Autoscaler. [Install, upgrade, uninstall](../../docs/chart.md).
@@ -43,7 +44,7 @@ def values_readme(values: Sequence[ChartValue]) -> str:
     rows = []
     for value in values:
         default = json.dumps(value.default)
-        default_cell = f"`{default}`" if len(default) < 50 else "in `values.yaml`"
+        default_cell = f"`{default}`" if len(default) < _MAX_DEFAULT_WIDTH else "in `values.yaml`"
         rows.append(f"| `{value.path}` | {default_cell} | {value.description} |\n")
     return _README_HEADER + "".join(rows)
 

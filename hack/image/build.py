@@ -42,11 +42,13 @@ def pip_secrets(folder: Path) -> dict[str, Path]:
         for name in (*PIP_FILES, *PIP_ADDRESSES, *PIP_VALUES)
         if f"{section}.{name}" in pip_config
     }
-    secrets, lines = {"pip.conf": folder / "pip.conf"}, ["[global]"]
+    secrets = {"pip.conf": folder / "pip.conf"}
+    lines = ["[global]"]
     for name, value in settings.items():
         values = value.split()
         if name in PIP_FILES and values:
-            secrets[name], values = Path(value).expanduser(), [f"/run/secrets/{name}"]
+            secrets[name] = Path(value).expanduser()
+            values = [f"/run/secrets/{name}"]
         elif name in PIP_ADDRESSES:
             values = [item for item in values if item.startswith(("http://", "https://"))]
         if values:

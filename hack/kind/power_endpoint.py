@@ -31,7 +31,7 @@ class Container:
 
     def __init__(self, engine: str, name: str, ledger: PowerLedger) -> None:
         self.name = name
-        self.mac = b"\x02" + secrets.token_bytes(5)
+        self.mac = b"\x02" + secrets.token_bytes(5)  # 02 marks a locally administered address.
         self._engine = engine
         self._ledger = ledger
         self._stop_process: subprocess.Popen[bytes] | None = None
@@ -96,7 +96,8 @@ class NetworkCards(asyncio.DatagramProtocol):
     def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
         """Like a real card, ignore the packet while the machine is on."""
         for machine in self._machines:
-            if b"\xff" * 6 + machine.mac * 16 in data and machine.power is Power.OFF:
+            magic_packet = b"\xff" * 6 + machine.mac * 16
+            if magic_packet in data and machine.power is Power.OFF:
                 machine.command("on", f"magic packet from {addr[0]}")
 
 

@@ -28,7 +28,7 @@ TOOLS = ("kubernetes-kind=0.31.0", "kubernetes-helm=4.2.0")
 IMAGE = "localhost/homelab-autoscaler:e2e"
 UPGRADE_IMAGE = f"{IMAGE}-upgrade"
 # The Kubernetes API cannot send SIGKILL without SIGTERM. The list also contains containers that have already exited.
-KILL = """for id in $(ctr -n k8s.io containers list --quiet 'labels."io.kubernetes.container.name"==manager'); do
+KILL_SCRIPT = """for id in $(ctr -n k8s.io containers list --quiet 'labels."io.kubernetes.container.name"==manager'); do
   ctr -n k8s.io tasks kill --signal KILL $id || true
 done"""
 INSTALL_SSHD = "command -v sshd || { apt-get update -qq && apt-get install -qq -y openssh-server; }"
@@ -109,8 +109,10 @@ def prepare_nodes(engine: str, workers: list[str], images: list[str]) -> None:
 @contextlib.contextmanager
 def power_endpoint(engine: str, workers: list[str], address: str | None) -> Iterator[str]:
     """Run the power endpoint, check that the control plane can reach it, and yield its URL."""
-    gateway = "--format={{range .NetworkSettings.Networks}}{{.Gateway}} {{end}}"
-    address = address or next(iter(output_of(engine, "inspect", gateway, CONTROL_PLANE).split()), "127.0.0.1")
+    gateway_format = "--format={{range .NetworkSettings.Networks}}{{.Gateway}} {{end}}"
+    if not address:
+        gateways = output_of(engine, "inspect", gateway_format, CONTROL_PLANE).split()
+        address = gateways[0] if gateways else "127.0.0.1"
     flags = [f"--engine={engine}", f"--address={address}", "--wake-on-lan"]
     command = [sys.executable, HERE / "power_endpoint.py", *flags, *workers]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
@@ -184,7 +186,7 @@ def run_scenarios(engine: str, options: argparse.Namespace, pytest_args: list[st
             images,
             E2E_POWER_URL=url,
             E2E_VALUES=str(HERE / "values.yaml"),
-            E2E_KILL_COMMAND=shlex.join([engine, "exec", CONTROL_PLANE, "sh", "-c", KILL]),
+            E2E_KILL_COMMAND=shlex.join([engine, "exec", CONTROL_PLANE, "sh", "-c", KILL_SCRIPT]),
             E2E_EXEC_COMMAND=f"{engine} exec --interactive",
         )
         with timed(summary, "Scenario time"):

@@ -1,7 +1,8 @@
 """Count consecutive failed startups of a slot.
 
 When a claim finishes, a summary of it is stored in the slot's `status.lastClaim`. The next claim takes its attempt
-number from that summary. A failed startup extends the failure streak, and a claim that becomes ready ends it.
+number from that summary. A failed startup extends the failure streak, and a claim that becomes ready ends it. The
+summary's `streak_at` is the time of the latest failure, or None if there is no streak.
 
 After `max_attempts` failures the slot is *exhausted*. It is not offered again until a user claims it manually or the
 `exhausted_after` cooldown has passed. See docs/design/claims.md.
@@ -45,9 +46,8 @@ def next_attempt(last_claim: LastClaim | None, call: Call, now: datetime, settin
     """
     if last_claim is None or last_claim.streak_at is None:
         return 1
-    if last_claim.attempt >= settings.max_attempts and (
-        SOURCES[call].resets_attempts or not is_exhausted(last_claim, now, settings)
-    ):
+    out_of_attempts = last_claim.attempt >= settings.max_attempts
+    if out_of_attempts and (SOURCES[call].resets_attempts or not is_exhausted(last_claim, now, settings)):
         return 1
     return last_claim.attempt + 1
 
@@ -60,7 +60,8 @@ def _was_startup_attempted(claim: NodeClaim) -> bool:
     status = claim.status
     if status.reason is not Reason.DEADLINE_EXCEEDED:
         return True
-    return status.power_requested_at is not None or (status.started_at is not None and not status.job_name)
+    took_over_running_machine = status.started_at is not None and not status.job_name
+    return status.power_requested_at is not None or took_over_running_machine
 
 
 _NODE_TIMEOUT_REASONS = frozenset({Reason.DEADLINE_EXCEEDED, Reason.READINESS_GATE_TIMEOUT, Reason.STUCK_TRANSITION})
@@ -69,10 +70,15 @@ _NODE_TIMEOUT_REASONS = frozenset({Reason.DEADLINE_EXCEEDED, Reason.READINESS_GA
 
 def needs_summary(claim: NodeClaim, last_claim: LastClaim | None) -> bool:
     """Return whether the claim has finished, and did so later than the claim in `status.lastClaim`."""
-    if not claim.phase.terminal or (last_claim is not None and last_claim.uid == claim.uid):
+    if not claim.phase.terminal:
         return False
-    last_finished_at = last_claim.finished_at if last_claim else None
-    return last_finished_at is None or (claim.status.finished_at or last_finished_at) > last_finished_at
+    if last_claim is None:
+        return True
+    if last_claim.uid == claim.uid:
+        return False
+    if last_claim.finished_at is None:
+        return True
+    return claim.status.finished_at is not None and claim.status.finished_at > last_claim.finished_at
 
 
 def summarize_claim(claim: NodeClaim, previous: LastClaim | None, *, recently_returned: bool = False) -> LastClaim:
@@ -90,17 +96,15 @@ def summarize_claim(claim: NodeClaim, previous: LastClaim | None, *, recently_re
     """
     status = claim.status
     exempt = recently_returned and status.reason in _NODE_TIMEOUT_REASONS
+    startup_failed = claim.phase is ClaimPhase.FAILED and status.reason in STARTUP_FAILURE_REASONS
     if status.ready_at is not None:
         attempt, streak_at = status.attempt, None
-    elif (
-        claim.phase is ClaimPhase.FAILED
-        and status.reason in STARTUP_FAILURE_REASONS
-        and _was_startup_attempted(claim)
-        and not exempt
-    ):
+    elif startup_failed and _was_startup_attempted(claim) and not exempt:
         attempt, streak_at = status.attempt, status.finished_at
+    elif previous is not None:
+        attempt, streak_at = previous.attempt, previous.streak_at
     else:
-        attempt, streak_at = (previous.attempt, previous.streak_at) if previous else (0, None)
+        attempt, streak_at = 0, None
     return LastClaim(
         name=claim.name,
         uid=claim.uid,

@@ -9,7 +9,8 @@ through the API server:
 3. After creating a claim, the creator lists the slot's claims. If two are active, the newer one is deleted.
 
 When `ClaimFactory.create` returns, the claim is stored and had no active competitor in that list. Claims applied
-directly by a user bypass this protocol. The validating webhook and superseding handle those. See docs/design/claims.md.
+directly by a user bypass this protocol. The validating webhook rejects duplicates among those, and the claim controller
+fails any that remain. See docs/design/claims.md.
 """
 
 from __future__ import annotations
@@ -108,9 +109,10 @@ class ClaimRequest:
 
     Attributes:
         source: What is requesting the machine.
-        max_node_provision_time: The minimum boot window, also stored in the claim. None uses the boot budget.
+        max_node_provision_time: The minimum time that the claim gets to become ready. None uses `Settings.boot_budget`.
         ttl_seconds_after_finished: How long to keep the finished claim. None uses the CRD's default.
-        expires_at: When a manual claim expires. None keeps it until it is released.
+        expires_at: When the claim expires. None keeps it until it is released. The CRD allows this only for manual
+            claims.
         annotations: Additional annotations for the claim.
     """
 
@@ -158,14 +160,14 @@ class ClaimFactory:
             spec=spec,
         )
 
-    def create(self, slot: Node, request: ClaimRequest, *, read_at: float) -> NodeClaim:
+    def create(self, slot: Node, request: ClaimRequest, *, read_at: float | None) -> NodeClaim:
         """Create a claim for the slot and verify that it is the only active one.
 
         Args:
             slot: The slot as read.
             request: The parameters of the claim.
             read_at: `clock.monotonic()` from just before the slot was read. The slot is read again if this is older
-                than `creator_stale`.
+                than the `creator_stale` setting. Pass None if the time is unknown, to always read the slot again.
 
         Raises:
             SlotTakenError: The slot has an active claim, or a finished claim still has the name.
@@ -178,12 +180,12 @@ class ClaimFactory:
             raise rejections[claim.uid]
         return claim
 
-    def create_unverified(self, slot: Node, request: ClaimRequest, *, read_at: float) -> NodeClaim:
+    def create_unverified(self, slot: Node, request: ClaimRequest, *, read_at: float | None) -> NodeClaim:
         """Store a claim without checking for duplicates. The caller must `verify` or `release` it.
 
         This first half of `create` is separate so that many new claims can be verified with one list request.
         """
-        if self._clock.monotonic() - read_at > self._settings.creator_stale:
+        if read_at is None or self._clock.monotonic() - read_at > self._settings.creator_stale:
             slot = self._refresh_slot(slot)
         if slot.deleting:
             raise SlotGoneError(f'slot "{slot.name}" is being deleted')
@@ -223,18 +225,19 @@ class ClaimFactory:
 
     def _resolve_duplicates(self, new_claims: Sequence[NodeClaim]) -> dict[str, SlotTakenError]:
         active_by_slot: dict[str, list[NodeClaim]] = {}
-        for claim in list_claims_for_slots(
-            self._store, new_claims[0].namespace, {ours.slot_name for ours in new_claims}
-        ):
+        slot_names = {ours.slot_name for ours in new_claims}
+        for claim in list_claims_for_slots(self._store, new_claims[0].namespace, slot_names):
             if claim.active:
                 active_by_slot.setdefault(claim.slot_name, []).append(claim)
         rejections: dict[str, SlotTakenError] = {}
         for ours in new_claims:
             for other in active_by_slot.get(ours.slot_name, []):
-                if other.uid == ours.uid or (
-                    _which_is_newer(ours, other) == "other" and self._delete_if_unchanged(other)
-                ):
+                if other.uid == ours.uid:
                     continue
+                if _which_is_newer(ours, other) == "other":
+                    deleted = self._delete_if_unchanged(other)
+                    if deleted:
+                        continue
                 rejections[ours.uid] = _slot_taken_error(ours.slot_name, other)
                 break
         return rejections
@@ -267,8 +270,8 @@ class ClaimFactory:
 
         Args:
             claim: The claim as last read. It is read again after a conflict.
-            reason: The value of the `end-reason` annotation.
-            only_pending: Keep the claim if it is committed or no longer pending.
+            reason: One of `RELEASE_REASONS`. It is stored in the `end-reason` annotation and later in `status.reason`.
+            only_pending: Keep the claim if its startup has begun.
             drain_timeout: How long to wait for pods to leave, capped at 24 hours. Zero means no waiting. None uses the
                 timeout of the claim or its pool.
 
@@ -284,7 +287,8 @@ class ClaimFactory:
             if current is None or current.uid != claim.uid or _is_released(current, drain_timeout):
                 return True
             already_ending = not current.wants_machine
-            if only_pending and not already_ending and (current.committed or current.phase is not ClaimPhase.PENDING):
+            startup_begun = current.committed or current.phase is not ClaimPhase.PENDING
+            if only_pending and startup_begun and not already_ending:
                 return False
             try:
                 current = self._record_release(current, reason, drain_timeout)
@@ -421,13 +425,18 @@ class ClaimFactory:
 
 def _shortened_drain_timeout(claim: NodeClaim, requested: timedelta | None) -> timedelta | None:
     """Return the requested drain timeout if the claim has none or a longer one, otherwise None."""
-    limit, current = min(requested, MAX_DRAIN_TIMEOUT) if requested is not None else None, claim.spec.drain_timeout
-    return None if limit is None or (current is not None and current <= limit) else limit
+    if requested is None:
+        return None
+    capped = min(requested, MAX_DRAIN_TIMEOUT)
+    current = claim.spec.drain_timeout
+    return capped if current is None or capped < current else None
 
 
 def _is_released(claim: NodeClaim, drain_timeout: timedelta | None) -> bool:
     """Return whether the claim no longer requests its machine and needs no shorter drain timeout."""
-    return not claim.wants_machine and (not claim.committed or _shortened_drain_timeout(claim, drain_timeout) is None)
+    if claim.wants_machine:
+        return False
+    return not claim.committed or _shortened_drain_timeout(claim, drain_timeout) is None
 
 
 def _slot_taken_error(slot_name: str, holder: NodeClaim) -> SlotTakenError:
@@ -448,10 +457,11 @@ def _which_is_newer(ours: NodeClaim, other: NodeClaim) -> Literal["ours", "other
     ours_created, other_created = ours.metadata.creation_timestamp, other.metadata.creation_timestamp
     if ours_created is not None and other_created is not None and ours_created != other_created:
         return "ours" if ours_created > other_created else "other"
-    untouched = not other.committed and not other.deleting and other.status.phase is None and not other.status.attempt
+    has_status = other.status.phase is not None or bool(other.status.attempt)
+    untouched = not (has_status or other.committed or other.deleting)
     try:
         other_is_later = int(other.metadata.resource_version) > int(ours.metadata.resource_version)
-    except ValueError:
+    except ValueError:  # Kubernetes does not guarantee that a resourceVersion is a number.
         other_is_later = other.uid > ours.uid
     return "other" if untouched and other_is_later else "ours"
 

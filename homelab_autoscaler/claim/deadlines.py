@@ -22,9 +22,8 @@ def awaits_startup_retry(claim: NodeClaim) -> bool:
 
 def boot_window(claim: NodeClaim, slot: Node | None, settings: Settings) -> timedelta:
     """Return the claim's boot window. It is also the grace period before a ready claim fails as MachineGone."""
-    return timedelta(
-        seconds=settings.boot_window(claim.spec.max_node_provision_time, slot.spec.startup_timeout if slot else None)
-    )
+    job_timeout = slot.spec.startup_timeout if slot else None
+    return timedelta(seconds=settings.boot_window(claim.spec.max_node_provision_time, job_timeout))
 
 
 def is_past_deadline(claim: NodeClaim, now: datetime) -> bool:
@@ -41,8 +40,5 @@ def is_expired(claim: NodeClaim, now: datetime) -> bool:
 
 def stuck_timeout(claim: NodeClaim, slot: Node | None, settings: Settings) -> timedelta:
     """Return how long the claim's startup may take before it is failed as stuck."""
-    return timedelta(
-        seconds=settings.stuck_threshold(
-            claim.spec.max_node_provision_time, slot.spec.startup_timeout if slot else None
-        )
-    )
+    job_timeout = slot.spec.startup_timeout if slot else None
+    return timedelta(seconds=settings.stuck_threshold(claim.spec.max_node_provision_time, job_timeout))

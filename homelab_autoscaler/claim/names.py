@@ -27,7 +27,8 @@ def claim_name(slot_name: str, slot_uid: str, last_claim_uid: str) -> str:
     Two creators that saw the same last claim choose the same name, so the API server accepts only one of them. The hash
     includes the slot's UID, so a recreated slot does not reuse names.
     """
-    return f"{slot_name}-{hashlib.sha256(f'{slot_uid}/{last_claim_uid}'.encode()).hexdigest()[:_SUFFIX_LENGTH]}"
+    digest = hashlib.sha256(f"{slot_uid}/{last_claim_uid}".encode()).hexdigest()
+    return f"{slot_name}-{digest[:_SUFFIX_LENGTH]}"
 
 
 def next_claim_name(slot: Node) -> str:

@@ -1,14 +1,15 @@
 """The sources of claims, and how the operator treats the claims of each.
 
+A *source* is something that requests machines, such as Cluster Autoscaler or a schedule. In the API, the enum of
+sources is named `Call`, and a claim stores its source in `spec.call`.
+
 To add a source:
 
-1. Add a member to `Call` in the API package and regenerate the CRDs and the docs.
-2. Define a `ClaimSource` for it in this module.
-3. Add the source to `SOURCES`.
-4. Create its claims with `ClaimFactory.create(slot, ClaimRequest(source), ...)`.
-5. Release them with `ClaimFactory.release`.
+1. Add a member to `Call`. Raise the schema revision, and regenerate the CRDs, the Helm chart and the docs.
+2. Define a `ClaimSource` for the new member in this module, and add it to `SOURCES`.
+3. Write a controller that calls `ClaimFactory.create` and `ClaimFactory.release`.
 
-See docs/design/claims.md.
+docs/change-one-thing.md has the full steps and an example.
 """
 
 from __future__ import annotations
@@ -27,15 +28,18 @@ class ClaimSource:
     """Something that requests machines by creating claims.
 
     Attributes:
-        call: The value of `spec.call` in its claims.
+        call: The source's name in the API, stored in `spec.call` of its claims.
         description: The requester as shown to users, after the word "by".
         machine_already_running: Its claims take over a running machine instead of powering it on.
         protects_from_scale_down: Cluster Autoscaler must not remove the node while the claim is active.
-        resets_attempts: A new claim restarts at attempt 1 on a slot that has no startup attempts left.
+        resets_attempts: Its claims may start a machine whose recent startups all failed. They restart at attempt 1.
         manager_only: The webhook rejects its claims unless the manager creates them.
         cancelled_first: Its claims are released before others when Cluster Autoscaler lowers the target size.
-        early_deletion_is_deliberate: If a claim is deleted before its startup begins, a user deleted it.
-        cancels_schedule_skip: A claim makes a schedule stop skipping the current window.
+        early_deletion_is_deliberate: If one of its claims disappears before the startup begins, a schedule assumes that
+            a user deleted the claim, and skips the rest of its window.
+        cancels_schedule_skip: One of its claims makes a schedule stop skipping the current window.
+        restored_after_power_cycle_test: The operator recreates its claim after `rehearse` has tested the machine. If
+            False, `rehearse` does not test a machine that has such a claim.
     """
 
     call: Call
@@ -47,9 +51,12 @@ class ClaimSource:
     cancelled_first: bool = False
     early_deletion_is_deliberate: bool = False
     cancels_schedule_skip: bool = False
+    restored_after_power_cycle_test: bool = False
 
 
-AUTOSCALER: Final = ClaimSource(call=Call.INCREASE_SIZE, description="the autoscaler", cancelled_first=True)
+AUTOSCALER: Final = ClaimSource(
+    call=Call.INCREASE_SIZE, description="the autoscaler", cancelled_first=True, restored_after_power_cycle_test=True
+)
 SCHEDULE: Final = ClaimSource(
     call=Call.SCHEDULE,
     description="a schedule",
@@ -58,7 +65,11 @@ SCHEDULE: Final = ClaimSource(
     early_deletion_is_deliberate=True,
 )
 ADOPTION: Final = ClaimSource(
-    call=Call.ADOPT, description="adoption (it was on)", machine_already_running=True, manager_only=True
+    call=Call.ADOPT,
+    description="adoption (it was on)",
+    machine_already_running=True,
+    manager_only=True,
+    restored_after_power_cycle_test=True,
 )
 MANUAL: Final = ClaimSource(
     call=Call.MANUAL,
@@ -67,6 +78,7 @@ MANUAL: Final = ClaimSource(
     resets_attempts=True,
     early_deletion_is_deliberate=True,
     cancels_schedule_skip=True,
+    restored_after_power_cycle_test=True,
 )
 
 SOURCES: Final = {source.call: source for source in (AUTOSCALER, SCHEDULE, ADOPTION, MANUAL)}

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 _MAX_TRIES: Final = 5
+"""Maximum tries for a write that reads the claim again after a conflict."""
 
 
 class ClaimStatusWriter:
@@ -55,7 +56,7 @@ class ClaimStatusWriter:
         """Set the claim's attempt number, unless it already has one."""
         if claim.status.attempt:
             return claim
-        updated = self._write(claim, {"attempt": attempt}, ())
+        updated = self._write(claim, {"attempt": attempt})
         publish_created_event(self._events, updated)
         return updated
 
@@ -128,7 +129,8 @@ class ClaimStatusWriter:
         Raises:
             ConflictError: The claim has changed since it was read.
         """
-        now, window = self._clock.now(), boot_window(claim, slot, settings)
+        now = self._clock.now()
+        window = boot_window(claim, slot, settings)
         deadline = claim.spec.deadline_at
         if deadline is None or deadline >= now + window - timedelta(seconds=settings.deadline_slack):
             return
@@ -156,8 +158,10 @@ class ClaimStatusWriter:
         now = format_time(self._clock.now())
         fields: JsonObject = {} if claim.status.started_at else {"startedAt": now}
         if power_requested and claim.status.power_requested_at is None:
-            requested_at = max(at, claim.status.started_at or at) if at is not None else None
-            fields["powerRequestedAt"] = format_time(requested_at) if requested_at is not None else now
+            if at is None:
+                fields["powerRequestedAt"] = now
+            else:
+                fields["powerRequestedAt"] = format_time(max(at, claim.status.started_at or at))
         return self._write(
             claim, fields, [new_condition(ClaimCondition.MACHINE_COMMITTED, True, "PowerRequested", message)]
         )
@@ -187,7 +191,7 @@ class ClaimStatusWriter:
     def record_startup_retry(self, claim: NodeClaim, job_name: str, node_name: str) -> NodeClaim:
         """Record the Job of a retried startup."""
         now = format_time(self._clock.now())
-        return self._write(claim, {"jobName": job_name, "nodeName": node_name, "startedAt": now}, ())
+        return self._write(claim, {"jobName": job_name, "nodeName": node_name, "startedAt": now})
 
     def record_shutdown_attempt(self, claim: NodeClaim, attempt: int, job_name: str) -> NodeClaim:
         """Record a shutdown attempt and its Job name in one write. Call this before creating the Job.
@@ -220,21 +224,23 @@ class ClaimStatusWriter:
             return
         attempts = max(0, current.status.shutdown_attempts - 1)
         fields: JsonObject = {"shutdownAttempts": attempts, "shutdownJobName": None}
-        self._write(current, fields if attempts else {**fields, "lastShutdownAttemptAt": None}, ())
+        if attempts == 0:
+            fields["lastShutdownAttemptAt"] = None
+        self._write(current, fields)
 
     def update_observed_generation(self, claim: NodeClaim) -> NodeClaim:
         """Update `observedGeneration` if the spec has changed."""
         observed, current = claim.status.observed_generation, claim.metadata.generation
         if observed is None or current is None or observed >= current:
             return claim
-        return self._write(claim, {"observedGeneration": current}, ())
+        return self._write(claim, {"observedGeneration": current})
 
     def inherit_pending_shutdown(self, claim: NodeClaim) -> NodeClaim:
         """Record that the claim has taken over the pending shutdown of an earlier claim."""
-        return self._write(claim, {"inheritedDebt": True}, ())
+        return self._write(claim, {"inheritedDebt": True})
 
     def _write(
-        self, claim: NodeClaim, fields: JsonObject, changes: Iterable[Condition], *, spec_writes: int = 0
+        self, claim: NodeClaim, fields: JsonObject, changes: Iterable[Condition] = (), *, spec_writes: int = 0
     ) -> NodeClaim:
         """Patch the status, unless there is nothing to write.
 
@@ -258,16 +264,12 @@ class ClaimStatusWriter:
 
 def cleared_wait_conditions(claim: NodeClaim) -> list[Condition]:
     """Return a False condition for each of the claim's Locked and Waiting conditions that is true."""
-    condition_types = (ClaimCondition.LOCKED, ClaimCondition.WAITING)
-    active = [
-        (condition_type, current)
-        for condition_type in condition_types
-        if (current := claim.condition(condition_type)) and current.status == "True"
-    ]
-    return [
-        new_condition(condition_type, False, "WaitOver", f"it waited: {current.message}")
-        for condition_type, current in active
-    ]
+    cleared = []
+    for condition_type in (ClaimCondition.LOCKED, ClaimCondition.WAITING):
+        current = claim.condition(condition_type)
+        if current is not None and current.status == "True":
+            cleared.append(new_condition(condition_type, False, "WaitOver", f"it waited: {current.message}"))
+    return cleared
 
 
 def is_condition_true(claim: NodeClaim, condition_type: ClaimCondition) -> bool:
@@ -309,10 +311,13 @@ def _event_reason_and_type(claim: NodeClaim) -> tuple[str, Literal["Normal", "Wa
         case ClaimPhase.READY:
             return CLAIM_READY, "Normal"
         case ClaimPhase.FAILED:
-            return (CLAIM_SUPERSEDED if claim.status.reason is Reason.SUPERSEDED else CLAIM_FAILED), "Warning"
+            if claim.status.reason is Reason.SUPERSEDED:
+                return CLAIM_SUPERSEDED, "Warning"
+            return CLAIM_FAILED, "Warning"
         case _:
-            cancelled = claim.status.reason is Reason.CANCELLED_BY_DECREASE
-            return (CLAIM_CANCELLED if cancelled else CLAIM_COMPLETED), "Normal"
+            if claim.status.reason is Reason.CANCELLED_BY_DECREASE:
+                return CLAIM_CANCELLED, "Normal"
+            return CLAIM_COMPLETED, "Normal"
 
 
 def _event_message(claim: NodeClaim) -> str:
@@ -325,8 +330,10 @@ def _event_message(claim: NodeClaim) -> str:
     ended_at = status.finished_at or status.ready_at
     requested_at = claim.spec.requested_at or claim.metadata.creation_timestamp
     if ended_at and requested_at and ended_at >= requested_at:
-        parts.append(f"after {format_duration(timedelta(seconds=round((ended_at - requested_at).total_seconds(), 1)))}")
-    return ", ".join(parts) + (f": {status.message}" if status.message else "")
+        seconds = round((ended_at - requested_at).total_seconds(), 1)
+        parts.append(f"after {format_duration(timedelta(seconds=seconds))}")
+    summary = ", ".join(parts)
+    return f"{summary}: {status.message}" if status.message else summary
 
 
 WARNING_CONDITIONS: Final = (SlotCondition.NEEDS_HUMAN, SlotCondition.POWER_UNKNOWN, SlotCondition.EXHAUSTED)

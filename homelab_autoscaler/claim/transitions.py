@@ -26,16 +26,17 @@ _STARTUP_FAILURES: Final = frozenset(
     }
 )
 _ANY_PHASE_FAILURES: Final = frozenset({Reason.SUPERSEDED, Reason.SLOT_DELETED, Reason.EMERGENCY_RECLAIM})
-_COMPLETION_REASONS: Final = frozenset(
+RELEASE_REASONS: Final = frozenset(
     {
         Reason.NODE_DELETED,
         Reason.CANCELLED_BY_DECREASE,
         Reason.DELETED_BY_HAND,
         Reason.SCHEDULE_ENDED,
         Reason.EXPIRED,
-        Reason.ABANDONED,
     }
 )
+"""The reasons with which a source can release a claim. See `ClaimFactory.release`."""
+_COMPLETION_REASONS: Final = RELEASE_REASONS | {Reason.ABANDONED}
 _READY_REASONS: Final = frozenset({Reason.MACHINE_READY, Reason.MACHINE_ADOPTED})
 
 LEGAL_TRANSITIONS: Final[dict[ClaimPhase, dict[ClaimPhase, frozenset[Reason]]]] = {
@@ -80,18 +81,7 @@ def check_transition(name: str, origin: ClaimPhase, to: ClaimPhase, reason: Reas
         raise IllegalTransitionError(name, origin, to, reason)
 
 
-_DELETION_REASONS: Final = frozenset(
-    {
-        Reason.NODE_DELETED,
-        Reason.CANCELLED_BY_DECREASE,
-        Reason.SCHEDULE_ENDED,
-        Reason.EXPIRED,
-        Reason.DELETED_BY_HAND,
-    }
-)
-
-
 def end_reason(claim: NodeClaim) -> Reason:
     """Return the reason in the claim's `end-reason` annotation, or DeletedByHand if it has no valid one."""
     value = claim.metadata.annotations.get(names.ANNOTATION_END_REASON, "")
-    return Reason(value) if value in _DELETION_REASONS else Reason.DELETED_BY_HAND
+    return Reason(value) if value in RELEASE_REASONS else Reason.DELETED_BY_HAND

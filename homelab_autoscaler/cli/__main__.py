@@ -37,13 +37,9 @@ def _run_typer_app(arguments: list[str] | None) -> int:
     try:
         app(args=arguments, standalone_mode=True)
     except SystemExit as exit_request:
-        return (
-            exit_request.code
-            if isinstance(exit_request.code, int)
-            else ExitCode.OK
-            if exit_request.code is None
-            else ExitCode.FAILED
-        )
+        if isinstance(exit_request.code, int):
+            return exit_request.code
+        return ExitCode.OK if exit_request.code is None else ExitCode.FAILED
     except CommandError as error:
         print(f"homelab-autoscaler: {error}", file=sys.stderr)  # noqa: T201 - CLI output
         return error.code

@@ -74,11 +74,11 @@ class LazyCommandGroup(TyperGroup):
         if entry is None:
             return None
         module = importlib.import_module(f"homelab_autoscaler.cli.{entry.module}")
-        command = typer.main.get_command(
-            _passthrough_app(module, entry.summary)
-            if cmd_name in STANDALONE_COMMANDS
-            else getattr(module, entry.attribute)
-        )
+        if cmd_name in STANDALONE_COMMANDS:
+            command_app = _passthrough_app(module, entry.summary)
+        else:
+            command_app = getattr(module, entry.attribute)
+        command = typer.main.get_command(command_app)
         command.name = cmd_name
         return command
 

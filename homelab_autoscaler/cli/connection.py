@@ -7,6 +7,7 @@ converts API errors to messages for the user.
 from __future__ import annotations
 
 from contextlib import contextmanager
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
@@ -95,12 +96,16 @@ def check_cluster(config: ClientConfig, namespace: str | None) -> None:
                     f"{_describe_server(config)} does not know {kind.resource.group_resource}: {APPLY_CRDS_HINT}"
                 ) from error
             except ApiError as error:
-                unavailable = isinstance(error, TransportError | TooManyRequestsError) or error.status >= 500
-                raise (ServerUnavailableError if unavailable else CommandError)(
-                    describe_api_error(config, error)
-                ) from error
+                message = describe_api_error(config, error)
+                if _is_temporary(error):
+                    raise ServerUnavailableError(message) from error
+                raise CommandError(message) from error
     finally:
         transport.close()
+
+
+def _is_temporary(error: ApiError) -> bool:
+    return isinstance(error, TransportError | TooManyRequestsError) or error.status >= HTTPStatus.INTERNAL_SERVER_ERROR
 
 
 def describe_api_error(config: ClientConfig, error: ApiError) -> str:
@@ -121,11 +126,11 @@ def _describe_server(config: ClientConfig) -> str:
     return f"the API server {config.host} (from {config.source})"
 
 
-Kubeconfig = Annotated[
+KubeconfigOption = Annotated[
     str | None, typer.Option(help="Kubeconfig file.", show_default="KUBECONFIG, then ~/.kube/config")
 ]
-Context = Annotated[str | None, typer.Option(help="Context of the kubeconfig.", show_default="its current one")]
-Namespace = Annotated[
+ContextOption = Annotated[str | None, typer.Option(help="Context of the kubeconfig.", show_default="its current one")]
+NamespaceOption = Annotated[
     str | None, typer.Option("--namespace", "-n", help="The pools' namespace.", show_default="the context's")
 ]
 

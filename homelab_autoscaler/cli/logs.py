@@ -35,16 +35,20 @@ def configure_logs(level: LogLevel = LogLevel.INFO, log_format: LogFormat = LogF
     """
     console = log_format is LogFormat.CONSOLE or (log_format is LogFormat.AUTO and sys.stderr.isatty())
     level_number = getattr(logging, level.value.upper())
-    renderers: list[structlog.types.Processor] = (
-        [structlog.dev.ConsoleRenderer(colors=sys.stderr.isatty(), exception_formatter=structlog.dev.plain_traceback)]
-        if console
-        else [structlog.processors.format_exc_info, structlog.processors.JSONRenderer()]
-    )
+    renderers: list[structlog.types.Processor]
+    if console:
+        timestamper = structlog.processors.TimeStamper(fmt="%H:%M:%S.%f", utc=False, key="time")
+        renderers = [
+            structlog.dev.ConsoleRenderer(colors=sys.stderr.isatty(), exception_formatter=structlog.dev.plain_traceback)
+        ]
+    else:
+        timestamper = structlog.processors.TimeStamper(fmt="iso", utc=True, key="time")
+        renderers = [structlog.processors.format_exc_info, structlog.processors.JSONRenderer()]
     structlog.configure(
         processors=[
             structlog.contextvars.merge_contextvars,
             structlog.processors.add_log_level,
-            structlog.processors.TimeStamper(fmt="%H:%M:%S.%f" if console else "iso", utc=not console, key="time"),
+            timestamper,
             *renderers,
         ],
         wrapper_class=structlog.make_filtering_bound_logger(level_number),

@@ -83,15 +83,15 @@ def unreconciled_slots_warning(client: Client, slots: Iterable[Node], namespace:
     except ApiError:
         watched_namespaces = None
     if watched_namespaces is None:
-        hint = "which namespaces one serves cannot be read as this user"
+        hint = "Which namespaces one serves cannot be read as this user"
     elif namespace in watched_namespaces:
-        hint = "one serves this namespace and has looked at others: is it running?"
+        hint = "One serves this namespace and has looked at others: is it running?"
     elif watched_namespaces:
-        hint = f"namespaces with slots that one has looked at: {', '.join(watched_namespaces)}"
+        hint = f"Namespaces with slots that one has looked at: {', '.join(watched_namespaces)}"
     else:
-        hint = "none has looked at any slot of this cluster: is one running?"
+        hint = "None has looked at any slot of this cluster: is one running?"
     return (
         f"no manager has ever looked at {', '.join(slot.name for slot in unreconciled)} in namespace {namespace}: "
-        f"nothing will be switched on or off. {hint[0].upper()}{hint[1:]}. A manager serves the namespace of its flag "
+        f"nothing will be switched on or off. {hint}. A manager serves the namespace of its flag "
         "--namespace, or all with --all-namespaces"
     )

@@ -26,28 +26,30 @@ _POLL_INTERVAL: Final = 0.5
 
 
 def print_power_status(
-    slot: str | None, timeout: float, connection_flags: tuple[str | None, str | None, str | None]
+    slot: str | None, timeout: float, *, kubeconfig: str | None, context: str | None, namespace: str | None
 ) -> None:
     """Probe one slot and print the result, or print the last known power state of all slots.
 
     Args:
         slot: The slot's name. None lists all slots without probing them.
         timeout: Seconds to wait for the result.
-        connection_flags: The values of `--kubeconfig`, `--context` and `--namespace`.
+        kubeconfig: The value of `--kubeconfig`.
+        context: The value of `--context`.
+        namespace: The value of `--namespace`.
 
     Raises:
         CommandError: The slot does not exist, or the probe timed out.
     """
-    with connected(*connection_flags) as (client, namespace, clock):
+    with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):
         if slot is not None:
-            typer.echo(_probe_one_slot(client, clock, find_slot(client, slot, namespace), timeout))
+            typer.echo(_probe_one_slot(client, clock, find_slot(client, slot, pools_namespace), timeout))
             return
-        for listed_slot in sorted(client.list(Node, namespace).items, key=lambda entry: entry.name):
+        for listed_slot in sorted(client.list(Node, pools_namespace).items, key=lambda entry: entry.name):
             typer.echo(f"{listed_slot.name}: {_last_known_power(listed_slot)}")
 
 
 def probe_devices(
-    client: Client, clock: Clock, slots: Sequence[Node], timeout: float, subject: str = ""
+    client: Client, clock: Clock, slots: Sequence[Node], timeout: float, request_prefix: str = ""
 ) -> dict[str, str]:
     """Request a probe of each slot's power device and wait for the results.
 
@@ -56,12 +58,12 @@ def probe_devices(
         clock: The clock to wait on.
         slots: The slots to probe concurrently. They must be in the same namespace.
         timeout: Seconds to wait for all results.
-        subject: "" to probe the power state, or `MAC_PROBE_PREFIX` to find the network card.
+        request_prefix: "" to probe the power state, or `MAC_PROBE_PREFIX` to find the network card.
 
     Returns:
         The result for each slot name, or "" if none arrived in time.
     """
-    request_id = subject + secrets.token_hex(4)
+    request_id = request_prefix + secrets.token_hex(4)
     patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_PROBE: request_id}}})
     for slot in slots:
         client.patch(Node, slot.name, slot.namespace, patch)
@@ -70,7 +72,7 @@ def probe_devices(
     while not all(results.values()) and clock.monotonic() < deadline:
         clock.sleep(_POLL_INTERVAL)
         probes = {slot.name: ProbeRecord.read(slot) for slot in client.list(Node, slots[0].namespace).items}
-        results |= {name: probe.answer for name, probe in probes.items() if probe.request == request_id}
+        results |= {name: probe.answer for name, probe in probes.items() if probe.trigger == request_id}
     return results
 
 

@@ -33,14 +33,15 @@ def env_var_name(field: str) -> str:
 
 
 def with_settings_flags(function: Callable[..., None]) -> Callable[..., None]:
-    """Add an optional string flag for each setting to a command. The values arrive in its `**numbers`."""
+    """Add an optional string flag for each setting to a command. The values arrive in its `**settings`."""
+    # Typer derives the flags from the signature and the annotations, so replace `**settings` in both.
     signature = inspect.signature(function, eval_str=True)
     declared = [parameter for parameter in signature.parameters.values() if parameter.kind is not parameter.VAR_KEYWORD]
     parameters = [*declared, *_settings_parameters()]
     function.__signature__ = signature.replace(parameters=parameters)  # type: ignore[attr-defined]
-    function.__annotations__ = {
-        name: hint for name, hint in inspect.get_annotations(function).items() if name != "numbers"
-    } | {parameter.name: parameter.annotation for parameter in _settings_parameters()}
+    hints = {name: hint for name, hint in inspect.get_annotations(function).items() if name != "settings"}
+    hints |= {parameter.name: parameter.annotation for parameter in _settings_parameters()}
+    function.__annotations__ = hints
     return function
 
 

@@ -9,7 +9,7 @@ from typing import Final
 from homelab_api.meta import format_duration, parse_duration
 from homelab_autoscaler.cli.errors import UsageError
 
-_TIME_OF_DAY: Final = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)")
+_TIME_OF_DAY: Final = re.compile(r"(?P<hour>[01]?\d|2[0-3]):(?P<minute>[0-5]\d)")
 
 
 def parse_future_time(flag: str, text: str, now: datetime, max_ahead: timedelta) -> datetime:
@@ -44,9 +44,10 @@ def _parse_time(text: str, now: datetime) -> datetime | None:
     if time_of_day is not None:
         today = now.astimezone().date()
         days = (today + timedelta(days=ahead) for ahead in (0, 1, 2))
-        local_time = time(int(time_of_day[1]), int(time_of_day[2]))
+        local_time = time(int(time_of_day["hour"]), int(time_of_day["minute"]))
         # Look up the UTC offset for each day separately, because daylight saving time may change overnight.
-        return next(at for day in days if (at := datetime.combine(day, local_time).astimezone()) > now)
+        occurrences = (datetime.combine(day, local_time).astimezone() for day in days)
+        return next(at for at in occurrences if at > now)
     try:
         return now + parse_duration(text)
     except (ValueError, OverflowError):

@@ -65,6 +65,7 @@ class DenialReporter:
         self._claim_status = claim_status
         self._events = recorder
         self._published: dict[SlotKey, frozenset[tuple[str, str]]] = {}
+        """The (request, reason) pairs that already have an event, for each slot."""
 
     def report(self, key: SlotKey) -> float | None:
         """Update the conditions and events of a slot and its claim. Return seconds until a retry, or None."""
@@ -75,18 +76,17 @@ class DenialReporter:
             self._publish_new_denials(key, denials, slot, claim)
         oldest = denials[0] if denials else None
         message = self._denials.summary(key)
-        retry_delays: list[float] = []
+        needs_retry = False
         if slot is not None:
-            change = self._condition_update(
-                _find_condition(slot.status.conditions, SlotCondition.REFUSED), oldest, message
-            )
+            existing = _find_condition(slot.status.conditions, SlotCondition.REFUSED)
+            change = self._condition_update(existing, oldest, message)
             if change is not None:
-                retry_delays += self._try_write(partial(self._slot_conditions.set, slot, change))
+                needs_retry = self._try_write(partial(self._slot_conditions.set, slot, change))
         if claim is not None:
             change = self._condition_update(claim.condition(ClaimCondition.REFUSED), oldest, message)
             if change is not None:
-                retry_delays += self._try_write(partial(self._claim_status.set_conditions, claim, change))
-        return min(retry_delays, default=None)
+                needs_retry |= self._try_write(partial(self._claim_status.set_conditions, claim, change))
+        return _MIN_RETRY_DELAY if needs_retry else None
 
     def _condition_update(self, existing: Condition | None, oldest: ApiDenial | None, message: str) -> Condition | None:
         """Return the condition to write, or None if the existing one is up to date."""
@@ -123,15 +123,15 @@ class DenialReporter:
                 if obj is not None:
                     self._events.event(obj, "Warning", events.REFUSED, denial.describe())
 
-    def _try_write(self, write: Callable[[], object]) -> list[float]:
-        """Run the write. Return a list with a retry delay if the object changed or is gone, else an empty list."""
+    def _try_write(self, write: Callable[[], object]) -> bool:
+        """Run the write. Return True if it needs a retry, because the object has changed or is gone."""
         try:
             write()
         except (ConflictError, NotFoundError):
-            return [_MIN_RETRY_DELAY]
+            return True
         except ApiError as error:
             log.warning("failed to record an API denial in the status", error=str(error))
-        return []
+        return False
 
 
 class DenialReportingReconciler:
@@ -183,13 +183,17 @@ class DenialReportingReconciler:
 
     def _denial_retry_delay(self, key: SlotKey) -> float | None:
         """Return the seconds until a denied request should be retried or found unnecessary, or None."""
-        retry_at = None if key == GLOBAL_KEY else self._denials.next_retry_at(key, self._controller)
-        seconds = 0.0 if retry_at is None else (retry_at - self._clock.now()).total_seconds()
+        if key == GLOBAL_KEY:
+            return None
+        retry_at = self._denials.next_retry_at(key, self._controller)
+        if retry_at is None:
+            return None
+        seconds = (retry_at - self._clock.now()).total_seconds()
         return max(_MIN_RETRY_DELAY, seconds) if seconds > 0.0 else None
 
     def _report(self, key: SlotKey) -> float | None:
         if key == GLOBAL_KEY or "/" in key.name:
-            return None
+            return None  # The key is not that of a slot. See the key functions below.
         with self._denials.tracking(key, "teller"):
             return self._reporter.report(key)
 

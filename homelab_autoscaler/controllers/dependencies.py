@@ -14,7 +14,7 @@ from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.controllers.slot.conditions import SlotConditionWriter
 from homelab_autoscaler.lifecycle.api_denials import SlotKey
 from homelab_autoscaler.lifecycle.dependencies import Dependencies, LifecycleOptions
-from homelab_autoscaler.lifecycle.node.identity import DuplicateIdTracker
+from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_MACHINE_NODE
 from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
@@ -44,9 +44,9 @@ class ControllerOptions(LifecycleOptions):
             permissions.
         agent_namespace: The namespace of the reclaim agents.
         own_pod: This manager's pod as `<namespace>/<name>`, or "" if unknown.
-        contact: Tracks whether Cluster Autoscaler calls the provider. None if it cannot call.
-        unknown_taints: Returns a message about a Group's readiness taints that are missing from Cluster Autoscaler's
-            flags. None if the flags are unknown.
+        autoscaler_heartbeat: Tracks whether Cluster Autoscaler calls the provider. None if it cannot call.
+        describe_unknown_taints: Returns a message about a Group's readiness taints that are missing from Cluster
+            Autoscaler's flags. None if the flags are unknown.
     """
 
     policy: PodPolicy = field(default_factory=PodPolicy)
@@ -54,8 +54,8 @@ class ControllerOptions(LifecycleOptions):
     cluster_api: bool = False
     agent_namespace: str = names.AGENT_NAMESPACE
     own_pod: str = ""
-    contact: AutoscalerHeartbeat | None = None
-    unknown_taints: Callable[[Group], str] | None = None
+    autoscaler_heartbeat: AutoscalerHeartbeat | None = None
+    describe_unknown_taints: Callable[[Group], str] | None = None
 
     @property
     def schedule_namespace(self) -> str | None:
@@ -74,7 +74,7 @@ class ControllerDependencies(Dependencies):
         client, recorder = self.client, self.recorder
         self.options = options
         self.groups, self.reclaims = self.cache.lister(Group), self.cache.lister(NodeReclaim)
-        duplicate_nodes = DuplicateIdTracker(self.identities, self.slots_for_node)
+        duplicate_nodes = IdentityChangeTracker(self.identities, self.slots_for_node)
         self.mappers = EventMappers(self.slots, self.claims, self.scheduled_machines, duplicate_nodes)
         self.claim_factory = ClaimFactory(client, self.clock, settings)
         self.slot_conditions = SlotConditionWriter(client, self.clock, recorder)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 import structlog
 
@@ -33,6 +33,9 @@ if TYPE_CHECKING:
 
 log = structlog.get_logger(__name__)
 
+_MIN_REQUEUE_DELAY: Final = 0.01
+"""Seconds to wait if the requeue time has already passed."""
+
 
 class GroupReconciler:
     """Reconciles Groups."""
@@ -48,8 +51,10 @@ class GroupReconciler:
         slots = self._deps.slots.by_index(INDEX_GROUP, f"{group.namespace}/{group.name}")
         claims = pool_claims(slots, self._deps.claims)
         try:
-            if not self._deps.options.dry_run and self._sync_finalizer(group, slots, claims):
-                return Result()
+            if not self._deps.options.dry_run:
+                should_stop = self._sync_finalizer(group, slots, claims)
+                if should_stop:
+                    return Result()
         except ApiError as error:
             if not is_persistent_error(error):
                 raise
@@ -57,22 +62,21 @@ class GroupReconciler:
         now = self._deps.clock.now()
         active_freeze = find_active_freeze(group, now, dry_run=self._deps.options.dry_run)
         self._update_status(group, slots, claims, active_freeze)
-        freeze_seconds = (
-            (active_freeze.until - now).total_seconds()
-            if active_freeze is not None and active_freeze.until is not None
-            else None
-        )
-        resync = self._deps.settings.idle_resync
-        return Result(requeue_after=resync if freeze_seconds is None else max(0.01, min(resync, freeze_seconds)))
+        delay = self._deps.settings.idle_resync
+        if active_freeze is not None and active_freeze.until is not None:
+            freeze_seconds = (active_freeze.until - now).total_seconds()
+            delay = max(_MIN_REQUEUE_DELAY, min(delay, freeze_seconds))
+        return Result(requeue_after=delay)
+
+    def _counts_as_on(self, slot: Node) -> bool:
+        if slot.spec.unsupported_reason:
+            return True  # This version cannot read the slot, so it assumes that the machine is on.
+        return wording.kubelet_reports_status(self._deps.nodes.get(slot.spec.kubernetes_node_name))
 
     def _update_status(
         self, group: Group, slots: Sequence[Node], claims: Sequence[NodeClaim], active_freeze: ActiveFreeze | None
     ) -> None:
-        powered_on = sum(
-            bool(slot.spec.unsupported_reason)
-            or wording.kubelet_reports_status(self._deps.nodes.get(slot.spec.kubernetes_node_name))
-            for slot in slots
-        )
+        powered_on = sum(self._counts_as_on(slot) for slot in slots)
         target = len({claim.slot_name for claim in claims if claim.wants_machine})
         status: JsonObject = {
             "slots": len(slots),
@@ -86,7 +90,8 @@ class GroupReconciler:
         previous_target = group.status.target
         if previous_target is not None and previous_target != target:
             status["lastScaleAt"] = format_time(self._deps.clock.now())
-            status["lastScaleAction"] = f"{'up' if target > previous_target else 'down'}: {previous_target} → {target}"
+            direction = "up" if target > previous_target else "down"
+            status["lastScaleAction"] = f"{direction}: {previous_target} → {target}"
         changes = [*self._pool_conditions(group, slots, claims), *self._freeze_conditions(group, active_freeze)]
         merged = merge_conditions(group.status.conditions, changes, self._deps.clock.now())
         if merged != group.status.conditions:
@@ -96,47 +101,36 @@ class GroupReconciler:
         self._deps.client.patch_status(group, status, resource_version=group.metadata.resource_version)
 
     def _pool_conditions(self, group: Group, slots: Sequence[Node], claims: Sequence[NodeClaim]) -> list[Condition]:
-        no_slots_message = f'no slot carries the label {names.LABEL_GROUP}="{group.name}"'
-        changes = [
-            new_condition(
-                GroupCondition.READY,
-                bool(slots),
-                "SlotsFound" if slots else "NoSlots",
-                "" if slots else no_slots_message,
-            )
+        heartbeat = self._deps.options.autoscaler_heartbeat
+        return [
+            _ready_condition(group, slots),
+            *_capacity_conditions(group, slots),
+            *self._mass_failure_conditions(group, claims),
+            *(heartbeat.conditions(group.status.conditions) if heartbeat is not None else []),
+            *self._startup_taint_conditions(group),
+            *self._denial_conditions(group),
         ]
-        capacity_warning = missing_capacity_message(group, slots)
-        if capacity_warning is not None:
-            changes.append(new_condition(GroupCondition.NO_CAPACITY, True, "NotDeclared", capacity_warning))
-        elif any(entry.type == GroupCondition.NO_CAPACITY for entry in group.status.conditions):
-            changes.append(new_condition(GroupCondition.NO_CAPACITY, False, "Declared", ""))
+
+    def _mass_failure_conditions(self, group: Group, claims: Sequence[NodeClaim]) -> list[Condition]:
+        """Return the PoolSuspect condition, and publish an event when many machines lose their heartbeat together."""
         suspected = detect_mass_failure(claims, self._deps.settings)
-        existing = next((c for c in group.status.conditions if c.type == GroupCondition.POOL_SUSPECT), None)
+        existing = _find_condition(group, GroupCondition.POOL_SUSPECT)
         if suspected is not None:
             message = (
                 f"{suspected.lost_count} of {suspected.ready_count} ready machines fell silent together: "
                 "nothing is switched off for now"
             )
-            changes.append(new_condition(GroupCondition.POOL_SUSPECT, True, "MassFailure", message))
             if existing is None or existing.status != "True":
                 self._deps.recorder.event(group, "Warning", GroupCondition.POOL_SUSPECT, message)
-        elif existing is not None:
-            changes.append(new_condition(GroupCondition.POOL_SUSPECT, False, "Recovered", ""))
-        autoscaler_conditions = (
-            self._deps.options.contact.conditions(group.status.conditions)
-            if self._deps.options.contact is not None
-            else []
-        )
-        return [
-            *changes,
-            *autoscaler_conditions,
-            *self._startup_taint_conditions(group),
-            *self._denial_conditions(group),
-        ]
+            return [new_condition(GroupCondition.POOL_SUSPECT, True, "MassFailure", message)]
+        if existing is not None:
+            return [new_condition(GroupCondition.POOL_SUSPECT, False, "Recovered", "")]
+        return []
 
     def _startup_taint_conditions(self, group: Group) -> list[Condition]:
         condition_type = GroupCondition.STARTUP_TAINT_UNKNOWN
-        message = self._deps.options.unknown_taints(group) if self._deps.options.unknown_taints else ""
+        describe = self._deps.options.describe_unknown_taints
+        message = describe(group) if describe else ""
         if message:
             return [new_condition(condition_type, True, "FlagMissing", message)]
         return [
@@ -147,21 +141,15 @@ class GroupReconciler:
 
     def _freeze_conditions(self, group: Group, active_freeze: ActiveFreeze | None) -> list[Condition]:
         """Return the Frozen condition, and publish an event when a freeze starts, changes or ends."""
-        existing = next((c for c in group.status.conditions if c.type == GroupCondition.FROZEN), None)
+        existing = _find_condition(group, GroupCondition.FROZEN)
         if active_freeze is not None:
             message = (
                 f"{active_freeze.message}: no machine of the pool is switched, drained or cordoned, and claims wait"
             )
             frozen = new_condition(GroupCondition.FROZEN, True, active_freeze.cause, message)
             if existing is None or existing.status != "True" or existing.message != frozen.message:
-                self._deps.recorder.event(
-                    group,
-                    "Warning"
-                    if active_freeze.cause in {FreezeCause.UNREADABLE, FreezeCause.NEWER_SCHEMA}
-                    else "Normal",
-                    events.FROZEN,
-                    message,
-                )
+                is_problem = active_freeze.cause in {FreezeCause.UNREADABLE, FreezeCause.NEWER_SCHEMA}
+                self._deps.recorder.event(group, "Warning" if is_problem else "Normal", events.FROZEN, message)
             return [frozen]
         if existing is None or existing.status != "True":
             return []
@@ -171,7 +159,7 @@ class GroupReconciler:
 
     def _denial_conditions(self, group: Group) -> list[Condition]:
         """Return the Refused condition for denied requests that concern this Group or no particular slot."""
-        existing = next((c for c in group.status.conditions if c.type == GroupCondition.REFUSED), None)
+        existing = _find_condition(group, GroupCondition.REFUSED)
         for key in (group_denial_key(group.namespace, group.name), GLOBAL_KEY):
             denials = self._deps.denials.for_slot(key)
             if denials:
@@ -190,7 +178,7 @@ class GroupReconciler:
             True if the reconcile should stop, because the Group was patched or is being deleted.
         """
         has_finalizer = names.FINALIZER_GROUP in group.metadata.finalizers
-        needed = any(claim.active or claim.committed for claim in claims) or any(map(self._is_in_use, slots))
+        needed = any(claim.holds_machine for claim in claims) or any(map(self._is_in_use, slots))
         if has_finalizer and not needed:
             remaining = [entry for entry in group.metadata.finalizers if entry != names.FINALIZER_GROUP]
             self._patch_finalizers(group, remaining)
@@ -211,6 +199,26 @@ class GroupReconciler:
         self._deps.client.patch(Group, group.name, group.namespace, MergePatch({"metadata": metadata}))
 
 
+def _find_condition(group: Group, condition_type: GroupCondition) -> Condition | None:
+    return next((entry for entry in group.status.conditions if entry.type == condition_type), None)
+
+
+def _ready_condition(group: Group, slots: Sequence[Node]) -> Condition:
+    if slots:
+        return new_condition(GroupCondition.READY, True, "SlotsFound", "")
+    message = f'no slot carries the label {names.LABEL_GROUP}="{group.name}"'
+    return new_condition(GroupCondition.READY, False, "NoSlots", message)
+
+
+def _capacity_conditions(group: Group, slots: Sequence[Node]) -> list[Condition]:
+    warning = missing_capacity_message(group, slots)
+    if warning is not None:
+        return [new_condition(GroupCondition.NO_CAPACITY, True, "NotDeclared", warning)]
+    if _find_condition(group, GroupCondition.NO_CAPACITY) is not None:
+        return [new_condition(GroupCondition.NO_CAPACITY, False, "Declared", "")]
+    return []
+
+
 def _pool_health(slots: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupHealth:
     """Return the pool's health, based on failed claims whose machine is not yet confirmed off.
 
@@ -220,11 +228,11 @@ def _pool_health(slots: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupHea
         return GroupHealth.UNKNOWN
     requesting = [claim for claim in claims if claim.wants_machine]
     failed = [claim for claim in claims if claim.phase is ClaimPhase.FAILED and claim.committed]
-    if not requesting and not failed:
+    if not failed:
         return GroupHealth.HEALTHY
-    if failed and not any(claim.phase is ClaimPhase.READY for claim in requesting):
-        return GroupHealth.OFFLINE
-    return GroupHealth.DEGRADED if failed else GroupHealth.HEALTHY
+    if any(claim.phase is ClaimPhase.READY for claim in requesting):
+        return GroupHealth.DEGRADED
+    return GroupHealth.OFFLINE
 
 
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
@@ -233,9 +241,9 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     controller = (
         ControllerBuilder(manager, "group")
         .for_(Group, namespace=namespace)
-        .watches(Node, mappers.group_of_slot, namespace=namespace, quick=True)
-        .watches(NodeClaim, mappers.group_of_claim, namespace=namespace, quick=True)
-        .watches(CoreNode, mappers.groups_of_node, quick=True)
+        .watches(Node, mappers.group_of_slot, namespace=namespace, in_informer_thread=True)
+        .watches(NodeClaim, mappers.group_of_claim, namespace=namespace, in_informer_thread=True)
+        .watches(CoreNode, mappers.groups_of_node, in_informer_thread=True)
         .complete(deps.with_denial_reporting(GroupReconciler(deps), "group", _denial_key))
     )
 

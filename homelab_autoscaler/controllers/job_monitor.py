@@ -100,20 +100,21 @@ class JobMonitorReconciler:
 
 
 def new_reconciler(deps: ControllerDependencies) -> JobMonitorReconciler:
-    """Return the Job monitor. The slot controller needs it, to hand slots to it."""
+    """Return the Job monitor. It is created before `setup`, because the slot controller calls its `track` method."""
     return JobMonitorReconciler(partial(monitor_operation, deps), deps.clock, deps.settings.monitor_poll)
 
 
 def setup(manager: Manager, deps: ControllerDependencies, reconciler: JobMonitorReconciler) -> None:
     """Register the Job monitor controller with the manager."""
-    mappers, namespace, tracked = deps.mappers, deps.options.namespace, reconciler.only_tracked
+    mappers, namespace = deps.mappers, deps.options.namespace
+    tracked = reconciler.only_tracked
     controller = (
         ControllerBuilder(manager, "operation")
-        .watches(Node, tracked(mappers.slot), namespace=namespace, quick=True)
-        .watches(NodeClaim, tracked(mappers.slot_of_claim), namespace=namespace, quick=True)
-        .watches(CoreNode, tracked(mappers.slots_of_node), quick=True)
-        .watches(Job, tracked(mappers.slot_of_job), namespace=namespace, quick=True)
-        .watches(NodeReclaim, tracked(mappers.slot_of_reclaim), namespace=namespace, quick=True)
+        .watches(Node, tracked(mappers.slot), namespace=namespace, in_informer_thread=True)
+        .watches(NodeClaim, tracked(mappers.slot_of_claim), namespace=namespace, in_informer_thread=True)
+        .watches(CoreNode, tracked(mappers.slots_of_node), in_informer_thread=True)
+        .watches(Job, tracked(mappers.slot_of_job), namespace=namespace, in_informer_thread=True)
+        .watches(NodeReclaim, tracked(mappers.slot_of_reclaim), namespace=namespace, in_informer_thread=True)
         .with_options(workers=deps.options.workers, rate_limiter=ExponentialLimiter(MIN_RETRY_DELAY, MAX_RETRY_DELAY))
         .complete(deps.with_denial_reporting(reconciler, "operation", slot_denial_key))
     )

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode, Job
     from homelab_api.fivespot.v1alpha1 import ScheduledMachine
     from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-    from homelab_autoscaler.lifecycle.node.identity import DuplicateIdTracker
+    from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
     from homelab_autoscaler.runtime import Lister
 
 
@@ -33,7 +33,7 @@ class EventMappers:
         slots: Lister[Node],
         claims: Lister[NodeClaim],
         scheduled_machines: Lister[ScheduledMachine],
-        duplicate_nodes: DuplicateIdTracker,
+        duplicate_nodes: IdentityChangeTracker,
     ) -> None:
         self._slots = slots
         self._claims = claims
@@ -181,6 +181,6 @@ class EventMappers:
             requests += [
                 Request(claim.namespace, claim.name)
                 for claim in self._claims.by_index(INDEX_SLOT, f"{request.namespace}/{request.name}")
-                if claim.active or claim.committed or needs_summary(claim, last_claim)
+                if claim.holds_machine or needs_summary(claim, last_claim)
             ]
         return requests

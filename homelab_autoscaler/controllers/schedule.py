@@ -67,7 +67,7 @@ class ScheduledMachineReconciler:
         self._deps = deps
         self._slot_backend = slot_backend
         self._cluster_api_backend = cluster_api_backend
-        self._upstream_controller = FiveSpotDetector(deps.client)
+        self._five_spot = FiveSpotDetector(deps.client)
 
     def reconcile(self, request: Request) -> Result:
         """Reconcile one ScheduledMachine."""
@@ -87,13 +87,13 @@ class ScheduledMachineReconciler:
 
     def _reconcile_machine(self, machine: ScheduledMachine) -> Result:
         now = self._deps.clock.now()
-        conflict_message = self._upstream_controller.active_controller(now)
+        conflict_message = self._five_spot.active_controller(now)
         if conflict_message is not None and machine.spec.slot_ref is None:
             # The 5-spot controller acts on the object's status, so writing to it would mislead that controller.
             self._deps.recorder.event(
                 machine, "Warning", MachineReason.ANOTHER_CONTROLLER, conflict_message, dedupe=(), window=_DAY_SECONDS
             )
-            return Result(requeue_after=self._upstream_controller.recheck_interval.total_seconds())
+            return Result(requeue_after=self._five_spot.recheck_interval.total_seconds())
         if FINALIZER not in machine.metadata.finalizers:
             if not machine.deleting:
                 self._patch_finalizers(machine, [*machine.metadata.finalizers, FINALIZER])
@@ -105,7 +105,7 @@ class ScheduledMachineReconciler:
         if conflict_message is None:
             outcome = self._run_step(backend, inputs)
         else:
-            requeue_at = now + self._upstream_controller.recheck_interval
+            requeue_at = now + self._five_spot.recheck_interval
             outcome = BackendResult(
                 done=False, error=conflict_message, reason=MachineReason.ANOTHER_CONTROLLER, requeue_at=requeue_at
             )
@@ -136,30 +136,30 @@ class ScheduledMachineReconciler:
         self._deps.client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch({"metadata": metadata}))
 
     def _update_status(self, inputs: ScheduleSnapshot, outcome: BackendResult) -> None:
-        machine, update = inputs.machine, build_schedule_status(inputs, outcome)
+        machine = inputs.machine
+        update = build_schedule_status(inputs, outcome)
         self._deps.client.patch_status(machine, update.status, resource_version=machine.metadata.resource_version)
         if machine.status.phase is not update.phase:
             message = f"{machine.status.phase or 'new'} -> {update.phase}: {update.message}"
             self._deps.recorder.event(
                 machine, "Warning" if update.phase in _WARNING_PHASES else "Normal", update.reason, message
             )
-        next_change, calendar = inputs.schedule.change, inputs.schedule.calendar
-        if (
-            inputs.rule.action is ScheduleAction.MAINTAIN
-            and next_change
-            and calendar
-            and next_change.at - _CLOSING_NOTICE <= inputs.now
-        ):
-            message = f"its window closes {format_window_time(next_change.at, calendar.zone)}"
-            dedupe_key = (str(next_change.at),)
-            self._deps.recorder.event(
-                machine,
-                "Normal",
-                MachineReason.WINDOW_CLOSES,
-                message,
-                dedupe=dedupe_key,
-                window=_CLOSING_NOTICE.seconds,
-            )
+        if inputs.rule.action is ScheduleAction.MAINTAIN:
+            self._announce_window_closing(inputs)
+
+    def _announce_window_closing(self, inputs: ScheduleSnapshot) -> None:
+        """Publish one event shortly before the window closes."""
+        closing, calendar = inputs.schedule.change, inputs.schedule.calendar
+        if closing is None or calendar is None or inputs.now < closing.at - _CLOSING_NOTICE:
+            return
+        self._deps.recorder.event(
+            inputs.machine,
+            "Normal",
+            MachineReason.WINDOW_CLOSES,
+            f"its window closes {format_window_time(closing.at, calendar.zone)}",
+            dedupe=(str(closing.at),),
+            window=_CLOSING_NOTICE.seconds,
+        )
 
 
 def _dispatch_step(backend: ScheduleBackend, inputs: ScheduleSnapshot) -> BackendResult:  # noqa: PLR0911 - one return per step
@@ -167,8 +167,9 @@ def _dispatch_step(backend: ScheduleBackend, inputs: ScheduleSnapshot) -> Backen
     machine, observed, now = inputs.machine, inputs.observed, inputs.now
     match inputs.rule.action:
         case ScheduleAction.CREATE:
-            blocked = inputs.schedule.blocking_error
-            return BackendResult(done=False, error=blocked) if blocked else backend.create(machine, observed, now)
+            if inputs.schedule.blocking_error:
+                return BackendResult(done=False, error=inputs.schedule.blocking_error)
+            return backend.create(machine, observed, now)
         case ScheduleAction.RECLAIM:
             return backend.reclaim(machine, observed, now)
         case ScheduleAction.MAINTAIN:
@@ -179,7 +180,9 @@ def _dispatch_step(backend: ScheduleBackend, inputs: ScheduleSnapshot) -> Backen
             return backend.remove(machine, observed, inputs.removal, now)
         case ScheduleAction.REMOVE:
             outcome = backend.remove(machine, observed, inputs.removal, now)
-            return backend.clean_up(machine, observed, now) if outcome.done else outcome
+            if not outcome.done:
+                return outcome
+            return backend.clean_up(machine, observed, now)
         case ScheduleAction.IDLE | ScheduleAction.STAY_RECLAIMED if observed.reclaimed:
             window_requests_machine = (
                 inputs.schedule.is_open and machine.spec.mode is Mode.ALWAYS and inputs.timestamps.skip_until is None
@@ -196,13 +199,16 @@ def _is_abandoned(machine: ScheduledMachine) -> bool:
 
 def _requeue_result(inputs: ScheduleSnapshot, outcome: BackendResult) -> Result:
     """Requeue for the next time-based change. Watch events cover all other changes."""
-    time, now = inputs.schedule, inputs.now
-    change_at = time.change.at if time.change is not None else None
-    notice_at = change_at - _CLOSING_NOTICE if change_at is not None and time.is_open else None
-    due = [at for at in (time.valid_until, notice_at, inputs.timestamps.skip_until) if at is not None and at > now]
+    schedule, now = inputs.schedule, inputs.now
+    candidates = [schedule.valid_until, inputs.timestamps.skip_until]
+    if schedule.is_open and schedule.change is not None:
+        candidates.append(schedule.change.at - _CLOSING_NOTICE)
+    requeue_times = [at for at in candidates if at is not None and at > now]
     if outcome.requeue_at is not None:
-        due.append(outcome.requeue_at)
-    return Result(requeue_after=max(0.0, (min(due) - now).total_seconds()) if due else None)
+        requeue_times.append(outcome.requeue_at)
+    if not requeue_times:
+        return Result()
+    return Result(requeue_after=max(0.0, (min(requeue_times) - now).total_seconds()))
 
 
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
@@ -219,13 +225,16 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         ControllerBuilder(manager, "schedule")
         .for_(ScheduledMachine, namespace=deps.options.schedule_namespace)
         .watches(
-            ScheduledMachine, mappers.schedules_of_same_slot, namespace=deps.options.schedule_namespace, quick=True
+            ScheduledMachine,
+            mappers.schedules_of_same_slot,
+            namespace=deps.options.schedule_namespace,
+            in_informer_thread=True,
         )
-        .watches(Node, mappers.schedules_of_slot, namespace=namespace, quick=True)
-        .watches(NodeClaim, mappers.schedules_of_claim, namespace=namespace, quick=True)
-        .watches(CoreNode, mappers.schedules_of_node, quick=True)
-        .watches(Job, mappers.schedules_of_job, namespace=namespace, quick=True)
-        .watches(NodeReclaim, mappers.schedules_of_reclaim, namespace=namespace, quick=True)
+        .watches(Node, mappers.schedules_of_slot, namespace=namespace, in_informer_thread=True)
+        .watches(NodeClaim, mappers.schedules_of_claim, namespace=namespace, in_informer_thread=True)
+        .watches(CoreNode, mappers.schedules_of_node, in_informer_thread=True)
+        .watches(Job, mappers.schedules_of_job, namespace=namespace, in_informer_thread=True)
+        .watches(NodeReclaim, mappers.schedules_of_reclaim, namespace=namespace, in_informer_thread=True)
         .with_options(workers=deps.options.workers)
         .complete(deps.with_denial_reporting(reconciler, "schedule", schedule_denial_key))
     )

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.controllers import group, job_monitor, observation, power_cycle_test, schedule
+from homelab_autoscaler.controllers import group, job_monitor, observation, power_cycle, schedule
 from homelab_autoscaler.controllers.claim import controller as claim_controller
 from homelab_autoscaler.controllers.dependencies import ControllerDependencies, ControllerOptions
 from homelab_autoscaler.controllers.reclaim import agent as reclaim_agent
@@ -66,7 +66,7 @@ def setup_controllers(manager: Manager, settings: Settings, options: ControllerO
         reclaim_controller.setup(manager, deps)
         reclaim_request.setup(manager, deps)
         reclaim_agent.setup(manager, deps)
-        power_cycle_test.setup(manager, deps)
+        power_cycle.setup(manager, deps)
     return deps
 
 

@@ -28,7 +28,9 @@ def trim_node(node: JsonObject) -> JsonObject:
     if not isinstance(status, dict):
         return node
     kept = {key: value for key, value in status.items() if key in _USED_STATUS_FIELDS}
-    info, conditions, addresses = (status.get(key) for key in ("nodeInfo", "conditions", "addresses"))
+    info = status.get("nodeInfo")
+    conditions = status.get("conditions")
+    addresses = status.get("addresses")
     if isinstance(info, dict):
         kept["nodeInfo"] = {key: value for key, value in info.items() if key in _USED_NODE_INFO_FIELDS}
     if isinstance(conditions, list):

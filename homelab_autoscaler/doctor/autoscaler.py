@@ -42,7 +42,7 @@ def _flag_problems(state: DoctorState, flag_values: dict[str, list[str]]) -> Ite
         for entry in group.status.conditions:
             if entry.type == GroupCondition.AUTOSCALER_CONNECTED and entry.status == "False":
                 yield f"pool {group.name}: {entry.message}"
-    if flag_values.get("cloud-provider", [""])[-1] != "externalgrpc":
+    if _last_value(flag_values, "cloud-provider") != "externalgrpc":
         yield "--cloud-provider is not externalgrpc: it does not ask this manager for machines"
     if missing_taints := describe_missing_startup_taints(flag_values, state.groups):
         yield missing_taints
@@ -53,19 +53,29 @@ def _flag_problems(state: DoctorState, flag_values: dict[str, list[str]]) -> Ite
             f"--max-node-provision-time={allowed.total_seconds():.0f}s gives a boot up that may still come: set at "
             f"least {needed.total_seconds():.0f}s"
         )
+    yield from _unready_count_problems(state, flag_values)
+
+
+def _unready_count_problems(state: DoctorState, flag_values: dict[str, list[str]]) -> Iterator[str]:
+    """Check that powered-off machines which keep their Node object cannot make the cluster look unhealthy."""
     slots_keeping_node = [
         slot.name
         for group in state.groups
         for slot in state.slots
         if slot.group == group.name and slot.keeps_node(group)
     ]
-    configured = annotation_values.read_count(flag_values.get("ok-total-unready-count", [""])[-1])
+    configured = annotation_values.read_count(_last_value(flag_values, "ok-total-unready-count"))
     limit = _DEFAULT_UNREADY_COUNT if configured is None else configured
     if len(slots_keeping_node) > limit:
         yield (
             f"{len(slots_keeping_node)} machines keep their Node object while they are off, and more than {limit} "
             f"unready nodes stop it: set --ok-total-unready-count={len(slots_keeping_node) + _DEFAULT_UNREADY_COUNT}"
         )
+
+
+def _last_value(flag_values: dict[str, list[str]], flag: str) -> str:
+    """Return the value of a flag, or "" if it is not set. If a flag is repeated, its last value counts."""
+    return flag_values.get(flag, [""])[-1]
 
 
 def _duration_flag(flag_values: dict[str, list[str]], flag: str, default: timedelta) -> timedelta:

@@ -8,58 +8,72 @@ from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.crd import definitions
-from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding, ok_finding, problem_finding
+from homelab_autoscaler.doctor.finding import (
+    DoctorCheck,
+    Finding,
+    ok_finding,
+    problem_finding,
+    skipped_finding,
+)
 from homelab_autoscaler.views.snapshot import is_unreconciled
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from homelab_api.core import Lease
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.doctor.state import DoctorState
+    from homelab_autoscaler.doctor.state import CrdWithSchemas, DoctorState
 
 _APPLY_CRDS_HINT: Final = "apply `homelab-autoscaler manifests crds` with `kubectl apply --server-side -f -`"
 _EXPIRY_WARNING: Final = timedelta(days=14)
 _MAX_SKEW_SECONDS: Final = 5.0
 _WEBHOOK_DENIAL_TEXT: Final = "belongs to the manager"
+"""Part of the message with which the webhook rejects a slot that uses one of the operator's Secrets."""
+_MAX_LISTED_FIELDS: Final = 3
 
 
 def check_crds(state: DoctorState) -> Iterator[Finding]:
     """Check that all CRDs are installed and contain every field of this version."""
     if state.crds is None:
-        yield Finding(DoctorCheck.KINDS, CheckOutcome.SKIPPED, "this user may not read CustomResourceDefinitions")
+        yield skipped_finding(DoctorCheck.CRDS, "this user may not read CustomResourceDefinitions")
         return
-    has_problem = False
+    problems = []
     for expected in definitions():
         name = expected["metadata"]["name"]
-        installed = state.crds.get(name)
-        if installed is None:
-            has_problem = True
-            yield problem_finding(DoctorCheck.KINDS, f"the cluster does not know it: {_APPLY_CRDS_HINT}", name)
-            continue
-        (version,) = expected["spec"]["versions"]
-        served = next((entry.schema_ for entry in installed.spec.versions if entry.name == version["name"]), None)
-        missing = sorted(_field_paths(version["schema"]) - _field_paths(served or {}))
-        if missing:
-            has_problem = True
-            yield problem_finding(
-                DoctorCheck.KINDS,
-                f"the cluster has an older version, which drops {', '.join(missing[:3])}"
-                f"{f' and {len(missing) - 3} more' if len(missing) > 3 else ''}: {_APPLY_CRDS_HINT}",
-                name,
-            )
-    if not has_problem:
-        yield ok_finding(DoctorCheck.KINDS, "the cluster knows every kind with every field of this version")
+        problem = _crd_problem(expected, state.crds.get(name))
+        if problem:
+            problems.append(problem_finding(DoctorCheck.CRDS, f"{problem}: {_APPLY_CRDS_HINT}", name))
+    yield from problems
+    if not problems:
+        yield ok_finding(DoctorCheck.CRDS, "the cluster knows every kind with every field of this version")
 
 
-def _field_paths(schema: JsonObject, path: str = "") -> frozenset[str]:
-    """Return the paths of all fields in a schema."""
+def _crd_problem(expected: JsonObject, installed: CrdWithSchemas | None) -> str | None:
+    """Return what is wrong with an installed CRD, or None if it has all expected fields."""
+    if installed is None:
+        return "the cluster does not know it"
+    (version,) = expected["spec"]["versions"]
+    installed_schema = next((entry.schema_ for entry in installed.spec.versions if entry.name == version["name"]), None)
+    missing = sorted(_field_paths(version["schema"]) - _field_paths(installed_schema or {}))
+    if not missing:
+        return None
+    listed = ", ".join(missing[:_MAX_LISTED_FIELDS])
+    if len(missing) > _MAX_LISTED_FIELDS:
+        listed += f" and {len(missing) - _MAX_LISTED_FIELDS} more"
+    return f"the cluster has an older version, which drops {listed}"
+
+
+def _field_paths(schema: JsonObject, path: str = "") -> set[str]:
+    """Return the paths of all fields in a schema, for example `spec.volumes[].name`."""
     root = schema.get("openAPIV3Schema", schema)
     paths: set[str] = set()
-    for name, node in (root.get("properties") or {}).items():
+    for name, field_schema in (root.get("properties") or {}).items():
         field_path = f"{path}.{name}".lstrip(".")
-        paths |= {field_path, *_field_paths(node, field_path)}
+        paths |= {field_path, *_field_paths(field_schema, field_path)}
     items = root.get("items")
-    return frozenset(paths | (_field_paths(items, f"{path}[]") if isinstance(items, dict) else frozenset()))
+    if isinstance(items, dict):
+        paths |= _field_paths(items, f"{path}[]")
+    return paths
 
 
 def check_manager(state: DoctorState) -> Iterator[Finding]:
@@ -74,14 +88,10 @@ def check_manager(state: DoctorState) -> Iterator[Finding]:
     lease = state.leader
     if lease is None:
         text = f"there is no Lease of a manager in namespace {state.target.own_namespace}, or this user may not read it"
-        yield Finding(DoctorCheck.MANAGER, CheckOutcome.SKIPPED, f"{text}; --own-namespace names another one")
+        yield skipped_finding(DoctorCheck.MANAGER, f"{text}; --own-namespace names another one")
         return
-    renewed, lease_seconds = lease.spec.renew_time, lease.spec.lease_duration_seconds or 0
-    if (
-        not lease.spec.holder_identity
-        or renewed is None
-        or state.at > renewed + timedelta(seconds=lease_seconds + _MAX_SKEW_SECONDS)
-    ):
+    if not _is_held(lease, state.at):
+        renewed = lease.spec.renew_time
         renewed_text = f"{renewed:%Y-%m-%d %H:%M:%S} UTC" if renewed else "never"
         yield problem_finding(
             DoctorCheck.MANAGER, f"no manager leads; the last renewed its Lease {renewed_text}: look at its pods"
@@ -90,25 +100,32 @@ def check_manager(state: DoctorState) -> Iterator[Finding]:
         yield ok_finding(DoctorCheck.MANAGER, f"{lease.spec.holder_identity} leads")
 
 
+def _is_held(lease: Lease, now: datetime) -> bool:
+    """Return whether the Lease has a holder and has not expired."""
+    if not lease.spec.holder_identity or lease.spec.renew_time is None:
+        return False
+    lease_seconds = lease.spec.lease_duration_seconds or 0
+    return now <= lease.spec.renew_time + timedelta(seconds=lease_seconds + _MAX_SKEW_SECONDS)
+
+
 def check_webhook(state: DoctorState) -> Iterator[Finding]:
-    """Check that the validating webhook rejected the invalid test slot."""
+    """Check that the validating webhook rejected the invalid slot that `read_doctor_state` sent as a dry run."""
     if _WEBHOOK_DENIAL_TEXT in state.webhook_denial:
-        yield ok_finding(DoctorCheck.ADMISSION, "answers, and refuses what it should")
+        yield ok_finding(DoctorCheck.WEBHOOK, "answers, and refuses what it should")
     elif not state.webhook_denial:
         yield problem_finding(
-            DoctorCheck.ADMISSION,
+            DoctorCheck.WEBHOOK,
             "a slot that names a Secret of the manager would be taken: admission is not installed. Apply "
             "config/webhook, or start the manager with --webhook-address",
         )
-    elif "webhook" in state.webhook_denial:
+    elif "webhook" in state.webhook_denial:  # The API server reports "failed calling webhook".
         yield problem_finding(
-            DoctorCheck.ADMISSION,
+            DoctorCheck.WEBHOOK,
             f"is installed and does not answer, so that no slot can be written: {state.webhook_denial}",
         )
     else:
-        yield Finding(
-            DoctorCheck.ADMISSION,
-            CheckOutcome.SKIPPED,
+        yield skipped_finding(
+            DoctorCheck.WEBHOOK,
             f"the trial was refused before admission: {state.webhook_denial}",
         )
 
@@ -116,15 +133,10 @@ def check_webhook(state: DoctorState) -> Iterator[Finding]:
 def check_certificates(state: DoctorState) -> Iterator[Finding]:
     """Check that the webhook's CA certificate exists and does not expire soon."""
     if state.webhook is None:
-        yield Finding(
-            DoctorCheck.CERTIFICATES, CheckOutcome.SKIPPED, "there is no webhook configuration that could be read"
-        )
+        yield skipped_finding(DoctorCheck.CERTIFICATES, "there is no webhook configuration that could be read")
         return
-    expiries = [
-        expiry
-        for entry in state.webhook.webhooks
-        if (expiry := _earliest_expiry(entry.get("clientConfig", {}).get("caBundle", ""))) is not None
-    ]
+    bundles = [webhook.get("clientConfig", {}).get("caBundle", "") for webhook in state.webhook.webhooks]
+    expiries = [expiry for expiry in map(_earliest_expiry, bundles) if expiry is not None]
     if not expiries:
         yield problem_finding(
             DoctorCheck.CERTIFICATES, "the webhook configuration has no authority: is a manager running?"

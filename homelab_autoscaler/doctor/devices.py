@@ -9,7 +9,14 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding, ok_finding, problem_finding
+from homelab_autoscaler.doctor.finding import (
+    CheckOutcome,
+    DoctorCheck,
+    Finding,
+    ok_finding,
+    problem_finding,
+    skipped_finding,
+)
 from homelab_autoscaler.lifecycle.jobs.command import wake_on_lan_mac
 from homelab_autoscaler.lifecycle.power_status.condition import NOT_QUERIED_MESSAGE
 
@@ -19,7 +26,7 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.doctor.state import DoctorState
 
-_MAC_IN_PROBE_RESULT: Final = re.compile(r"has the card ((?:[0-9a-f]{2}:){5}[0-9a-f]{2})")
+_MAC_IN_PROBE_RESULT: Final = re.compile(r"has the card (?P<mac>(?:[0-9a-f]{2}:){5}[0-9a-f]{2})")
 
 
 def check_devices(state: DoctorState) -> Iterator[Finding]:
@@ -36,12 +43,12 @@ def check_devices(state: DoctorState) -> Iterator[Finding]:
             yield problem_finding(DoctorCheck.DEVICES, text, f"node.infra/{slot.name}")
         elif condition is None or condition.message == NOT_QUERIED_MESSAGE:
             not_probed.append(slot.name)
-        elif condition.reason == "NotAsked":
+        elif condition.reason == "NotAsked":  # The probe Job failed before it reached the device.
             has_problem = True
             yield problem_finding(DoctorCheck.DEVICES, condition.message, f"node.infra/{slot.name}")
     if not_probed:
         text = f"not asked yet: {', '.join(not_probed)}; --ask-devices has it done now"
-        yield Finding(DoctorCheck.DEVICES, CheckOutcome.SKIPPED, text)
+        yield skipped_finding(DoctorCheck.DEVICES, text)
     elif not has_problem:
         yield ok_finding(DoctorCheck.DEVICES, "every device that a slot names could be asked, or there is none")
 
@@ -49,14 +56,17 @@ def check_devices(state: DoctorState) -> Iterator[Finding]:
 def check_mac_addresses(slots: Sequence[Node], probe_results: Mapping[str, str]) -> Iterator[Finding]:
     """Check that each slot's Wake-on-LAN MAC address matches the one that the probe found."""
     if not slots:
-        yield Finding(DoctorCheck.CARDS, CheckOutcome.SKIPPED, "no slot has power.startup.wakeOnLan")
+        yield skipped_finding(DoctorCheck.MAC_ADDRESSES, "no slot has power.startup.wakeOnLan")
     for slot in slots:
-        about, mac_match = f"node.infra/{slot.name}", _MAC_IN_PROBE_RESULT.search(probe_results[slot.name])
+        about = f"node.infra/{slot.name}"
+        mac_match = _MAC_IN_PROBE_RESULT.search(probe_results[slot.name])
         if mac_match is None:
-            yield Finding(DoctorCheck.CARDS, CheckOutcome.SKIPPED, probe_results[slot.name] or "no answer came", about)
-        elif mac_match[1] == wake_on_lan_mac(slot):
-            yield Finding(DoctorCheck.CARDS, CheckOutcome.OK, f"its machine has the card {mac_match[1]}", about)
-        else:
-            yield problem_finding(
-                DoctorCheck.CARDS, f'set power.startup.wakeOnLan.mac to "{mac_match[1]}": its machine has that', about
+            yield skipped_finding(DoctorCheck.MAC_ADDRESSES, probe_results[slot.name] or "no answer came", about)
+        elif mac_match["mac"] == wake_on_lan_mac(slot):
+            yield Finding(
+                DoctorCheck.MAC_ADDRESSES, CheckOutcome.OK, f"its machine has the card {mac_match['mac']}", about
             )
+        else:
+            mac = mac_match["mac"]
+            text = f'set power.startup.wakeOnLan.mac to "{mac}": its machine has that'
+            yield problem_finding(DoctorCheck.MAC_ADDRESSES, text, about)

@@ -9,17 +9,17 @@ from enum import StrEnum
 class DoctorCheck(StrEnum):
     """The name of a check. Scripts may depend on these values, so do not change them."""
 
-    KINDS = "Kinds"
+    CRDS = "Kinds"
     MANAGER = "Manager"
-    ADMISSION = "Admission"
+    WEBHOOK = "Admission"
     CERTIFICATES = "Certificates"
     CLOCKS = "Clocks"
     NODE_NAMES = "NodeNames"
     STRAY_NODES = "StrayNodes"
-    JOB_PLACE = "JobPlace"
+    JOB_PLACEMENT = "JobPlace"
     BOOT_TIME = "BootTime"
     DEVICES = "Devices"
-    CARDS = "Cards"
+    MAC_ADDRESSES = "Cards"
     CONDITIONS = "Conditions"
     AUTOSCALER = "Autoscaler"
 
@@ -58,3 +58,8 @@ def problem_finding(check: DoctorCheck, text: str, about: str = "") -> Finding:
 def ok_finding(check: DoctorCheck, text: str) -> Finding:
     """Return a finding that reports success."""
     return Finding(check, CheckOutcome.OK, text)
+
+
+def skipped_finding(check: DoctorCheck, text: str, about: str = "") -> Finding:
+    """Return a finding that reports why a check could not run."""
+    return Finding(check, CheckOutcome.SKIPPED, text, about)

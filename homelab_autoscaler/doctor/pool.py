@@ -6,7 +6,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.polarity import Severity
+from homelab_api.conditions import Severity
 from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, SlotCondition
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding, ok_finding, problem_finding
 from homelab_autoscaler.settings import Settings
@@ -70,10 +70,11 @@ def check_job_placement(state: DoctorState) -> Iterator[Finding]:
         if names.LABEL_GROUP not in node.metadata.labels and node.name not in referenced and _can_run_jobs(node)
     ]
     if eligible_nodes:
-        yield ok_finding(DoctorCheck.JOB_PLACE, f"power Jobs can run on {', '.join(sorted(eligible_nodes)[:3])}")
+        examples = ", ".join(sorted(eligible_nodes)[:3])
+        yield ok_finding(DoctorCheck.JOB_PLACEMENT, f"power Jobs can run on {examples}")
     else:
         yield problem_finding(
-            DoctorCheck.JOB_PLACE,
+            DoctorCheck.JOB_PLACEMENT,
             "power Jobs have nowhere to run: every node is a machine of a pool, not Ready, or tainted. Keep one node "
             "outside the pools; a control plane will do",
         )
@@ -93,7 +94,8 @@ def check_boot_times(state: DoctorState) -> Iterator[Finding]:
     """Check for boots that took more than half of their timeout. A slower boot could fail."""
     slow = False
     for claim in state.claims:
-        requested_at, ready_at = claim.spec.requested_at, claim.status.ready_at
+        requested_at = claim.spec.requested_at
+        ready_at = claim.status.ready_at
         timeout = claim.spec.max_node_provision_time or timedelta(seconds=Settings().boot_budget)
         if requested_at is None or ready_at is None or ready_at - requested_at <= timeout / 2:
             continue
@@ -110,18 +112,20 @@ def check_boot_times(state: DoctorState) -> Iterator[Finding]:
 
 def check_conditions(state: DoctorState) -> Iterator[Finding]:
     """Report the conditions that are problems. Informational conditions are listed, but do not fail the check."""
-    # Skip finished claims. Their slots report any problem that remains.
-    claims = [claim for claim in state.claims if claim.active or claim.committed]
+    # Skip finished claims, unless their machine may still be on (`committed`).
+    # Their slots report any problem that remains.
+    claims = [claim for claim in state.claims if claim.holds_machine]
     healthy = True
-    for kind, types, objects in (
+    for kind, condition_types, objects in (
         ("group", GroupCondition, state.groups),
         ("node.infra", SlotCondition, state.slots),
         ("nodeclaim", ClaimCondition, claims),
     ):
         for obj in objects:
             for entry in obj.status.conditions:
-                severity = types.severity(entry)
-                text, about = f"{entry.type}: {entry.message or entry.reason}", f"{kind}/{obj.name}"
+                severity = condition_types.severity(entry)
+                text = f"{entry.type}: {entry.message or entry.reason}"
+                about = f"{kind}/{obj.name}"
                 if severity is Severity.PROBLEM:
                     healthy = False
                     yield problem_finding(DoctorCheck.CONDITIONS, text, about)

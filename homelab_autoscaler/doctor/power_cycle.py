@@ -13,11 +13,11 @@ from homelab_api.control_plane import control_plane_marker
 from homelab_api.core import Pod
 from homelab_api.v2alpha1 import ClaimPhase, Node, NodeClaim
 from homelab_autoscaler.claim.availability import ObstacleKind, find_obstacles
+from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
 from homelab_autoscaler.runtime import ApiError, NotFoundError
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
-from homelab_autoscaler.slot.power_cycle_test import RESTORABLE_CALLS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -33,7 +33,12 @@ def restorable_claim(slot_state: AvailabilityInput) -> NodeClaim | None:
     """Return the slot's ready claim if the operator can re-create it after the test, or None."""
     ready = (claim for claim in slot_state.claims if claim.wants_machine and claim.phase is ClaimPhase.READY)
     return next(
-        (claim for claim in ready if claim.spec.call in RESTORABLE_CALLS and claim.spec.expires_at is None), None
+        (
+            claim
+            for claim in ready
+            if source_of(claim).restored_after_power_cycle_test and claim.spec.expires_at is None
+        ),
+        None,
     )
 
 
@@ -42,17 +47,13 @@ def power_cycle_blockers(
 ) -> Iterator[str]:
     """Yield the reasons why the machine cannot be tested now, simplest first.
 
-    A paused or exhausted slot may be tested, because that is how a user finds out whether it works again.
+    A slot that is paused or exhausted (too many failed boots) may be tested, because that is how a user finds out
+    whether it works again.
     """
-    ignored_causes = {
-        ObstacleKind.PAUSED,
-        ObstacleKind.EXHAUSTED,
-        *(
-            (ObstacleKind.CLAIMED, ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING)
-            if restorable_claim(slot_state)
-            else ()
-        ),
-    }
+    ignored_causes = {ObstacleKind.PAUSED, ObstacleKind.EXHAUSTED}
+    if restorable_claim(slot_state):
+        # The test powers this machine off first, and the operator restores its claim afterwards.
+        ignored_causes |= {ObstacleKind.CLAIMED, ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING}
     yield from (
         blocker.message for blocker in find_obstacles(slot_state, now, settings) if blocker.kind not in ignored_causes
     )
@@ -134,9 +135,14 @@ def shutdown_steps(
     return [PowerCycleStep(title, max(0.0, (at - released_at).total_seconds())) for title, at in milestones if at]
 
 
-def _job_completion_time(claim: NodeClaim, jobs: Sequence[Job], kind: str) -> datetime | None:
+def _job_completion_time(claim: NodeClaim, jobs: Sequence[Job], wanted_type: str) -> datetime | None:
     return next(
-        (job.status.completion_time for job in jobs if job_type(job) == kind and is_requested_by(job, claim.uid)), None
+        (
+            job.status.completion_time
+            for job in jobs
+            if job_type(job) == wanted_type and is_requested_by(job, claim.uid)
+        ),
+        None,
     )
 
 
@@ -148,7 +154,8 @@ def recommendations(
         yield f"its meter showed {measured:g} W: set spec.watts.{field} of its slot to {measured:.0f}"
     if not steps:
         return
-    boot_seconds, limit = steps[-1].seconds, boot_timeout.total_seconds()
+    boot_seconds = steps[-1].seconds
+    limit = boot_timeout.total_seconds()
     if boot_seconds > limit * _SLOW_BOOT_FRACTION:
         yield (
             f"it took {boot_seconds:.0f} s of the {limit:.0f} s that a boot has: set maxNodeProvisionTime of its Group "

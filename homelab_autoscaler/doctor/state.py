@@ -18,7 +18,7 @@ from homelab_api.meta import JsonObject, KubeModel, KubeObject, ResourceInfo
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, NotFoundError
-from homelab_autoscaler.runtime.certs.model import ValidatingWebhookConfiguration
+from homelab_autoscaler.runtime.certs.serving import ValidatingWebhookConfiguration
 from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME
 
 if TYPE_CHECKING:
@@ -50,7 +50,6 @@ class CrdWithSchemas(KubeObject):
     spec: CrdSpec = Field(default_factory=CrdSpec)
 
 
-T = TypeVar("T", bound=KubeObject)
 R = TypeVar("R")
 
 _MIN_TIME: Final = datetime.min.replace(tzinfo=UTC)
@@ -115,7 +114,6 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
     now = clock.now()
     crds = _read_if_permitted(lambda: client.list(CrdWithSchemas).items)
     leases = _read_if_permitted(lambda: client.list(Lease, _NODE_LEASE_NAMESPACE).items)
-    autoscaler = target.autoscaler
     return DoctorState(
         target=target,
         groups=groups,
@@ -129,10 +127,15 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         webhook=_read_if_available(lambda: client.get(ValidatingWebhookConfiguration, WEBHOOK_CONFIGURATION_NAME)),
         leader=_read_if_available(lambda: client.get(Lease, LEADER_LEASE, target.own_namespace)),
         leases=None if leases is None else {lease.name: lease for lease in leases},
-        autoscaler=_read_if_available(lambda: client.get(Deployment, autoscaler[1], autoscaler[0]))
-        if autoscaler
-        else None,
+        autoscaler=_read_autoscaler(client, target),
     )
+
+
+def _read_autoscaler(client: Client, target: DoctorTarget) -> Deployment | None:
+    if target.autoscaler is None:
+        return None
+    namespace, name = target.autoscaler
+    return _read_if_available(lambda: client.get(Deployment, name, namespace))
 
 
 def _read_if_permitted(read: Callable[[], R]) -> R | None:

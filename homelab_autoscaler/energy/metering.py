@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Cache, Leadership
 
+_JOULES_PER_WATT_HOUR: Final = 3600
 _MIN_OPERATOR_OUTAGE: Final = timedelta(minutes=2)
 """A shorter period without a leader is a restart or a handover and is not recorded."""
 
@@ -58,7 +59,7 @@ class Metering:
         slot, tariff = snapshot.slot, pool_tariff(snapshot.group)
         return EnergyObservation(
             at=snapshot.now,
-            state=_power_draw(snapshot),
+            state=_energy_state(snapshot),
             tariff=tariff,
             zone=zone_or_utc(tariff.time_zone),
             leader_since=self._leadership.since,
@@ -84,9 +85,13 @@ class Metering:
 
         These are the periods in the Group's status, plus the gap before this leader started if it is not recorded yet.
         """
-        recorded, start, until = manager_absences(group), self._leadership.vacant_since, self._leadership.since
+        recorded = manager_absences(group)
+        start, until = self._leadership.vacant_since, self._leadership.since
+        if start is None:
+            return recorded
         group_created_at = group.metadata.creation_timestamp if group else None
-        if start is None or until - max(start, group_created_at or start) < _MIN_OPERATOR_OUTAGE:
+        unmanaged_time = until - max(start, group_created_at or start)
+        if unmanaged_time < _MIN_OPERATOR_OUTAGE:
             return recorded
         latest = ManagerOutage(start=start.replace(microsecond=0), until=until.replace(microsecond=0))
         return recorded if latest in recorded else [*recorded, latest][-MAX_MANAGER_OUTAGES:]
@@ -99,9 +104,11 @@ class Metering:
         if not slot.spec.may_have_meter or slot.status.energy is None:
             return None
         since = slot.status.energy.without_days().open.start
-        jobs_by_end = {
-            end: job for job in jobs if job.succeeded and job_type(job) == wanted_type and (end := job_ended_at(job))
-        }
+        jobs_by_end: dict[datetime, Job] = {}
+        for job in jobs:
+            ended_at = job_ended_at(job) if job.succeeded and job_type(job) == wanted_type else None
+            if ended_at is not None:
+                jobs_by_end[ended_at] = job
         if not jobs_by_end or max(jobs_by_end) < since:
             return None
         job = jobs_by_end[max(jobs_by_end)]
@@ -111,10 +118,10 @@ class Metering:
             except ApiError:
                 return None
         watt_hours = MeterReading.from_message(self._pods.driver_message(job)).watt_hours
-        return None if watt_hours is None else round(watt_hours * 3600)
+        return None if watt_hours is None else round(watt_hours * _JOULES_PER_WATT_HOUR)
 
 
-def _power_draw(snapshot: SlotSnapshot) -> EnergyState:
+def _energy_state(snapshot: SlotSnapshot) -> EnergyState:
     phase = derive(snapshot.decision_input())
     if phase is SlotPhase.RECLAIMED:
         return EnergyState.UNKNOWN
@@ -125,17 +132,19 @@ def _power_draw(snapshot: SlotSnapshot) -> EnergyState:
         snapshot.is_kubelet_running or any(map(snapshot.claim_needs_shutdown, started_claims))
     ):
         return EnergyState.ON  # The previous claim's startup still counts after a new claim is created.
+    if power_unknown_since(snapshot.slot):
+        return EnergyState.UNKNOWN
+    if _last_end_reason(snapshot) is Reason.ABANDONED and not snapshot.is_proven_off:
+        return EnergyState.UNKNOWN  # A user gave up on the shutdown, so the machine may still be on.
+    return EnergyState.OFF
+
+
+def _last_end_reason(snapshot: SlotSnapshot) -> Reason | None:
+    """Return the reason with which the slot's latest finished claim ended, or None."""
+    if snapshot.owning_claim is not None and not snapshot.owning_claim.active:
+        return snapshot.owning_claim.status.reason
     last_claim = snapshot.slot.status.last_claim
-    last_reason = (
-        snapshot.owning_claim.status.reason
-        if snapshot.owning_claim is not None and not snapshot.owning_claim.active
-        else last_claim and last_claim.reason
-    )
-    return (
-        EnergyState.UNKNOWN
-        if power_unknown_since(snapshot.slot) or (last_reason is Reason.ABANDONED and not snapshot.is_proven_off)
-        else EnergyState.OFF
-    )
+    return last_claim.reason if last_claim else None
 
 
 def _power_requested_at(snapshot: SlotSnapshot) -> datetime | None:
@@ -143,5 +152,7 @@ def _power_requested_at(snapshot: SlotSnapshot) -> datetime | None:
     claim = snapshot.owning_claim
     if claim is None:
         return None
+    if claim.status.power_requested_at is not None:
+        return claim.status.power_requested_at
     job = next((job for job in snapshot.jobs if job.name == claim.status.job_name and not job.suspended), None)
-    return claim.status.power_requested_at or (job_timeout_start(job, snapshot.now) if job else None)
+    return job_timeout_start(job, snapshot.now) if job else None

@@ -86,7 +86,6 @@ def agent_policy() -> list[JsonObject]:
     """Return the policy and binding that restrict an agent to three annotations on its own node."""
     token_nodes = f"request.userInfo.extra['{_TOKEN_NODE_NAME}']"
     allowed_keys = ", ".join(f"'{key}'" for key in AGENT_ANNOTATIONS)
-    annotations = "has({0}.metadata.annotations) ? {0}.metadata.annotations : {{}}"
     spec = {
         "failurePolicy": "Fail",
         "matchConstraints": {
@@ -109,8 +108,8 @@ def agent_policy() -> list[JsonObject]:
                 ),
             },
             {"name": "ours", "expression": f"[{allowed_keys}]"},
-            {"name": "before", "expression": annotations.format("oldObject")},
-            {"name": "after", "expression": annotations.format("object")},
+            {"name": "before", "expression": _annotations_cel("oldObject")},
+            {"name": "after", "expression": _annotations_cel("object")},
         ],
         "validations": [
             _validation("request.operation == 'UPDATE'", "an agent only changes its node"),
@@ -154,7 +153,9 @@ def agent_daemon_set(image: str = IMAGE, *, older_kernels: bool = False) -> Json
             events. Without events, the agent polls all processes four times a second.
     """
     user = 0 if older_kernels else _NONROOT_UID
-    capabilities = {"drop": ["ALL"], **({"add": ["NET_ADMIN"]} if older_kernels else {})}
+    capabilities = {"drop": ["ALL"]}
+    if older_kernels:
+        capabilities["add"] = ["NET_ADMIN"]
     container = {
         "name": "agent",
         "image": image,
@@ -228,6 +229,11 @@ def _validation(expression: str, message: str) -> JsonObject:
     return {"expression": expression, "message": message, "reason": "Forbidden"}
 
 
+def _annotations_cel(obj: str) -> str:
+    """Return a CEL expression for the annotations of `object` or `oldObject`, or an empty map if there are none."""
+    return f"has({obj}.metadata.annotations) ? {obj}.metadata.annotations : {{}}"
+
+
 def _is_unchanged_cel(path: str) -> str:
     """Return a CEL expression that is true if an optional field is unchanged."""
     new, old = f"object.{path}", f"oldObject.{path}"
@@ -235,9 +241,11 @@ def _is_unchanged_cel(path: str) -> str:
 
 
 _REQUESTED_NODES_TEMPLATE: Final = (
-    f'{{{{range .items}}}}{{{{if exists .metadata "annotations" "{names.ANNOTATION_RECLAIM_REQUESTED}"}}}}'
-    "{{.metadata.name}} {{end}}{{end}}"
+    '{{range .items}}{{if exists .metadata "annotations" "'
+    + names.ANNOTATION_RECLAIM_REQUESTED
+    + '"}}{{.metadata.name}} {{end}}{{end}}'
 )
+"""A Go template for kubectl that prints the names of the nodes with a reclaim request."""
 
 
 def agent_teardown_script(*, with_requests: bool = False) -> Iterator[str]:

@@ -70,11 +70,15 @@ def migrate_object(old: JsonObject, namespace: str = "") -> MigrationResult:
     metadata = _migrate_metadata(_get_mapping(old, "metadata"), notes)
     notes.append(_set_namespace(metadata, namespace))
     spec = _get_mapping(old, "spec")
-    new = _migrate_slot_spec(spec, metadata, notes) if kind == "Node" else _migrate_group_spec(spec, metadata, notes)
+    if kind == "Node":
+        api_version = Node.resource.api_version
+        new_spec = _migrate_slot_spec(spec, metadata, notes)
+    else:
+        api_version = Group.resource.api_version
+        new_spec = _migrate_group_spec(spec, metadata, notes)
     if old.get("status"):
         notes.append("status is left out: it is observed anew")
-    api_version = (Node if kind == "Node" else Group).resource.api_version
-    body = {"apiVersion": api_version, "kind": kind, "metadata": metadata, "spec": new}
+    body = {"apiVersion": api_version, "kind": kind, "metadata": metadata, "spec": new_spec}
     return MigrationResult(body, tuple(notes))
 
 
@@ -82,11 +86,10 @@ def _migrate_metadata(old: JsonObject, notes: list[str]) -> JsonObject:
     if not isinstance(old.get("name"), str) or not old["name"]:
         raise ValueError("metadata.name is missing")
     metadata = {key: value for key, value in old.items() if key not in _SERVER_SET_METADATA}
-    notes.extend(
-        f"metadata.{key} is left out: what v1alpha1 put there would never be taken off again"
-        for key in ("finalizers", "ownerReferences")
-        if metadata.pop(key, None)
-    )
+    for key in ("finalizers", "ownerReferences"):
+        removed = metadata.pop(key, None)
+        if removed:
+            notes.append(f"metadata.{key} is left out: what v1alpha1 put there would never be taken off again")
     for key in ("annotations", "labels"):
         if key in metadata:
             metadata[key] = dict(_get_mapping(metadata, key))
@@ -104,8 +107,10 @@ def _set_namespace(metadata: JsonObject, namespace: str) -> str:
     old_namespace = metadata.get("namespace")
     if namespace:
         metadata["namespace"] = namespace
-        moved = f': it was "{old_namespace}", and Secrets and ConfigMaps that it names have to be there too'
-        return f'metadata.namespace is "{namespace}"{moved if old_namespace not in {None, namespace} else ""}'
+        note = f'metadata.namespace is "{namespace}"'
+        if old_namespace not in {None, namespace}:
+            note += f': it was "{old_namespace}", and Secrets and ConfigMaps that it names have to be there too'
+        return note
     if old_namespace:
         return (
             f'metadata.namespace "{old_namespace}" is kept: a manager has to serve it (its flag --namespace), or give '
@@ -122,10 +127,12 @@ def _migrate_slot_spec(old: JsonObject, metadata: JsonObject, notes: list[str]) 
     notes.extend(_power_state_note(field, old[field], metadata["name"]) for field in power_fields if field in old)
     labels = metadata.setdefault("labels", {})
     group = labels.pop(_OLD_GROUP_LABEL, None)
-    if group is not None and labels.setdefault(names.LABEL_GROUP, group) == group:
-        notes.append(f'label "{_OLD_GROUP_LABEL}" is now "{names.LABEL_GROUP}"')
-    elif group is not None:
-        notes.append(f'label "{_OLD_GROUP_LABEL}: {group}" is left out: "{names.LABEL_GROUP}" says otherwise')
+    if group is not None:
+        labels.setdefault(names.LABEL_GROUP, group)
+        if labels[names.LABEL_GROUP] == group:
+            notes.append(f'label "{_OLD_GROUP_LABEL}" is now "{names.LABEL_GROUP}"')
+        else:
+            notes.append(f'label "{_OLD_GROUP_LABEL}: {group}" is left out: "{names.LABEL_GROUP}" says otherwise')
     if names.LABEL_GROUP not in labels:
         notes.append(f'no label says which pool it belongs to: set "{names.LABEL_GROUP}" to the name of a Group')
     new = _keep_known_fields(old, SlotSpec, "spec", notes, ignore=power_fields)
@@ -149,12 +156,11 @@ def _power_state_note(field: str, value: object, name: str) -> str:
 def _migrate_pod_spec(old: JsonObject, path: str, notes: list[str]) -> JsonObject:
     new = _keep_known_fields(old, MinimalPodSpec, path, notes)
     if "volumes" in new:
-        new["volumes"] = [
-            _keep_known_fields(
-                _require_mapping(entry, f"{path}.volumes[{index}]"), Volume, f"{path}.volumes[{index}]", notes
-            )
-            for index, entry in enumerate(new["volumes"])
-        ]
+        volumes = []
+        for index, volume in enumerate(new["volumes"]):
+            volume_path = f"{path}.volumes[{index}]"
+            volumes.append(_keep_known_fields(_require_mapping(volume, volume_path), Volume, volume_path, notes))
+        new["volumes"] = volumes
     if "serviceAccount" in new:
         notes.append(
             f'{path}.serviceAccount "{new["serviceAccount"]}" is kept: its token is mounted only if the manager is '
@@ -232,6 +238,7 @@ _DRIVER_PATTERNS: Final = {
 }
 """For each built-in driver, a pattern for scripts that it could replace. The first match is suggested."""
 _SLEEP_COMMAND: Final = re.compile(r"\bsleep +(\d{1,9})(m?)\b")
+"""Matches `sleep 30` and `sleep 5m`. The groups are the number and the optional unit."""
 
 
 def script_notes(pod: JsonObject) -> Iterator[str]:
@@ -249,35 +256,39 @@ def script_notes(pod: JsonObject) -> Iterator[str]:
     if driver is not None:
         yield f"`power.{driver}` of the slot may do what this script does: see docs/power"
     yield "it runs as user 65532 and never as root, without capabilities, whatever the image says"
-    hit = _NEEDS_ROOT.search(script)
-    if hit:
-        yield f'"{hit.group().strip()}" needs root or a right that the pod does not have: prepare the image instead'
-    hit = _USES_PING.search(script)
-    if hit:
+    match = _NEEDS_ROOT.search(script)
+    if match:
+        yield f'"{match.group().strip()}" needs root or a right that the pod does not have: prepare the image instead'
+    if _USES_PING.search(script):
         yield '"ping" needs a raw socket in many images, and there is none: ask a port or the machine\'s BMC instead'
-    hit = _NEEDS_HOME.search(script)
-    if hit:
+    match = _NEEDS_HOME.search(script)
+    if match:
         yield (
-            f'"{hit.group().strip()}" looks for a home directory, and user 65532 has none that it can write: set the '
+            f'"{match.group().strip()}" looks for a home directory, and user 65532 has none that it can write: set the '
             "variable HOME to /tmp, and give ssh its files by options (-o UserKnownHostsFile=/tmp/known_hosts, -i PATH)"
         )
     if pod.get("timeoutSeconds") is None:
-        sleep_seconds = sum(int(number) * (60 if minutes else 1) for number, minutes in _SLEEP_COMMAND.findall(script))
+        sleep_seconds = _total_sleep_seconds(script)
         sleep_note = (
             f", and it sleeps for {sleep_seconds} s at least" if sleep_seconds >= _DEFAULT_TIMEOUT_SECONDS else ""
         )
         yield f"it is ended after {_DEFAULT_TIMEOUT_SECONDS} s{sleep_note}: set timeoutSeconds if it may take longer"
-    hit = _USES_API_SERVER.search(script)
-    if hit and not pod.get("serviceAccount"):
+    match = _USES_API_SERVER.search(script)
+    if match and not pod.get("serviceAccount"):
         yield (
-            f'"{hit.group().strip()}" has to log in to the API server, and the pod gets no token: set '
+            f'"{match.group().strip()}" has to log in to the API server, and the pod gets no token: set '
             "serviceAccount, and start the manager with --allowed-service-account for that account"
         )
-    elif hit:
+    elif match:
         yield (
-            f'"{hit.group().strip()}" logs in as "{pod["serviceAccount"]}", whose token ends with the time that the '
+            f'"{match.group().strip()}" logs in as "{pod["serviceAccount"]}", whose token ends with the time that the '
             "script has"
         )
+
+
+def _total_sleep_seconds(script: str) -> int:
+    seconds_per_unit = {"": 1, "m": 60}
+    return sum(int(number) * seconds_per_unit[unit] for number, unit in _SLEEP_COMMAND.findall(script))
 
 
 def _as_list(value: object) -> list[object]:

@@ -11,11 +11,11 @@ from enum import StrEnum
 from typing import Final
 
 from homelab_api import names
-from homelab_api.fivespot import v1alpha1 as machines
-from homelab_autoscaler.schedule.five_spot import FIVE_SPOT_LEASE as ORIGINAL_LEASE
+from homelab_api.fivespot import v1alpha1 as fivespot
+from homelab_autoscaler.schedule.five_spot import FIVE_SPOT_LEASE
 
 _INFRA_GROUP: Final = names.GROUP
-_SCHEDULE_GROUP: Final = machines.GROUP
+_SCHEDULE_GROUP: Final = fivespot.GROUP
 _COORDINATION: Final = "coordination.k8s.io"
 
 LEADER_LEASE: Final = "homelab-autoscaler"
@@ -158,7 +158,7 @@ MANAGER_PERMISSIONS: Final = (
         "leases",
         ("list",),
         "detect whether the upstream finos/5-spot controller is running",
-        (ORIGINAL_LEASE,),
+        (FIVE_SPOT_LEASE,),
     ),
     Permission(
         PermissionScope.CLUSTER, "", "pods", ("delete", "list"), "drain timeout; leftover pods of finished Jobs"

@@ -108,7 +108,8 @@ def _group_manifest(nodes: Sequence[CoreNode], name: str, namespace: str) -> Jso
     """Return the Group. Its template has the smallest node's resources, so that pods fit on any machine."""
     node_resources = [valid_quantities(node.status.allocatable or node.status.capacity) for node in nodes]
     capacity = {
-        name: min((resources.get(name, "0") for resources in node_resources), key=parse_quantity) for name in _RESOURCES
+        resource: min((quantities.get(resource, "0") for quantities in node_resources), key=parse_quantity)
+        for resource in _RESOURCES
     }
     return {
         "apiVersion": Group.resource.api_version,
@@ -131,6 +132,8 @@ def _slot_manifest(node: CoreNode, group: str, namespace: str, driver: str) -> J
     }
 
 
-def _slot_name(node: str) -> str:
+def _slot_name(node_name: str) -> str:
     """Return the node name, truncated if necessary. Claim and Job names are derived from the slot name."""
-    return node if len(node) <= _MAX_SLOT_NAME_LENGTH else node[:_MAX_SLOT_NAME_LENGTH].rstrip("-.")
+    if len(node_name) <= _MAX_SLOT_NAME_LENGTH:
+        return node_name
+    return node_name[:_MAX_SLOT_NAME_LENGTH].rstrip("-.")

@@ -1,4 +1,8 @@
-"""Builds RBAC roles and bindings from the lists of permissions."""
+"""Builds RBAC roles and bindings from lists of permissions.
+
+The lists for the operator and the agent are in `permissions.py`. The list for the optional bundled Cluster Autoscaler
+is in this module.
+"""
 
 from __future__ import annotations
 
@@ -6,12 +10,12 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_autoscaler.install.autoscaler import AUTOSCALER, AUTOSCALER_PERMISSIONS, READ_AUTOSCALER_FLAGS
 from homelab_autoscaler.install.permissions import (
     AGENT_PERMISSIONS,
     CLUSTER_API_PERMISSIONS,
     MANAGER_PERMISSIONS,
     WEB_UI_PERMISSIONS,
+    Permission,
     PermissionScope,
 )
 
@@ -19,9 +23,10 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.install.permissions import Permission
 
 _RBAC_GROUP: Final = "rbac.authorization.k8s.io"
+_CLUSTER_WIDE: Final = None
+"""Pass this as the namespace to get a ClusterRole instead of a Role."""
 MANAGER: Final = "homelab-autoscaler"
 """The name of the operator's ServiceAccount and the prefix of its role names."""
 POOLS_NAMESPACE: Final = "homelab-pools"
@@ -30,6 +35,61 @@ AGENT: Final = "reclaim-agent"
 """The name of the agent's ServiceAccount and DaemonSet."""
 AGENT_LABELS: Final = {"app.kubernetes.io/name": MANAGER, "app.kubernetes.io/component": AGENT}
 """The labels on all of the agent's objects."""
+
+AUTOSCALER: Final = "homelab-cluster-autoscaler"
+"""The bundled Cluster Autoscaler's Deployment, ServiceAccount, roles and Lease. Distinct from the upstream name."""
+FIRST_MINOR_VERSION: Final = {"volumeattachments": 32, "deviceclasses": 35, "resourceclaims": 35, "resourceslices": 35}
+"""Resources that only newer Cluster Autoscaler releases read, with the first minor version that does."""
+
+_AUTOSCALER_WATCHED_RESOURCES: Final = {
+    "": ("namespaces", "persistentvolumeclaims", "persistentvolumes", "pods", "replicationcontrollers", "services"),
+    "apps": ("daemonsets", "replicasets", "statefulsets"),
+    "batch": ("jobs",),
+    "policy": ("poddisruptionbudgets",),
+    "storage.k8s.io": ("csidrivers", "csinodes", "csistoragecapacities", "storageclasses", "volumeattachments"),
+    "resource.k8s.io": ("deviceclasses", "resourceclaims", "resourceslices"),
+}
+"""The resources that the scheduler uses, by API group.
+
+Cluster Autoscaler syncs an informer for each of them before its first loop. If one permission is missing, it appears
+healthy but never scales.
+"""
+
+AUTOSCALER_PERMISSIONS: Final = (
+    *(
+        Permission(
+            PermissionScope.CLUSTER,
+            group,
+            resource,
+            ("get", "list", "watch"),
+            "simulate scheduling and check whether pods can move",
+        )
+        for group, resources in _AUTOSCALER_WATCHED_RESOURCES.items()
+        for resource in resources
+    ),
+    Permission(PermissionScope.CLUSTER, "", "nodes", ("get", "list", "update", "watch"), "taint nodes for scale-down"),
+    Permission(PermissionScope.CLUSTER, "", "pods/eviction", ("create",), "drain"),
+    Permission(PermissionScope.CLUSTER, "", "pods/status", ("update",), "conditions of pending pods"),
+    Permission(PermissionScope.CLUSTER, "", "events", ("create", "patch"), "report whether a pod triggered a scale-up"),
+    Permission(
+        PermissionScope.MANAGER,
+        "",
+        "configmaps",
+        ("create", "list", "watch"),
+        "status; priority expander configuration",
+    ),
+    Permission(
+        PermissionScope.MANAGER, "", "configmaps", ("delete", "get", "update"), "status", ("cluster-autoscaler-status",)
+    ),
+    Permission(PermissionScope.MANAGER, "coordination.k8s.io", "leases", ("create",), "leader election"),
+    Permission(
+        PermissionScope.MANAGER, "coordination.k8s.io", "leases", ("get", "update"), "leader election", (AUTOSCALER,)
+    ),
+)
+READ_AUTOSCALER_FLAGS: Final = Permission(
+    PermissionScope.MANAGER, "apps", "deployments", ("get",), "read the --startup-taint flags", (AUTOSCALER,)
+)
+"""The permission that the operator needs for `--autoscaler`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,21 +110,20 @@ def rbac_rules(permissions: Iterable[Permission]) -> list[JsonObject]:
     grouped: dict[tuple[str, tuple[str, ...], tuple[str, ...]], list[str]] = {}
     for permission in permissions:
         grouped.setdefault((permission.group, permission.verbs, permission.names), []).append(permission.resource)
-    return [
-        {
-            "apiGroups": [group],
-            "resources": resources,
-            **({"resourceNames": list(resource_names)} if resource_names else {}),
-            "verbs": list(verbs),
-        }
-        for (group, verbs, resource_names), resources in grouped.items()
-    ]
+    rules = []
+    for (group, verbs, resource_names), resources in grouped.items():
+        rule: JsonObject = {"apiGroups": [group], "resources": resources}
+        if resource_names:
+            rule["resourceNames"] = list(resource_names)
+        rule["verbs"] = list(verbs)
+        rules.append(rule)
+    return rules
 
 
 def manager_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
     """Return the operator's roles and bindings, except those for the pools' namespace and optional features."""
     return [
-        *_grant_to_manager("manager", _in_scope(PermissionScope.CLUSTER), None, namespaces),
+        *_grant_to_manager("manager", _in_scope(PermissionScope.CLUSTER), _CLUSTER_WIDE, namespaces),
         *_grant_to_manager("manager", _in_scope(PermissionScope.MANAGER), namespaces.manager, namespaces),
         *_grant_to_manager(
             "node-leases", _in_scope(PermissionScope.NODE_LEASES), names.NODE_LEASE_NAMESPACE, namespaces
@@ -80,13 +139,13 @@ def pool_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
 
 def cluster_api_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
     """Return the ClusterRole and binding for managing Cluster API machines."""
-    return _grant_to_manager("cluster-api", CLUSTER_API_PERMISSIONS, None, namespaces)
+    return _grant_to_manager("cluster-api", CLUSTER_API_PERMISSIONS, _CLUSTER_WIDE, namespaces)
 
 
 def web_ui_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
     """Return the roles and bindings for a web UI that listens on a non-loopback address."""
     return [
-        *_grant_to_manager("page", _in_scope(PermissionScope.CLUSTER, WEB_UI_PERMISSIONS), None, namespaces),
+        *_grant_to_manager("page", _in_scope(PermissionScope.CLUSTER, WEB_UI_PERMISSIONS), _CLUSTER_WIDE, namespaces),
         *_grant_to_manager(
             "page", _in_scope(PermissionScope.MANAGER, WEB_UI_PERMISSIONS), namespaces.manager, namespaces
         ),
@@ -95,9 +154,10 @@ def web_ui_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
 
 def agent_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
     """Return the agent's roles and bindings, and those of the operator in the agents' namespace."""
-    name, subject = f"{MANAGER}-{AGENT}", _service_account_subject(AGENT, names.AGENT_NAMESPACE)
+    name = f"{MANAGER}-{AGENT}"
+    subject = _service_account_subject(AGENT, names.AGENT_NAMESPACE)
     objects = [
-        *_role_and_binding(name, _in_scope(PermissionScope.CLUSTER, AGENT_PERMISSIONS), None, subject),
+        *_role_and_binding(name, _in_scope(PermissionScope.CLUSTER, AGENT_PERMISSIONS), _CLUSTER_WIDE, subject),
         *_role_and_binding(name, _in_scope(PermissionScope.AGENTS, AGENT_PERMISSIONS), names.AGENT_NAMESPACE, subject),
         # Nodes are cluster-scoped, so their events are stored in the `default` namespace.
         *_role_and_binding(name, _in_scope(PermissionScope.NODE_EVENTS, AGENT_PERMISSIONS), "default", subject),
@@ -114,7 +174,9 @@ def autoscaler_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
     """Return Cluster Autoscaler's roles and bindings, and the role that lets the operator read its flags."""
     subject = _service_account_subject(AUTOSCALER, namespaces.manager)
     return [
-        *_role_and_binding(AUTOSCALER, _in_scope(PermissionScope.CLUSTER, AUTOSCALER_PERMISSIONS), None, subject),
+        *_role_and_binding(
+            AUTOSCALER, _in_scope(PermissionScope.CLUSTER, AUTOSCALER_PERMISSIONS), _CLUSTER_WIDE, subject
+        ),
         *_role_and_binding(
             AUTOSCALER, _in_scope(PermissionScope.MANAGER, AUTOSCALER_PERMISSIONS), namespaces.manager, subject
         ),

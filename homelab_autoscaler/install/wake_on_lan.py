@@ -42,17 +42,22 @@ _ADMISSION_API_VERSION: Final = "admissionregistration.k8s.io/v1"
 _LABELS: Final = {"app.kubernetes.io/name": MANAGER}
 _JOB_CONTROLLER_USERS: Final = ("system:serviceaccount:kube-system:job-controller", "system:kube-controller-manager")
 """The users that create the pods of Jobs. The second applies if controllers have no separate ServiceAccounts."""
-_HOST_NETWORK: Final = "has({0}.hostNetwork) && {0}.hostNetwork"
 _SPEC_CHANGED: Final = {
     "name": "its-spec-is-new",
     "expression": "request.operation != 'UPDATE' || object.spec != oldObject.spec",
 }
 """Skips updates that change only metadata. Label and finalizer changes must succeed for any pod."""
 _ALLOWED_VOLUMES: Final = (
-    *("configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "persistentVolumeClaim", "projected", "secret"),
+    "configMap",
+    "csi",
+    "downwardAPI",
+    "emptyDir",
+    "ephemeral",
+    "persistentVolumeClaim",
+    "projected",
+    "secret",
 )
 _APP_ARMOR_PREFIX: Final = "container.apparmor.security.beta.kubernetes.io/"
-_CEL_EMPTY_STRING: Final = "''"
 
 
 def wake_on_lan_objects(install: InstallNamespaces, namespaces: Sequence[str] = (POOLS_NAMESPACE,)) -> list[JsonObject]:
@@ -121,20 +126,22 @@ def wake_on_lan_policies(
 
 def _restricted_validations() -> JsonObject:
     """Return the validations for the Pod Security `restricted` profile, except for `hostNetwork`."""
-    optional = "has({0}) ? {0} : {1}"
-    has_kind = " || ".join(f"has(v.{kind})" for kind in _ALLOWED_VOLUMES)
+    is_allowed_volume = " || ".join(f"has(v.{volume_type})" for volume_type in _ALLOWED_VOLUMES)
     hooks = ("lifecycle", "livenessProbe", "readinessProbe", "startupProbe")
+    has_no_hooks = " && ".join(f"!has(c.{hook})" for hook in hooks)
+    # `pod` is the pod's securityContext, `each` lists that of each container, and `all` lists both.
     variables = {
         "containers": (
             "object.spec.containers"
-            f" + ({optional.format('object.spec.initContainers', '[]')})"
-            f" + ({optional.format('object.spec.ephemeralContainers', '[]')})"
+            f" + ({_or_default('object.spec.initContainers', '[]')})"
+            f" + ({_or_default('object.spec.ephemeralContainers', '[]')})"
         ),
-        "pod": optional.format("object.spec.securityContext", "{}"),
-        "each": f"variables.containers.map(c, {optional.format('c.securityContext', '{}')})",
+        "pod": _or_default("object.spec.securityContext", "{}"),
+        "each": f"variables.containers.map(c, {_or_default('c.securityContext', '{}')})",
         "all": "variables.each + [variables.pod]",
-        "annotations": optional.format("object.metadata.annotations", "{}"),
+        "annotations": _or_default("object.metadata.annotations", "{}"),
     }
+    # Each key is the requirement as the error message states it, and each value is its CEL expression.
     rules = {
         "no hostPID and no hostIPC": (
             "!(has(object.spec.hostPID) && object.spec.hostPID) && !(has(object.spec.hostIPC) && object.spec.hostIPC)"
@@ -169,14 +176,12 @@ def _restricted_validations() -> JsonObject:
             "!s.windowsOptions.hostProcess)"
         ),
         f"no volumes but {', '.join(_ALLOWED_VOLUMES)}": (
-            f"!has(object.spec.volumes) || object.spec.volumes.all(v, {has_kind})"
+            f"!has(object.spec.volumes) || object.spec.volumes.all(v, {is_allowed_volume})"
         ),
         "no hostPort": (
             "variables.containers.all(c, !has(c.ports) || c.ports.all(p, !has(p.hostPort) || p.hostPort == 0))"
         ),
-        "no probes and no lifecycle hooks": (
-            f"variables.containers.all(c, {' && '.join(f'!has(c.{hook})' for hook in hooks)})"
-        ),
+        "no probes and no lifecycle hooks": f"variables.containers.all(c, {has_no_hooks})",
     }
     return {
         "variables": _variables(variables),
@@ -189,18 +194,20 @@ def _restricted_validations() -> JsonObject:
 
 def _wake_pod_validations() -> JsonObject:
     """Return the validations that limit a `hostNetwork` pod to running the Wake-on-LAN driver."""
-    power_request = f"object.metadata.annotations['{names.ANNOTATION_POWER_ORDER}']"
+    power_request = f"object.metadata.annotations['{names.ANNOTATION_POWER_REQUEST}']"
     job_types = [names.JOB_TYPE_STARTUP, names.JOB_TYPE_PROBE]
     commands = [list(COMMAND), list(PROBE_COMMAND)]
+    # `order` is the annotation with the power driver's instructions, as JSON.
     variables = {
         "container": "object.spec.containers[0]",
         "order": (
-            f"has(object.metadata.annotations) && '{names.ANNOTATION_POWER_ORDER}' in object.metadata.annotations"
-            f" ? {power_request} : {_CEL_EMPTY_STRING}"
+            f"has(object.metadata.annotations) && '{names.ANNOTATION_POWER_REQUEST}' in object.metadata.annotations"
+            f" ? {power_request} : ''"
         ),
         "env": "has(variables.container.env) ? variables.container.env : []",
         "volumes": "has(object.spec.volumes) ? object.spec.volumes : []",
     }
+    # Each key is the requirement as the error message states it, and each value is its CEL expression.
     rules = {
         "nobody changes it": "request.operation == 'CREATE'",
         "it comes from a startup Job, or from a probe": (
@@ -260,8 +267,13 @@ def _job_creator_validation(install: InstallNamespaces) -> JsonObject:
     )
 
 
+def _or_default(field: str, default: str) -> str:
+    """Return a CEL expression for an optional field."""
+    return f"has({field}) ? {field} : {default}"
+
+
 def _uses_host_network(spec: str) -> JsonObject:
-    return {"name": "in-the-network-of-its-node", "expression": _HOST_NETWORK.format(spec)}
+    return {"name": "in-the-network-of-its-node", "expression": f"has({spec}.hostNetwork) && {spec}.hostNetwork"}
 
 
 def _match_resources(group: str, resources: list[str], operations: Sequence[str] = ("CREATE", "UPDATE")) -> JsonObject:
@@ -279,16 +291,14 @@ def _policy_and_binding(
 ) -> list[JsonObject]:
     """Return a policy and its binding. The binding selects the namespaces by their immutable name label."""
     name_requirement = {"key": "kubernetes.io/metadata.name", "operator": "In", "values": list(namespaces)}
-    match_resources = {
-        "namespaceSelector": {"matchExpressions": [name_requirement]},
-        **({"objectSelector": selector} if selector else {}),
-    }
-    binding: JsonObject = {
-        "policyName": name,
-        **({"paramRef": parameters} if parameters else {}),
-        "matchResources": match_resources,
-        "validationActions": ["Deny"],
-    }
+    match_resources: JsonObject = {"namespaceSelector": {"matchExpressions": [name_requirement]}}
+    if selector:
+        match_resources["objectSelector"] = selector
+    binding: JsonObject = {"policyName": name}
+    if parameters:
+        binding["paramRef"] = parameters
+    binding["matchResources"] = match_resources
+    binding["validationActions"] = ["Deny"]
     metadata = {"name": name, "labels": _LABELS}
     return [
         {"apiVersion": _ADMISSION_API_VERSION, "kind": "ValidatingAdmissionPolicy", "metadata": metadata, "spec": spec},

@@ -1,9 +1,13 @@
 """Rebuilds the operator's slot annotations when they are corrupted or removed.
 
-Treating a corrupted annotation as empty would be unsafe. The shutdown sequence number would restart and reuse Job
-names, the shutdown record would lose earlier attempts, and a typo in the return grace period would power off a machine
-in front of its owner. Each annotation gets the safest value that other objects support, with a message that shows the
-old value.
+Treating a corrupted annotation as empty would be unsafe:
+
+- The shutdown sequence number, which is part of each shutdown Job's name, would restart and reuse names.
+- The shutdown record, which limits how often a power-off is tried, would lose earlier attempts.
+- The return grace period, which keeps a machine on after a reclaim ends, would be over. The machine would be powered
+  off in front of its owner.
+
+Each annotation gets the safest value that other objects support, with a message that shows the old value.
 
 Two annotations are never repaired. An unparsable lock is respected until it expires, and an unparsable pending shutdown
 counts as pending.
@@ -26,11 +30,12 @@ from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.job_identity import identify_job, job_type
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
     from datetime import datetime
 
     from homelab_api.core import Job
     from homelab_api.meta import Condition
-    from homelab_api.v2alpha1 import Node
+    from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
@@ -75,24 +80,35 @@ def _repair_sequence(snapshot: SlotSnapshot) -> AnnotationRepair | None:
     raw = snapshot.slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_SEQ)
     job_names = [snapshot.shutdown_record.job_name, *(claim.status.shutdown_job_name for claim in snapshot.claims)]
     job_names += [job.name for job in _shutdown_jobs(snapshot)]
-    highest_used = max(
-        (number for name in job_names if (number := _sequence_from_job_name(snapshot.slot, name))), default=0
-    )
+    highest_used = _highest_sequence(snapshot.slot, job_names)
     parsed = annotation_values.read_count(raw)
     if parsed is not None and highest_used <= parsed < MAX_SHUTDOWN_SEQUENCE:
         return None
-    if raw is None and not highest_used:
-        return None
-    problem = "is missing" if raw is None else f'says "{sanitize_message(raw, _MAX_QUOTED_LENGTH)}"'
+    if raw is None and highest_used == 0:
+        return None  # The slot has never been shut down.
+    problem = _describe_value(raw)
     message = f"annotation {names.ANNOTATION_SHUTDOWN_SEQ} {problem}: shutdown Jobs are counted on from {highest_used}"
     return AnnotationRepair(names.ANNOTATION_SHUTDOWN_SEQ, str(highest_used), message)
 
 
+def _highest_sequence(slot: Node, job_names: Iterable[str]) -> int:
+    """Return the highest sequence number in these Job names, or 0 if none is a shutdown Job of the slot."""
+    return max((_sequence_from_job_name(slot, name) for name in job_names), default=0)
+
+
 def _sequence_from_job_name(slot: Node, name: str) -> int:
     """Return the sequence number in the name of one of the slot's shutdown Jobs, or 0 for any other name."""
-    number = annotation_values.read_count(name.rpartition("-")[2]) if name else None
-    matches = number is not None and number < MAX_SHUTDOWN_SEQUENCE and shutdown_job_name(slot, number) == name
-    return number if number is not None and matches else 0
+    _, _, suffix = name.rpartition("-")
+    number = annotation_values.read_count(suffix)
+    if number is None or number >= MAX_SHUTDOWN_SEQUENCE:
+        return 0
+    return number if shutdown_job_name(slot, number) == name else 0
+
+
+def _describe_value(raw: str | None) -> str:
+    if raw is None:
+        return "is missing"
+    return f'says "{sanitize_message(raw, _MAX_QUOTED_LENGTH)}"'
 
 
 def _repair_shutdown_record(snapshot: SlotSnapshot, settings: Settings) -> AnnotationRepair | None:
@@ -100,22 +116,20 @@ def _repair_shutdown_record(snapshot: SlotSnapshot, settings: Settings) -> Annot
 
     The record is written with the first sequence number and never removed, so a slot with a number must have one.
     """
-    raw = snapshot.slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_LEDGER)
+    raw = snapshot.slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_RECORD)
     jobs = sorted(_shutdown_jobs(snapshot), key=lambda job: (job.metadata.creation_timestamp or snapshot.now, job.name))
-    has_sequence = shutdown_sequence(snapshot.slot) or any(
-        _sequence_from_job_name(snapshot.slot, job.name) for job in jobs
-    )
-    if raw is None and not has_sequence:
-        return None
+    highest_used = _highest_sequence(snapshot.slot, (job.name for job in jobs))
+    if raw is None and shutdown_sequence(snapshot.slot) == 0 and highest_used == 0:
+        return None  # The slot has never been shut down.
     if raw is not None and ShutdownRecord.parse(raw) is not None:
         return None
-    problem = "is missing" if raw is None else f'says "{sanitize_message(raw, _MAX_QUOTED_LENGTH)}"'
+    problem = _describe_value(raw)
     message = (
-        f"annotation {names.ANNOTATION_SHUTDOWN_LEDGER} {problem}: attempts and pauses are counted on from the "
+        f"annotation {names.ANNOTATION_SHUTDOWN_RECORD} {problem}: attempts and pauses are counted on from the "
         f"{len(jobs)} shutdown Jobs that are there"
     )
     return AnnotationRepair(
-        names.ANNOTATION_SHUTDOWN_LEDGER, _record_from_jobs(jobs, snapshot, settings).serialize(), message
+        names.ANNOTATION_SHUTDOWN_RECORD, _record_from_jobs(jobs, snapshot, settings).serialize(), message
     )
 
 
@@ -124,7 +138,7 @@ def _record_from_jobs(jobs: list[Job], snapshot: SlotSnapshot, settings: Setting
 
     Each Job counts as one shutdown. The record is in progress only if the latest Job is unfinished. Processing a
     finished Job again could clear a pending shutdown that is newer than that Job. If the Job with the latest sequence
-    number is missing, its end time is unknown, so the settle time starts now.
+    number is missing, its end time is unknown. It is taken to be now, so that the machine gets the full time to go off.
     """
     window_start = snapshot.now - timedelta(seconds=settings.flapping_window)
     creation_times = [job.metadata.creation_timestamp or snapshot.now for job in jobs]
@@ -134,6 +148,7 @@ def _record_from_jobs(jobs: list[Job], snapshot: SlotSnapshot, settings: Setting
         attempts=len(claimless_jobs),
     )
     if claimless_jobs:
+        # Attempts for a claim are counted on that claim, so the record counts only the others.
         last_at = claimless_jobs[-1].metadata.creation_timestamp or snapshot.now
         record = replace(record, last_attempt_at=last_at, counted_job=claimless_jobs[-1].name)
     if jobs:
@@ -146,11 +161,9 @@ def _record_from_jobs(jobs: list[Job], snapshot: SlotSnapshot, settings: Setting
             phase=ShutdownPhase.IDLE if latest.finished else ShutdownPhase.IN_PROGRESS,
             ended_at=_finished_at(latest),
         )
-    if (
-        shutdown_sequence(snapshot.slot)
-        > max((_sequence_from_job_name(snapshot.slot, job.name) for job in jobs), default=0)
-        and not record.in_progress
-    ):
+    highest_existing = _highest_sequence(snapshot.slot, (job.name for job in jobs))
+    latest_job_is_missing = shutdown_sequence(snapshot.slot) > highest_existing
+    if latest_job_is_missing and not record.in_progress:
         record = replace(record, ended_at=_truncate_to_second(snapshot.now))
     return record
 
@@ -190,17 +203,20 @@ def _truncate_to_second(at: datetime) -> datetime:
 
 
 def invalid_abandon_condition(snapshot: SlotSnapshot) -> Condition | None:
-    """Return a condition if an `abandon` annotation matches no slot or claim UID and so has no effect."""
+    """Return a condition if an `abandon` annotation has no effect.
+
+    With this annotation, a user lets the deletion of a slot or claim finish although the machine may still be on. Its
+    value must be the UID of the slot or of one of its claims.
+    """
     valid_uids = {snapshot.slot.uid, *(claim.uid for claim in snapshot.claims)}
-    objects = [(f"slot {snapshot.slot.name}", snapshot.slot.uid, snapshot.slot.metadata.annotations)]
-    objects += [(f"claim {claim.name}", claim.uid, claim.metadata.annotations) for claim in snapshot.claims]
-    for description, uid, values in objects:
-        raw = values.get(names.ANNOTATION_ABANDON)
+    objects: list[tuple[str, Node | NodeClaim]] = [("slot", snapshot.slot)]
+    objects += [("claim", claim) for claim in snapshot.claims]
+    for noun, obj in objects:
+        raw = obj.metadata.annotations.get(names.ANNOTATION_ABANDON)
         if raw is not None and raw not in valid_uids:
             message = (
-                f"annotation {names.ANNOTATION_ABANDON} of {description} says "
-                f'"{sanitize_message(raw, _MAX_QUOTED_LENGTH)}", which is the uid of neither its slot nor its claim, '
-                f"so nothing is given up: write {uid}, or remove it"
+                f"annotation {names.ANNOTATION_ABANDON} of {noun} {obj.name} {_describe_value(raw)}, which is the uid "
+                f"of neither its slot nor its claim, so nothing is given up: write {obj.uid}, or remove it"
             )
             return new_condition(SlotCondition.ANNOTATION_UNREADABLE, True, "AbandonNamesNobody", message)
     return None

@@ -48,6 +48,8 @@ _WARMUP_SECONDS: Final = 60.0
 _GLOBAL_EXPIRY_SECONDS: Final = 90.0
 """A denial without a slot, such as a watch, expires if it does not recur this long after its retry time."""
 _MAX_MESSAGE_LENGTH: Final = 600
+_MAX_BACKOFF_DOUBLINGS: Final = 20
+"""Keeps the exponent small, however often a request is denied."""
 _KINDS_WITHOUT_STABLE_NAME: Final = frozenset({Job})
 """Kinds that get a new name for each attempt. Their denials are tracked regardless of the name."""
 
@@ -71,6 +73,16 @@ class _RequestKey(NamedTuple):
     name: str
     dry_run: bool
     namespace: str = ""
+
+
+POD_CONTROLLER: Final = "slot"
+"""The controller that owns pod denials, because it decides whether a lifecycle Job is still needed."""
+_CREATE_POD: Final = _RequestKey("create", Pod.resource.kind, subresource="", name="of a Job", dry_run=False)
+"""Stands for the Job controller's request to create the pod of a lifecycle Job."""
+_UNSUSPEND_JOB: Final = _RequestKey(
+    "patch", f"{Job.resource.kind}.{Job.resource.group}", subresource="", name="", dry_run=False
+)
+_WEBHOOK_UNREACHABLE: Final = "WebhookUnreachable"
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,6 +118,8 @@ class ApiDenial:
 
 
 class _Reconcile(NamedTuple):
+    """The reconcile that is running in this thread, and the requests that were denied during it."""
+
     slot_key: SlotKey
     controller: str
     denied: set[_RequestKey]
@@ -149,14 +163,13 @@ class ApiDenials:
             return
         if reconcile is not None:
             reconcile.denied.add(key)
-        description = (
-            f"{request.verb} {request.kind.resource.kind}{'/' + request.subresource if request.subresource else ''}"
-        )
+        subresource = f"/{request.subresource}" if request.subresource else ""
+        description = f"{request.verb} {request.kind.resource.kind}{subresource} {request.name}".rstrip()
         controller = "" if reconcile is None else reconcile.controller
         self._record_denial(
             slot_key,
             key,
-            description=f"{description} {request.name}".rstrip(),
+            description=description,
             reason=denial_reason(error),
             message=error.message,
             controller=controller,
@@ -171,20 +184,17 @@ class ApiDenials:
         now = self._clock.now()
 
         def is_resolved(denied_key: _RequestKey, denial: ApiDenial) -> bool:
-            may_be_other_patch = (
-                denial.blocks_jobs
-                and now < denial.retry_at
-                and denied_key.verb == "patch"
-                and denied_key != _UNSUSPEND_JOB
-            )
-            return not may_be_other_patch and denied_key in {key, key._replace(dry_run=True)}
+            is_blocking = denial.blocks_jobs and now < denial.retry_at
+            if is_blocking and denied_key.verb == "patch" and denied_key != _UNSUSPEND_JOB:
+                return False
+            return denied_key in {key, key._replace(dry_run=True)}
 
         self._remove_matching(slot_key, is_resolved)
 
     def observe_watch_error(self, kind: type[KubeObject], error: Exception) -> None:
         """Record a failed list or watch. Register this as an error observer of the cache."""
         if isinstance(error, ApiError) and error.refused and not isinstance(error, InvalidError):
-            key = _RequestKey("watch", kind.resource.kind, "", "", dry_run=False)
+            key = _RequestKey("watch", kind.resource.kind, subresource="", name="", dry_run=False)
             description = f"watch {kind.resource.plural}"
             self._record_denial(
                 GLOBAL_KEY, key, description=description, reason=denial_reason(error), message=error.message
@@ -244,11 +254,10 @@ class ApiDenials:
             previous = denials.get(key)
             count = previous.count + 1 if previous else 1
             blocks_jobs = key in {_CREATE_POD, _UNSUSPEND_JOB} or (previous is not None and previous.blocks_jobs)
-            backoff = (
-                self._max_backoff
-                if blocks_jobs
-                else min(self._max_backoff, self._initial_backoff * 2.0 ** min(count - 1, 20))
-            )
+            doublings = min(count - 1, _MAX_BACKOFF_DOUBLINGS)
+            backoff = min(self._max_backoff, self._initial_backoff * 2.0**doublings)
+            if blocks_jobs:
+                backoff = self._max_backoff
             since = previous.since if previous else now
             denials[key] = ApiDenial(
                 # Each retry uses a new Job. Keep the first description so that it reads as one denial.
@@ -286,17 +295,15 @@ class ApiDenials:
             return
         now = self._clock.now()
         stale_before = now - timedelta(seconds=self._max_backoff)
-        self._remove_matching(
-            reconcile.slot_key,
-            lambda key, denial: (
-                key not in reconcile.denied
-                and (
-                    denial.retry_at <= now
-                    if denial.controller == reconcile.controller
-                    else denial.retry_at <= stale_before
-                )
-            ),
-        )
+
+        def is_obsolete(key: _RequestKey, denial: ApiDenial) -> bool:
+            if key in reconcile.denied:
+                return False
+            if denial.controller == reconcile.controller:
+                return denial.retry_at <= now
+            return denial.retry_at <= stale_before
+
+        self._remove_matching(reconcile.slot_key, is_obsolete)
 
     def for_slot(self, slot_key: SlotKey) -> tuple[ApiDenial, ...]:
         """Return the slot's visible denials, oldest first."""
@@ -325,11 +332,10 @@ class ApiDenials:
         with self._lock:
             denials = list(self._by_slot.get(slot_key, {}).values())
         retry_times = [denial.retry_at for denial in denials if controller in {"", denial.controller}]
-        soonest = min(
-            (retry_at for retry_at in retry_times if retry_at > now),
-            default=now + timedelta(seconds=self._initial_backoff),
-        )
-        return soonest if retry_times else None
+        if not retry_times:
+            return None
+        future_times = [retry_at for retry_at in retry_times if retry_at > now]
+        return min(future_times, default=now + timedelta(seconds=self._initial_backoff))
 
     def jobs_blocked_until(self, slot_key: SlotKey, now: datetime) -> datetime | None:
         """Return until when no lifecycle Job should be created for the slot, or None.
@@ -366,13 +372,6 @@ class DenialContext:
             self._registry.finish_reconcile(self._reconcile)
 
 
-POD_CONTROLLER: Final = "slot"
-"""The controller that owns pod denials, because it decides whether a lifecycle Job is still needed."""
-_CREATE_POD: Final = _RequestKey("create", Pod.resource.kind, "", "of a Job", dry_run=False)
-_UNSUSPEND_JOB: Final = _RequestKey("patch", f"{Job.resource.kind}.{Job.resource.group}", "", "", dry_run=False)
-_WEBHOOK_UNREACHABLE: Final = "WebhookUnreachable"
-
-
 def is_persistent_error(error: ApiError) -> bool:
     """Return whether an immediate retry is pointless: the request was denied or a webhook is unreachable."""
     return error.refused or error.webhook_unreachable
@@ -405,6 +404,6 @@ def _request_key(request: RequestInfo) -> _RequestKey:
     resource = request.kind.resource
     kind = f"{resource.kind}.{resource.group}" if resource.group else resource.kind
     if request.kind in _KINDS_WITHOUT_STABLE_NAME:
-        return _RequestKey(request.verb, kind, request.subresource, "", request.dry_run)
+        return _RequestKey(request.verb, kind, request.subresource, name="", dry_run=request.dry_run)
     name = "" if request.verb == "create" and not request.subresource else request.name
     return _RequestKey(request.verb, kind, request.subresource, name, request.dry_run, request.namespace)

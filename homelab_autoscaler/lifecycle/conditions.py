@@ -18,7 +18,9 @@ if TYPE_CHECKING:
     from datetime import datetime, timedelta
 
     from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.lifecycle.lock import LockHeldError
+    from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.slot.freeze import ActiveFreeze
 
@@ -75,7 +77,7 @@ def lock_window(until: datetime) -> Condition:
 
 
 def predecessor_starting(job_name: str) -> Condition:
-    """Return the condition for a claim that waits for the startup Job of the claim it superseded."""
+    """Return the condition for a claim that waits for the startup Job of the claim that it replaced."""
     message = (
         f"Job {job_name} of the claim before asks the machine to start: if it succeeds, that command serves this one"
     )
@@ -120,6 +122,16 @@ def for_claim(slot_conditions: Iterable[Condition]) -> list[Condition]:
     ]
 
 
+def _is_last_shutdown_current(record: ShutdownRecord, newest_claim: NodeClaim | None, now: datetime) -> bool:
+    """Return whether no claim has followed the recorded shutdown."""
+    if newest_claim is None or record.claim_uid == newest_claim.uid:
+        return True
+    if record.claim_uid:
+        return False  # The shutdown was for an older claim.
+    created_at = newest_claim.metadata.creation_timestamp or now
+    return created_at <= (record.ended_at or now)
+
+
 def last_job_failure(snapshot: SlotSnapshot) -> list[Condition]:
     """Return a `JobFailed` condition if the slot's last Job failed and no claim requests the machine.
 
@@ -133,13 +145,7 @@ def last_job_failure(snapshot: SlotSnapshot) -> list[Condition]:
         default=None,
     )
     record = snapshot.shutdown_record
-    if newest is None or record.claim_uid == newest.uid:
-        is_shutdown_latest = True
-    else:
-        # A shutdown without a claim has no claim UID. Only a claim that was created after it makes it outdated.
-        created_at = newest.metadata.creation_timestamp or snapshot.now
-        is_shutdown_latest = not record.claim_uid and created_at <= (record.ended_at or snapshot.now)
-    if record.last_error and is_shutdown_latest:
+    if record.last_error and _is_last_shutdown_current(record, newest, snapshot.now):
         message = f"a shutdown Job failed: {record.last_error}"
         return [new_condition(SlotCondition.JOB_FAILED, True, events.SHUTDOWN_JOB_FAILED, message)]
     if newest is not None and newest.status.reason in (Reason.STARTUP_JOB_FAILED, Reason.STARTUP_JOB_TIMEOUT):

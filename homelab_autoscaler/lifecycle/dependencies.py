@@ -18,7 +18,7 @@ from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
 from homelab_autoscaler.lifecycle.lock import SlotLocks
 from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
-from homelab_autoscaler.lifecycle.node.identity import MachineIdentifier
+from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
 from homelab_autoscaler.lifecycle.node.patches import NodeWriter
 from homelab_autoscaler.lifecycle.power_status.condition import DeviceCooldown, PowerConditionTracker
 from homelab_autoscaler.lifecycle.shutdown.drain import ShutdownDrainer
@@ -89,7 +89,7 @@ class Dependencies:
 
         # Observations that are kept in memory. A restart loses them, which can delay an operation but is safe.
         self.denials = ApiDenials(clock, settings.retry_interval, settings.idle_resync)
-        client.on_answer(self.denials.observe)
+        client.on_response(self.denials.observe)
         cache.on_failure(self.denials.observe_watch_error)
         self.heartbeats = HeartbeatTracker(client, clock, settings.lease_silence)
         self.pods = JobPodInspector(client, settings)
@@ -98,7 +98,7 @@ class Dependencies:
         self.unlaunched = UnlaunchedStartups()
 
         # Readers.
-        self.identities = MachineIdentifier.from_cache(cache)
+        self.identities = IdentityChecker.from_cache(cache)
         readers = (self.heartbeats, clock, settings.off_settle, self.identities)
         self.snapshots = CachedSnapshotReader(cache, *readers, dry_run=options.dry_run)
         self.uncached_snapshots = UncachedSnapshotReader(client, *readers, dry_run=options.dry_run)

@@ -6,6 +6,7 @@ or Cluster API Machines, or evicting or deleting pods.
 
 from __future__ import annotations
 
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
@@ -32,7 +33,7 @@ _ALLOWED_CORE_WRITES: Final = frozenset(
 )
 """(resource, verb) pairs in the core group, for events and the operator's own certificates."""
 _LEADER_LABEL_PATCH: Final = ("pods", "patch", "")
-"""Needed for the label that routes the Service to the leader. Evicting and deleting pods use other verbs."""
+"""(resource, verb, subresource) for the label that routes the Service to the leader. It cannot evict or delete pods."""
 
 
 def enforce_dry_run(request: RequestInfo) -> None:
@@ -45,13 +46,12 @@ def enforce_dry_run(request: RequestInfo) -> None:
     if request.is_read or resource.group in _ALLOWED_GROUPS:
         return
     is_core = resource.group == ""
-    if is_core and (
-        (resource.plural, request.verb) in _ALLOWED_CORE_WRITES
-        or (resource.plural, request.verb, request.subresource) == _LEADER_LABEL_PATCH
-    ):
+    is_allowed_write = (resource.plural, request.verb) in _ALLOWED_CORE_WRITES
+    is_leader_label_patch = (resource.plural, request.verb, request.subresource) == _LEADER_LABEL_PATCH
+    if is_core and (is_allowed_write or is_leader_label_patch):
         return
     raise ForbiddenError(
         f"this manager only watches (--observe): {request.verb} of {resource.group_resource} {request.name} was not "
         "sent",
-        status=403,
+        status=HTTPStatus.FORBIDDEN.value,
     )

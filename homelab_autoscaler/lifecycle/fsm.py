@@ -1,16 +1,25 @@
 """The node state machine. Its table lists every step of a startup and a shutdown, in order.
 
+| State          | Meaning                                                                        |
+|----------------|--------------------------------------------------------------------------------|
+| `shutdown`     | The machine is off.                                                            |
+| `startingup`   | A power-on command may have been sent, and the claim is not ready yet.         |
+| `ready`        | The machine is on, or may be on. This includes the drain before a shutdown.    |
+| `shuttingdown` | A power-off command may have been sent, and its result is not recorded yet.    |
+
 The state is never stored. Each reconcile derives it from the cluster with `phase.state` and triggers one event. The
-first transition whose source and conditions match runs its `before` callbacks, and then the state changes.
+first transition whose source and conditions match runs its `before` callbacks, and then the state changes. The next
+reconcile derives the state again. For example, it finds `ready` after a failed startup, or after a shutdown Job that
+succeeded without effect, because the machine may be on.
 
 A callback that cannot finish, such as a drain with pods left, raises `RequeueError`. The state then stays the same, and
 a later reconcile runs the callbacks again from the start. Every callback is idempotent, so this also recovers from a
 crash. Only `unsuspend_job` lets a power command leave the cluster.
 
 The slot controller triggers StartNode when a claim requests a machine that is off, and ShutdownNode when a machine is
-on, or may be on, without such a claim. That includes the machine of a failed startup, and retries of a failed shutdown.
-A drain therefore runs in state `ready`. The Job monitor triggers the events that end an operation. Once the kubelet's
-heartbeat has stopped after a shutdown, the claim controller deletes the Node and removes the claim's finalizer.
+on, or may be on, without such a claim. The Job monitor triggers the events that end an operation. A startup ends only
+after the readiness gate, which waits until the Node can accept pods. Once the kubelet's heartbeat has stopped after a
+shutdown, the claim controller deletes the Node and removes the claim's finalizer.
 
 See docs/design/state-machine.md and docs/design/crash-safety.md.
 """
@@ -24,6 +33,7 @@ import structlog
 from transitions import Machine
 
 from homelab_autoscaler import phase
+from homelab_autoscaler.lifecycle.jobs.unsuspend import stop_orphaned_pods
 from homelab_autoscaler.lifecycle.shutdown import launch as shutdown
 from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
 from homelab_autoscaler.lifecycle.startup import launch as startup
@@ -57,6 +67,11 @@ def guards_allow(ctx: TransitionContext) -> bool:
     return ctx.blocked is None
 
 
+def claim_released(ctx: TransitionContext) -> bool:
+    """Return whether the claim was deleted or has ended."""
+    return not ctx.require_claim().wants_machine
+
+
 SHUTDOWN, STARTINGUP = MachineState.SHUTDOWN, MachineState.STARTINGUP
 READY, SHUTTINGDOWN = MachineState.READY, MachineState.SHUTTINGDOWN
 
@@ -67,7 +82,7 @@ TRANSITIONS: Final = (
         Operation.START_NODE, SHUTDOWN, STARTINGUP,
         conditions=(guards_allow, startup.can_take_over),
         before=(
-            startup.stop_orphaned_pods,
+            stop_orphaned_pods,
             startup.reload_claim,
             startup.lock_slot,
             startup.add_claim_finalizer,
@@ -78,7 +93,7 @@ TRANSITIONS: Final = (
         Operation.START_NODE, SHUTDOWN, STARTINGUP,
         conditions=(guards_allow,),
         before=(
-            startup.stop_orphaned_pods,
+            stop_orphaned_pods,
             startup.reload_claim,
             startup.wait_for_node_deletion,
             startup.check_job_name,
@@ -100,6 +115,7 @@ TRANSITIONS: Final = (
     # The claim was released while the Job ran, so the readiness gate was skipped. A shutdown follows.
     Transition(
         EndEvent.JOB_COMPLETED, STARTINGUP, READY,
+        conditions=(claim_released,),
         before=(startup_monitor.unlock,),
     ),
     Transition(
@@ -136,7 +152,7 @@ TRANSITIONS: Final = (
         Operation.SHUTDOWN_NODE, READY, SHUTTINGDOWN,
         conditions=(guards_allow,),
         before=(
-            shutdown.stop_orphaned_pods,
+            stop_orphaned_pods,
             shutdown.check_guards_uncached,
             shutdown.dry_run_job,
             shutdown.lock_slot,

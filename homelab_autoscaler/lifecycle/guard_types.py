@@ -48,7 +48,7 @@ class Blocked:
         effect: What happens to work that has begun.
         condition_type: The slot condition that reports the block. None if it is brief or reported elsewhere.
         warning: The reason of a warning event to publish, or "".
-        extends_deadline: The wait does not count towards the claim's deadline.
+        is_throttled: The startup waits for the boot throttle. That does not count towards the claim's deadline.
     """
 
     reason: str
@@ -57,7 +57,7 @@ class Blocked:
     effect: Effect = Effect.DELAY
     condition_type: str | None = SlotCondition.WAITING
     warning: str = ""
-    extends_deadline: bool = False
+    is_throttled: bool = False
 
     @classmethod
     def from_condition(cls, condition: Condition, until: datetime | None, effect: Effect = Effect.DELAY) -> Blocked:

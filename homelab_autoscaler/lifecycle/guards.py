@@ -141,7 +141,7 @@ def node_renamed(inputs: GuardInput) -> Blocked | None:
 def startup_throttled(inputs: GuardInput) -> Blocked | None:
     """Respect the boot limit of the electrical circuit and the pool's `bootSpacing`."""
     wait = inputs.operator.throttle(inputs.snapshot, inputs.job)
-    return replace(Blocked.from_condition(wait.condition, wait.until), extends_deadline=True) if wait else None
+    return replace(Blocked.from_condition(wait.condition, wait.until), is_throttled=True) if wait else None
 
 
 def adoptable(inputs: GuardInput) -> Blocked | None:
@@ -166,7 +166,7 @@ def never_used(inputs: GuardInput) -> Blocked | None:
 
 
 def _is_new(snapshot: SlotSnapshot) -> bool:
-    return snapshot.never_used and not snapshot.slot.deleting and not snapshot.identity.wrong_machine
+    return snapshot.never_used and not snapshot.slot.deleting and not snapshot.identity.wrong_machine_message
 
 
 def powered_on_by_owner(inputs: GuardInput) -> Blocked | None:
@@ -204,7 +204,7 @@ def never_booted(inputs: GuardInput) -> Blocked | None:
 
 def wrong_machine(inputs: GuardInput) -> Blocked | None:
     """Run no Job while the Node is another slot's machine. A script might use the Node name to reach it."""
-    problem = inputs.snapshot.identity.wrong_machine
+    problem = inputs.snapshot.identity.wrong_machine_message
     if not problem:
         return None
     message = f"{problem}: nothing is drained or switched off by the name of this node. {WRONG_MACHINE_HINT}"

@@ -12,6 +12,7 @@ See docs/design/state-machine.md.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
@@ -111,9 +112,8 @@ class SlotLocks:
         now = self._clock.now()
         if now >= lock.expires_at(now, self._timeout, self._limit):
             return True
-        _, transitions = lock.holder
         same_lease = lock.lease_uid != "" and lock.lease_uid == self._leadership.lease_uid
-        return same_lease and 0 <= transitions < self._leadership.transitions
+        return same_lease and 0 <= lock.holder.lease_transitions < self._leadership.transitions
 
     def record_first_seen(self, slot: Node) -> Node:
         """Record on the slot when a lock without a usable expiry time was first seen.
@@ -165,13 +165,8 @@ class SlotLocks:
         if error is not None:
             raise error
         lock = read_lock(slot)
-        if (
-            lock is not None
-            and not extra_annotations
-            and finalizers is None
-            and self.holds(slot, kind)
-            and not self._needs_renewal(lock)
-        ):
+        is_held_and_fresh = lock is not None and self.holds(slot, kind) and not self._needs_renewal(lock)
+        if is_held_and_fresh and not extra_annotations and finalizers is None:
             return slot
         metadata: dict[str, object] = {
             "resourceVersion": slot.metadata.resource_version,
@@ -232,7 +227,8 @@ class SlotLocks:
             ConflictError: This process did not hold the lock and the slot changed since it was read. Nothing was
                 written.
         """
-        if self.release(slot, annotations) is not slot or not annotations:
+        was_released = self.release(slot, annotations) is not slot
+        if was_released or not annotations:
             return
         try:
             self._annotate(slot, annotations)
@@ -248,10 +244,9 @@ class SlotLocks:
         lock = read_lock(slot)
         if lock is None or not self.can_take(lock):
             return False
-        try:
-            self._annotate(slot, dict.fromkeys(key for key in _LOCK_ANNOTATIONS if key in slot.metadata.annotations))
-        except (ConflictError, NotFoundError):
-            return True
+        removals = {key: None for key in _LOCK_ANNOTATIONS if key in slot.metadata.annotations}
+        with suppress(ConflictError, NotFoundError):
+            self._annotate(slot, removals)
         return True
 
     def _owner_annotations(self) -> dict[str, str | None]:

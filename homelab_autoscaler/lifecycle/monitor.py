@@ -1,7 +1,7 @@
-"""The Job monitor: checks a slot's running operation and triggers the event that ends it.
+"""The Job monitor: checks a slot's running operation and triggers the state machine event that ends it.
 
-The monitor keeps no state. After a restart, the new process takes the same step from the objects in the cluster. See
-docs/design/state-machine.md.
+The monitor keeps no state. It derives the next step from the objects in the cluster, so it continues after a restart.
+See docs/design/state-machine.md.
 """
 
 from __future__ import annotations
@@ -29,19 +29,26 @@ def monitor_operation(deps: Dependencies, namespace: str, name: str) -> datetime
     if snapshot is None or snapshot.is_reclaimed or snapshot.dry_run:
         return None
     claim = snapshot.owning_claim
-    match phase.state(snapshot.decision_input()):
-        case MachineState.SHUTTINGDOWN:
-            return end_or_requeue(deps, snapshot, shutdown_monitor.check(deps, snapshot))
-        case MachineState.STARTINGUP if claim and claim.in_boot_window and not has_duplicate_claims(snapshot.claims):
-            return end_or_requeue(deps, snapshot, startup_monitor.check(deps, snapshot, claim))
-        case _:
-            return None
+    state = phase.state(snapshot.decision_input())
+    if state is MachineState.SHUTTINGDOWN:
+        return end_if_finished(deps, snapshot, shutdown_monitor.check(deps, snapshot))
+    if state is not MachineState.STARTINGUP or has_duplicate_claims(snapshot.claims):
+        return None
+    if claim is None or not claim.in_boot_window:
+        return None  # The claim was released or has ended. The slot controller records the end of its Job.
+    return end_if_finished(deps, snapshot, startup_monitor.check(deps, snapshot, claim))
 
 
-def end_or_requeue(
+def end_if_finished(
     deps: Dependencies, snapshot: SlotSnapshot, result: OperationEnd | datetime | None
 ) -> datetime | None:
-    """Trigger the event if a check found that the operation has ended. Otherwise return its requeue time."""
+    """Act on the result of a check, and return when to requeue.
+
+    Args:
+        deps: The lifecycle's dependencies.
+        snapshot: The snapshot that was checked.
+        result: How the operation ended, or when to check it again, or None if there is nothing to check.
+    """
     if not isinstance(result, OperationEnd):
         return result
     end_operation(deps, snapshot, result)
@@ -53,9 +60,11 @@ def needs_monitor(snapshot: SlotSnapshot) -> bool:
     if snapshot.is_reclaimed or has_duplicate_claims(snapshot.claims):
         return False
     if any(not job.suspended for job in snapshot.unfinished_jobs()):
-        return True
+        return True  # Suspended Jobs do not count. The slot controller resumes or deletes them.
     claim = snapshot.owning_claim
     if claim is None or not claim.wants_machine:
         return False
-    is_starting = snapshot.power is PowerState.ON or snapshot.unrecorded_startup_job is not None
-    return claim.phase is ClaimPhase.BOOTING or (claim.phase is ClaimPhase.PENDING and is_starting)
+    if claim.phase is ClaimPhase.PENDING:
+        # The machine is already on and needs no Job, or the claim's Job has failed and that is not recorded yet.
+        return snapshot.power is PowerState.ON or snapshot.unrecorded_startup_job is not None
+    return claim.phase is ClaimPhase.BOOTING

@@ -2,6 +2,13 @@
 
 The input of the decision table is derived from it. `snapshot_readers` builds snapshots from the informer caches or
 directly from the API server.
+
+Terms that are used below (docs/glossary.md has more):
+
+- A pending shutdown means that the operator may have powered the machine on and has no evidence that it is off again.
+- The shutdown record is a slot annotation with the current shutdown's progress and recent history.
+- In a reclaim, the person who owns a machine takes it out of the cluster. A return ends the reclaim.
+- A claim "wants the machine" while it is active and not being deleted.
 """
 
 from __future__ import annotations
@@ -42,7 +49,7 @@ from homelab_autoscaler.slot.reclaim_request import (
 )
 
 if TYPE_CHECKING:
-    from homelab_api.core import CoreNode, Job
+    from homelab_api.core import CoreNode, Job, NodeCondition
     from homelab_api.fivespot.v1alpha1 import ScheduledMachine
     from homelab_autoscaler.slot.reclaim_request import ReclaimRequest
 
@@ -79,6 +86,13 @@ class SlotSnapshot:
     schedules: tuple[ScheduledMachine, ...] = ()
     dry_run: bool = False
 
+    # The slot, its claims and its pool
+
+    @property
+    def key(self) -> tuple[str, str]:
+        """The slot's (namespace, name)."""
+        return self.slot.namespace, self.slot.name
+
     @cached_property
     def owning_claim(self) -> NodeClaim | None:
         """The active claim, or else a terminal claim that may have left the machine on.
@@ -86,6 +100,124 @@ class SlotSnapshot:
         A terminal claim without the finalizer is no longer responsible for the machine.
         """
         return responsible_claim(find_owning_claim(self.claims))
+
+    @cached_property
+    def extra_claims(self) -> list[NodeClaim]:
+        """Active claims other than the owning claim."""
+        return superseded_claims(self.claims)
+
+    @property
+    def never_used(self) -> bool:
+        """Whether the slot has no record of ever being claimed."""
+        status = self.slot.status
+        used = (
+            status.last_claim is not None
+            or status.activations_total
+            or self.claims
+            or self.slot_pending_shutdown is not None
+        )
+        return not used
+
+    @property
+    def unsupported_spec(self) -> str:
+        """What this version cannot parse in the slot, its active claims or its schedules, or ""."""
+        if self.slot.spec.unsupported_reason:
+            return self.slot.spec.unsupported_reason
+        requesters: list[NodeClaim | ScheduledMachine] = [
+            *(claim for claim in self.claims if claim.active),
+            *(obj for obj in self.schedules if obj.spec.schedule.enabled and not obj.spec.kill_switch),
+        ]
+        for obj in requesters:
+            if obj.spec.unsupported_reason and not obj.deleting:
+                return f"{obj.resource.kind} {obj.name}, {obj.spec.unsupported_reason}"
+        return ""
+
+    @cached_property
+    def freeze(self) -> ActiveFreeze | None:
+        """The freeze or dry run that forbids powering, draining and cordoning the machine, or None."""
+        return find_active_freeze(self.group, self.now, dry_run=self.dry_run)
+
+    def timeout_start(self, since: datetime) -> datetime:
+        """Return the effective start of a timeout of the owning claim that began at `since`.
+
+        A timeout cannot expire during a freeze and restarts when the freeze ends.
+        """
+        if self.freeze is not None:
+            return max(since, self.now)
+        return timer_start_after_freeze(since, self.owning_claim, self.group, self.now)
+
+    # The Node and its kubelet
+
+    @property
+    def node_name(self) -> str:
+        """The Node name that operations use: the one recorded on the owning claim, or else the slot's."""
+        return recorded_node_name(self.owning_claim, self.slot)
+
+    @property
+    def node_ready_condition(self) -> NodeCondition | None:
+        """The Node's Ready condition, or None if the Node or the condition is missing."""
+        return self.node.condition("Ready") if self.node else None
+
+    @property
+    def power(self) -> PowerState:
+        """The observed power state. ON means that the Node is Ready."""
+        return observed_power(self.node)
+
+    @cached_property
+    def unusable_reason(self) -> str | None:
+        """Why the Node cannot accept pods, or None if it can."""
+        taints = self.group.spec.node_readiness_taints if self.group else ()
+        return self.identity.wrong_machine_message or unusable_reason(self.node, taints)
+
+    @property
+    def namespace_conflict(self) -> str:
+        """A message if the Node belongs to a slot in another namespace, otherwise ""."""
+        namespace = foreign_namespace(self.node, self.slot)
+        return f'"{self.node_name}" belongs to a slot in namespace "{namespace}"' if namespace else ""
+
+    @cached_property
+    def is_kubelet_running(self) -> bool:
+        """Whether the kubelet appears to be running: it reports Ready or NotReady, or renews its Lease.
+
+        Only a running kubelet writes Ready=False. If the Lease was not read, the Node's status is used. That is at most
+        about 40 seconds old, because the node lifecycle controller then sets Ready=Unknown.
+        """
+        if self.power is PowerState.ON or self.heartbeat is Heartbeat.ALIVE:
+            return True
+        ready = self.node_ready_condition
+        return ready is not None and ready.status == "False" and self.heartbeat is not Heartbeat.STOPPED
+
+    @cached_property
+    def is_kubelet_stopped(self) -> bool:
+        """Whether the kubelet is known to have stopped.
+
+        A missing Node or Lease counts as stopped only if no shutdown is pending.
+        """
+        if self.heartbeat is not Heartbeat.NOT_FOUND:
+            return self.heartbeat is Heartbeat.STOPPED
+        return not self.has_pending_shutdown
+
+    @property
+    def heartbeat_lost(self) -> bool | None:
+        """Whether the heartbeat of a claimed machine has stopped. A missing Node counts as stopped.
+
+        None means that it is not known yet, for example after a single read of the Lease.
+        """
+        if self.power is PowerState.ON or self.heartbeat is Heartbeat.ALIVE:
+            return False
+        if self.node is None or self.heartbeat is Heartbeat.STOPPED:
+            return True
+        return None
+
+    @property
+    def needs_drain(self) -> bool:
+        """Whether a drain must precede the power-off: the Node exists and its heartbeat has not stopped.
+
+        This includes NotReady Nodes, because their pods may still be running.
+        """
+        return self.node is not None and (self.power is PowerState.ON or self.heartbeat is not Heartbeat.STOPPED)
+
+    # Reclaim and return
 
     @cached_property
     def has_machine_owner(self) -> bool:
@@ -116,23 +248,22 @@ class SlotSnapshot:
         The Node does not have to be Ready. If it is NotReady with a live kubelet, its creation time is used as the time
         the machine came up.
         """
-        ready = self.node.condition("Ready") if self.node else None
-        if (
-            not self.has_machine_owner
-            or self.owning_claim is not None
-            or self.has_pending_shutdown
-            or self.node is None
-            or ready is None
-        ):
+        if not self.has_machine_owner or self.owning_claim is not None or self.has_pending_shutdown:
             return False
-        is_ready = self.power is PowerState.ON
-        if not is_ready and self.heartbeat is not Heartbeat.ALIVE:
+        ready = self.node_ready_condition
+        if self.node is None or ready is None:
+            return False
+        if self.power is PowerState.ON:
+            up_since = ready.last_transition_time
+        elif self.heartbeat is Heartbeat.ALIVE:
+            up_since = self.node.metadata.creation_timestamp
+        else:
             return False
         last_reclaim = last_handled_request(self.slot)
-        grace_end = None if last_reclaim is not None and last_reclaim.taken_by_schedule else return_grace_end(self.slot)
-        cutoffs = [at for at in (self.shutdown_ended_at(), grace_end) if at is not None]
-        up_since = ready.last_transition_time if is_ready else self.node.metadata.creation_timestamp
-        return not cutoffs or (up_since is not None and up_since > max(cutoffs))
+        taken_by_schedule = last_reclaim is not None and last_reclaim.taken_by_schedule
+        grace_end = None if taken_by_schedule else return_grace_end(self.slot)
+        cutoff = _latest(self.shutdown_ended_at(), grace_end)
+        return cutoff is None or (up_since is not None and up_since > cutoff)
 
     def was_ejected(self, reclaim: NodeReclaim) -> bool:
         """Return whether the slot records that the Node was emptied for this reclaim."""
@@ -148,150 +279,37 @@ class SlotSnapshot:
         """Whether the owner is returning the machine. It still counts as reclaimed, but new claims are allowed."""
         return self.reclaim is not None and self.reclaim.deleting and self.is_reclaim_complete(self.reclaim)
 
-    @cached_property
-    def extra_claims(self) -> list[NodeClaim]:
-        """Active claims other than the owning claim."""
-        return superseded_claims(self.claims)
-
     @property
-    def unsupported_spec(self) -> str:
-        """What this version cannot parse in the slot, its active claims or its schedules, or ""."""
-        active_schedules = (obj for obj in self.schedules if obj.spec.schedule.enabled and not obj.spec.kill_switch)
-        requesters: list[NodeClaim | ScheduledMachine] = [
-            *(obj for obj in self.claims if obj.active),
-            *active_schedules,
-        ]
-        unsupported = (obj for obj in requesters if obj.spec.unsupported_reason and not obj.deleting)
-        return self.slot.spec.unsupported_reason or next(
-            (f"{obj.resource.kind} {obj.name}, {obj.spec.unsupported_reason}" for obj in unsupported), ""
-        )
+    def return_grace_until(self) -> datetime | None:
+        """The end of the grace period in which a returned machine stays on without a claim, or None.
 
-    @property
-    def namespace_conflict(self) -> str:
-        """A message if the Node belongs to a slot in another namespace, otherwise ""."""
-        namespace = foreign_namespace(self.node, self.slot)
-        return namespace and f'"{self.node_name}" belongs to a slot in namespace "{namespace}"'
-
-    @cached_property
-    def freeze(self) -> ActiveFreeze | None:
-        """The freeze or dry run that forbids powering, draining and cordoning the machine, or None."""
-        return find_active_freeze(self.group, self.now, dry_run=self.dry_run)
-
-    def timeout_start(self, since: datetime) -> datetime:
-        """Return the effective start of a timeout of the owning claim that began at `since`.
-
-        A timeout cannot expire during a freeze and restarts when the freeze ends.
+        This keeps the machine from powering off while its owner is still sitting at it. It also applies if a claim
+        failed before the reclaim and its shutdown is still pending. See docs/design/reclaim.md.
         """
-        if self.freeze is not None:
-            return max(since, self.now)
-        return timer_start_after_freeze(since, self.owning_claim, self.group, self.now)
+        until = return_grace_end(self.slot)
+        if until is None or self.now >= until:
+            return None
+        claim = self.owning_claim
+        is_unclaimed = claim is None or claim.phase.terminal or _is_deleted_automatically(claim)
+        return until if is_unclaimed else None
 
-    @property
-    def key(self) -> tuple[str, str]:
-        """The slot's (namespace, name)."""
-        return self.slot.namespace, self.slot.name
+    def claimed_during_return_grace(self, claim: NodeClaim) -> bool:
+        """Return whether the claim was created before the return grace period ended."""
+        return is_created_in_return_grace(claim, self.slot)
 
-    @property
-    def node_name(self) -> str:
-        """The Node name that operations use: the one recorded on the owning claim, or else the slot's."""
-        return recorded_node_name(self.owning_claim, self.slot)
-
-    @property
-    def power(self) -> PowerState:
-        """The observed power state. ON means that the Node is Ready."""
-        return observed_power(self.node)
+    # Whether the machine still has to be shut down
 
     @cached_property
-    def unusable_reason(self) -> str | None:
-        """Why the Node cannot accept pods, or None if it can."""
-        taints = self.group.spec.node_readiness_taints if self.group else ()
-        return self.identity.wrong_machine or unusable_reason(self.node, taints)
-
-    def unfinished_jobs(self, *job_types: str) -> list[Job]:
-        """Return the unfinished lifecycle Jobs of the given types, or of all types if none is given."""
-        return [job for job in self.jobs if not job.finished and (not job_types or job_type(job) in job_types)]
-
-    @cached_property
-    def is_kubelet_stopped(self) -> bool:
-        """Whether the kubelet is known to have stopped.
-
-        A missing Node or Lease counts as stopped only if no shutdown is pending.
-        """
-        if self.heartbeat is not Heartbeat.NOT_FOUND:
-            return self.heartbeat is Heartbeat.STOPPED
-        return not self.has_pending_shutdown
+    def has_pending_shutdown(self) -> bool:
+        """Whether the owning claim or the slot still requires a shutdown of the machine."""
+        if self.slot_pending_shutdown is not None:
+            return True
+        return self.owning_claim is not None and self.claim_needs_shutdown(self.owning_claim)
 
     @cached_property
     def slot_pending_shutdown(self) -> PendingShutdown | None:
         """The pending shutdown that only the slot records, because its claim is gone or lost its finalizer."""
         return find_orphaned_shutdown(self.slot, self.claims, self.jobs)
-
-    @cached_property
-    def has_pending_shutdown(self) -> bool:
-        """Whether the owning claim or the slot still requires a shutdown of the machine."""
-        return self.slot_pending_shutdown is not None or (
-            self.owning_claim is not None and self.claim_needs_shutdown(self.owning_claim)
-        )
-
-    @cached_property
-    def shutdown_record(self) -> ShutdownRecord:
-        """The slot's shutdown record."""
-        return ShutdownRecord.read(self.slot)
-
-    @cached_property
-    def missing_shutdown_job(self) -> str:
-        """The name of a shutdown Job that was created but disappeared before its result was seen, or "".
-
-        The Job may have been unsuspended before it was deleted, so it may have sent its power command.
-        """
-        record = self.shutdown_record
-        if not record.in_progress or not record.job_name or any(job.name == record.job_name for job in self.jobs):
-            return ""
-        counted = any(claim.status.shutdown_job_name == record.job_name for claim in self.claims)
-        orphaned = bool(record.claim_uid) and all(claim.uid != record.claim_uid for claim in self.claims)
-        return record.job_name if record.counted_job == record.job_name or counted or orphaned else ""
-
-    @cached_property
-    def is_kubelet_running(self) -> bool:
-        """Whether the kubelet appears to be running: it reports Ready or NotReady, or renews its Lease.
-
-        Only a running kubelet writes Ready=False. If the Lease was not read, the Node's status is used. That is at most
-        about 40 seconds old, because the node lifecycle controller then sets Ready=Unknown.
-        """
-        if self.power is PowerState.ON or self.heartbeat is Heartbeat.ALIVE:
-            return True
-        ready = self.node.condition("Ready") if self.node else None
-        return ready is not None and ready.status == "False" and self.heartbeat is not Heartbeat.STOPPED
-
-    @property
-    def never_used(self) -> bool:
-        """Whether the slot has no record of ever being claimed."""
-        status = self.slot.status
-        used = (
-            status.last_claim is not None
-            or status.activations_total
-            or self.claims
-            or self.slot_pending_shutdown is not None
-        )
-        return not used
-
-    @property
-    def heartbeat_lost(self) -> bool | None:
-        """Whether the heartbeat of a claimed machine has stopped. A missing Node counts as stopped.
-
-        None means that it is not known yet, for example after a single read of the Lease.
-        """
-        if self.power is PowerState.ON or self.heartbeat is Heartbeat.ALIVE:
-            return False
-        return True if self.node is None or self.heartbeat is Heartbeat.STOPPED else None
-
-    @property
-    def needs_drain(self) -> bool:
-        """Whether a drain must precede the power-off: the Node exists and its heartbeat has not stopped.
-
-        This includes NotReady Nodes, because their pods may still be running.
-        """
-        return self.node is not None and (self.power is PowerState.ON or self.heartbeat is not Heartbeat.STOPPED)
 
     def claim_needs_shutdown(self, claim: NodeClaim) -> bool:
         """Return whether the claim has a pending shutdown.
@@ -315,10 +333,11 @@ class SlotSnapshot:
         record = self.shutdown_record
         if record.never_ran and not record.unreachable and record.claim_uid in {claim.uid, ""}:
             return False  # The latest Job never ran, so no power command was sent.
-        if any(job_type(job) == names.JOB_TYPE_SHUTDOWN and is_requested_by(job, claim.uid) for job in self.jobs):
+        if any(is_requested_by(job, claim.uid) for job in self._shutdown_jobs):
             return not self.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)
-        if record.in_progress and record.lost_reason and record.claim_uid == claim.uid and record.start_times:
-            # No Job can be created in a terminating namespace.
+        # A shutdown in progress has a `lost_reason` if no Job can be created, because the namespace is terminating.
+        cannot_create_job = record.in_progress and bool(record.lost_reason)
+        if cannot_create_job and record.claim_uid == claim.uid and record.start_times:
             return self.now >= record.start_times[-1] + timedelta(seconds=self.off_settle)
         last_attempt_at = claim.status.last_shutdown_attempt_at
         return last_attempt_at is not None and self.now >= last_attempt_at + timedelta(seconds=self.off_settle)
@@ -329,35 +348,33 @@ class SlotSnapshot:
         Another shutdown attempt would fail in the same way.
         """
         record = self.shutdown_record
-        if (
-            record.in_progress
-            or not record.unreachable
-            or record.claim_uid != claim.uid
-            or claim.status.ready_at is not None
-        ):
+        was_unreachable = record.claim_uid == claim.uid and not record.in_progress and record.unreachable
+        if not was_unreachable or claim.status.ready_at is not None:
             return False
         if self.power is PowerState.ON or self.heartbeat not in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}:
             return False
-        ready = self.node.condition("Ready") if self.node else None
-        ready_changed_at, power_requested_at = (
-            ready.last_transition_time if ready else None,
-            claim.status.power_requested_at,
-        )
-        return ready is None or (
-            ready_changed_at is not None and power_requested_at is not None and ready_changed_at <= power_requested_at
-        )
+        ready = self.node_ready_condition
+        if ready is None:
+            return True
+        # A Node from an earlier boot exists. The machine has not booted if its Ready condition has not changed since.
+        changed_at = ready.last_transition_time
+        requested_at = claim.status.power_requested_at
+        return changed_at is not None and requested_at is not None and changed_at <= requested_at
+
+    # Past shutdowns
+
+    @cached_property
+    def shutdown_record(self) -> ShutdownRecord:
+        """The slot's shutdown record."""
+        return ShutdownRecord.read(self.slot)
 
     def shutdown_ended_at(self) -> datetime | None:
         """Return when the latest shutdown Job ended or was found missing, or None. The Job may be gone."""
-        ends = [job_ended_at(job) for job in self.jobs if job.finished and job_type(job) == names.JOB_TYPE_SHUTDOWN]
-        ends += [end for end in (self.shutdown_record.ended_at, self._shutdown_succeeded_at) if end and end <= self.now]
-        return max((end for end in ends if end), default=None)
-
-    @property
-    def _shutdown_succeeded_at(self) -> datetime | None:
-        """When a successful Job cleared the pending shutdown, according to the slot's annotation."""
-        record = PendingShutdown.read(self.slot)
-        return record.completed_at if record else None
+        return _latest(
+            *(job_ended_at(job) for job in self._shutdown_jobs if job.finished),
+            self._unless_in_future(self.shutdown_record.ended_at),
+            self._unless_in_future(self._shutdown_succeeded_at),
+        )
 
     @property
     def is_proven_off(self) -> bool:
@@ -366,36 +383,15 @@ class SlotSnapshot:
         A stopped heartbeat alone is not proof. The last power-on matters because a machine that sleeps keeps the same
         Node across boots.
         """
-        shutdown_times = [
-            end
-            for job in self.jobs
-            if job_type(job) == names.JOB_TYPE_SHUTDOWN and job.succeeded and (end := job_ended_at(job)) is not None
-        ]
-        shutdown_times += [end for end in (self._shutdown_succeeded_at,) if end and end <= self.now]
+        powered_off_at = _latest(
+            *(job_ended_at(job) for job in self._shutdown_jobs if job.succeeded),
+            self._unless_in_future(self._shutdown_succeeded_at),
+        )
+        if powered_off_at is None:
+            return False
         node_created_at = self.node.metadata.creation_timestamp if self.node else None
-        power_on_times = [claim.status.power_requested_at for claim in self.claims if claim.status.power_requested_at]
-        return bool(shutdown_times) and all(
-            max(shutdown_times) >= since for since in (node_created_at, *power_on_times) if since is not None
-        )
-
-    @property
-    def return_grace_until(self) -> datetime | None:
-        """The end of the grace period in which a returned machine stays on without a claim, or None.
-
-        This keeps the machine from powering off while its owner is still sitting at it. It also applies if a claim
-        failed before the reclaim and its shutdown is still pending. See docs/design/reclaim.md.
-        """
-        until = return_grace_end(self.slot)
-        unclaimed = (
-            self.owning_claim is None
-            or self.owning_claim.phase.terminal
-            or _is_deleted_automatically(self.owning_claim)
-        )
-        return until if unclaimed and until is not None and self.now < until else None
-
-    def claimed_during_return_grace(self, claim: NodeClaim) -> bool:
-        """Return whether the claim was created before the return grace period ended."""
-        return is_created_in_return_grace(claim, self.slot)
+        powered_on_at = _latest(node_created_at, *(claim.status.power_requested_at for claim in self.claims))
+        return powered_on_at is None or powered_off_at >= powered_on_at
 
     def settle_until(self) -> datetime | None:
         """Return how long to wait for the machine to go off after a shutdown Job, or None if not waiting.
@@ -413,19 +409,55 @@ class SlotSnapshot:
         until = ended + timedelta(seconds=self.off_settle)
         return until if self.now < until else None
 
+    @property
+    def _shutdown_succeeded_at(self) -> datetime | None:
+        """When a successful Job cleared the pending shutdown, according to the slot's annotation."""
+        record = PendingShutdown.read(self.slot)
+        return record.completed_at if record else None
+
+    @property
+    def _shutdown_jobs(self) -> list[Job]:
+        return [job for job in self.jobs if job_type(job) == names.JOB_TYPE_SHUTDOWN]
+
+    def _unless_in_future(self, at: datetime | None) -> datetime | None:
+        """Ignore a future time in an annotation, which comes from a wrong clock or a manual edit."""
+        return at if at is not None and at <= self.now else None
+
+    # Operations whose end is not recorded yet
+
+    def unfinished_jobs(self, *job_types: str) -> list[Job]:
+        """Return the unfinished lifecycle Jobs of the given types, or of all types if none is given."""
+        return [job for job in self.jobs if not job.finished and (not job_types or job_type(job) in job_types)]
+
+    @cached_property
+    def missing_shutdown_job(self) -> str:
+        """The name of a shutdown Job that was created but disappeared before its result was seen, or "".
+
+        The Job may have been unsuspended before it was deleted, so it may have sent its power command.
+        """
+        record = self.shutdown_record
+        if not record.in_progress or not record.job_name or any(job.name == record.job_name for job in self.jobs):
+            return ""
+        # A Job is counted as an attempt only after it was created. If its claim is gone, so is that evidence.
+        counted_on_slot = record.counted_job == record.job_name
+        counted_on_claim = any(claim.status.shutdown_job_name == record.job_name for claim in self.claims)
+        claim_is_gone = bool(record.claim_uid) and all(claim.uid != record.claim_uid for claim in self.claims)
+        return record.job_name if counted_on_slot or counted_on_claim or claim_is_gone else ""
+
     @cached_property
     def unrecorded_shutdown_job(self) -> Job | None:
         """The unsuspended shutdown Job whose end the slot has not recorded yet, or None."""
-        record, lock = self.shutdown_record, read_lock(self.slot)
-        jobs = [job for job in self.jobs if job_type(job) == names.JOB_TYPE_SHUTDOWN and not job.suspended]
+        record = self.shutdown_record
+        jobs = [job for job in self._shutdown_jobs if not job.suspended]
         job = next((entry for entry in jobs if entry.name == record.job_name), None)
-        job = job or max(jobs, key=lambda entry: entry.metadata.creation_timestamp or self.now, default=None)
+        if job is None:
+            job = max(jobs, key=lambda entry: entry.metadata.creation_timestamp or self.now, default=None)
         if job is None or not job.finished:
             return job
         if record.in_progress:
             return job if record.job_name == job.name else None
         # The record was removed while the Job ran, so only the lock shows that the shutdown is still open.
-        return job if lock is not None and lock.kind == LockKind.SCALE_DOWN and record.ended_at is None else None
+        return job if record.ended_at is None and self._is_locked_for(LockKind.SCALE_DOWN) else None
 
     @cached_property
     def unrecorded_startup_job(self) -> Job | None:
@@ -434,25 +466,32 @@ class SlotSnapshot:
         For a starting claim this is a failed Job. The readiness gate follows a successful one. For a claim that was
         released or has failed, it is any Job whose lock is still held.
         """
-        claim, lock = self.owning_claim, read_lock(self.slot)
+        claim = self.owning_claim
         if claim is None:
             return None
         jobs = (job for job in self.jobs if job.finished and job_type(job) == names.JOB_TYPE_STARTUP)
         job = next((entry for entry in jobs if is_requested_by(entry, claim.uid)), None)
         if claim.wants_machine:
             return job if job is not None and job.failed and claim.in_boot_window else None
-        return job if lock is not None and lock.kind == LockKind.SCALE_UP else None
+        return job if self._is_locked_for(LockKind.SCALE_UP) else None
 
     def unrecorded_operation(self, unsuspending: str = "") -> Operation | None:
         """Return the operation whose end is not recorded yet, or None. `unsuspending` is as in `decision_input`."""
         job_names = [job.name for job in self.unfinished_jobs(names.JOB_TYPE_SHUTDOWN) if job.uid != unsuspending]
         is_open = self.shutdown_record.in_progress and self.shutdown_record.job_name in job_names
         shutdown_job = self.unrecorded_shutdown_job
-        if is_open or self.missing_shutdown_job or (shutdown_job is not None and shutdown_job.uid != unsuspending):
+        has_unrecorded_job = shutdown_job is not None and shutdown_job.uid != unsuspending
+        if is_open or self.missing_shutdown_job or has_unrecorded_job:
             return Operation.SHUTDOWN_NODE
         startup_jobs = self.unfinished_jobs(names.JOB_TYPE_STARTUP)
         is_running = any(not job.suspended and job.uid != unsuspending for job in startup_jobs)
         return Operation.START_NODE if is_running or self.unrecorded_startup_job is not None else None
+
+    def _is_locked_for(self, kind: LockKind) -> bool:
+        lock = read_lock(self.slot)
+        return lock is not None and lock.kind == kind
+
+    # The input of the decision table
 
     def decision_input(self, *, unsuspending: str = "") -> Input:
         """Build the input of the decision table.
@@ -466,17 +505,18 @@ class SlotSnapshot:
                 booting claim whose Job was rolled back.
         """
         claim = self.owning_claim
-        claim_input = ClaimInput.from_claim(claim) if claim else None
-        if (
-            claim
-            and claim_input
-            and claim_input.phase is ClaimPhase.BOOTING
-            and (unsuspending or awaits_startup_retry(claim))
-        ):
-            claim_input = replace(claim_input, phase=ClaimPhase.PENDING)
+        claim_input = None
+        if claim is not None:
+            claim_input = ClaimInput.from_claim(claim)
+            if claim_input.phase is ClaimPhase.BOOTING and (unsuspending or awaits_startup_retry(claim)):
+                claim_input = replace(claim_input, phase=ClaimPhase.PENDING)
         unfinished = [job for job in self.unfinished_jobs() if job.uid != unsuspending]
         shutdown_job_unfinished = any(job_type(job) == names.JOB_TYPE_SHUTDOWN for job in unfinished)
+        shutdown_in_flight = (
+            shutdown_job_unfinished or bool(self.missing_shutdown_job) or self.settle_until() is not None
+        )
         off = self.power is PowerState.OFF
+        kubelet_alive = self.heartbeat is Heartbeat.ALIVE or (claim is not None and self.is_kubelet_running)
         return Input(
             reclaimed=self.is_reclaimed,
             claim=claim_input,
@@ -484,15 +524,17 @@ class SlotSnapshot:
             usable=self.unusable_reason is None,
             off_confirmed=off and self.is_kubelet_stopped,
             shutdown_pending=self.has_pending_shutdown,
-            kubelet_alive=off
-            and (self.heartbeat is Heartbeat.ALIVE or (claim is not None and self.is_kubelet_running)),
-            shutdown_in_flight=shutdown_job_unfinished
-            or bool(self.missing_shutdown_job)
-            or self.settle_until() is not None,
+            kubelet_alive=off and kubelet_alive,
+            shutdown_in_flight=shutdown_in_flight,
             unrecorded_operation=self.unrecorded_operation(unsuspending),
             has_duplicate_claims=has_duplicate_claims(self.claims),
             other_job_unfinished=any(job_type(job) != names.JOB_TYPE_SHUTDOWN for job in unfinished),
         )
+
+
+def _latest(*times: datetime | None) -> datetime | None:
+    """Return the latest of the times that are not None, or None if there is none."""
+    return max((at for at in times if at is not None), default=None)
 
 
 def _is_deleted_automatically(claim: NodeClaim) -> bool:
@@ -501,7 +543,7 @@ def _is_deleted_automatically(claim: NodeClaim) -> bool:
 
 
 def responsible_claim(claim: NodeClaim | None) -> NodeClaim | None:
-    """Return the claim if it is responsible for the machine (active or committed), otherwise None.
+    """Return the claim if it is responsible for the machine (it is active or still has the finalizer), otherwise None.
 
     A claim that a reclaim ended is never responsible. The returned machine is then handled as an unclaimed machine,
     which gets a grace period. With a terminal claim it would be powered off immediately, in front of its owner.

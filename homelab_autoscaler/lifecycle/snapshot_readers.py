@@ -24,7 +24,7 @@ from homelab_autoscaler.slot.reclaim_request import read_reclaim_request
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from homelab_autoscaler.lifecycle.node.identity import MachineIdentifier
+    from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
     from homelab_autoscaler.runtime import Cache, Client, Clock
 
 T = TypeVar("T", bound=KubeObject)
@@ -102,12 +102,12 @@ class CachedSnapshotReader:
         heartbeats: HeartbeatTracker,
         clock: Clock,
         off_settle: float,
-        identifier: MachineIdentifier,
+        identity_checker: IdentityChecker,
         *,
         dry_run: bool = False,
     ) -> None:
         self._dry_run = dry_run
-        self._identifier = identifier
+        self._identity_checker = identity_checker
         self._slots = cache.lister(Node)
         self._groups = cache.lister(Group)
         self._claims = cache.lister(NodeClaim)
@@ -137,7 +137,7 @@ class CachedSnapshotReader:
             heartbeat=read_heartbeat(self._heartbeats, claim, node),
             now=self._clock.now(),
             off_settle=self._off_settle,
-            identity=self._identifier.check(slot, node),
+            identity=self._identity_checker.check(slot, node),
             schedules=tuple(self._schedules.by_index(INDEX_SCHEDULED_SLOT, f"{namespace}/{name}")),
             dry_run=self._dry_run,
         )
@@ -155,7 +155,7 @@ class UncachedSnapshotReader:
         heartbeats: The shared heartbeat tracker.
         clock: The operator's clock.
         off_settle: See `SlotSnapshot`.
-        identifier: Checks the machine's identity. It needs all slots and Nodes, so it may use caches.
+        identity_checker: Checks the machine's identity. It needs all slots and Nodes, so it may use caches.
         dry_run: See `SlotSnapshot`.
     """
 
@@ -165,13 +165,13 @@ class UncachedSnapshotReader:
         heartbeats: HeartbeatTracker,
         clock: Clock,
         off_settle: float,
-        identifier: MachineIdentifier,
+        identity_checker: IdentityChecker,
         *,
         dry_run: bool = False,
     ) -> None:
         self._dry_run = dry_run
         self._client = client
-        self._identifier = identifier
+        self._identity_checker = identity_checker
         self._heartbeats = heartbeats
         self._clock = clock
         self._off_settle = off_settle
@@ -199,7 +199,7 @@ class UncachedSnapshotReader:
             reclaim=self._get_or_none(NodeReclaim, name, namespace),
             now=self._clock.now(),
             off_settle=self._off_settle,
-            identity=self._identifier.check(slot, node),
+            identity=self._identity_checker.check(slot, node),
             schedules=tuple(self._list_schedules(slot)) if needs_schedules else (),
             dry_run=self._dry_run,
         )

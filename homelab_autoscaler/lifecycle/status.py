@@ -12,11 +12,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.conditions import merge_conditions, without_conditions
+from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.phase import derive, expire_history, record, record_energy
-from homelab_autoscaler.runtime import ConflictError
+from homelab_autoscaler.runtime import ConflictError, MergePatch
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Iterable, Mapping, Sequence
 
     from homelab_api.meta import Condition, JsonObject
     from homelab_autoscaler.energy.metering import Metering
@@ -47,7 +48,8 @@ class SlotStatusWriter:
             False on a conflict. The caller should then retry with a new snapshot.
         """
         recorded_power = snapshot.slot.status.power_state
-        fields = self._phase_fields(snapshot) if recorded_power in (None, snapshot.power) else {}
+        agrees_with_observation = recorded_power is None or recorded_power == snapshot.power
+        fields = self._phase_fields(snapshot) if agrees_with_observation else {}
         return self._write(snapshot, fields, changes, drop)
 
     def write_observed(self, snapshot: SlotSnapshot, changes: Iterable[Condition]) -> bool:
@@ -55,11 +57,11 @@ class SlotStatusWriter:
         fields = self._phase_fields(snapshot)
         if snapshot.slot.status.power_state is not snapshot.power:
             fields["powerState"] = snapshot.power.value
-        return self._write(snapshot, fields, changes, ())
+        return self._write(snapshot, fields, changes, drop=())
 
     def write_uncached(self, snapshot: SlotSnapshot) -> bool:
         """Write the phase from an uncached Node, ignoring the recorded `powerState`. Return False on a conflict."""
-        return self._write(snapshot, self._phase_fields(snapshot), (), ())
+        return self._write(snapshot, self._phase_fields(snapshot), changes=(), drop=())
 
     def _phase_fields(self, snapshot: SlotSnapshot) -> JsonObject:
         inputs = snapshot.decision_input()
@@ -89,3 +91,13 @@ class SlotStatusWriter:
         except ConflictError:
             return False
         return True
+
+
+def patch_slot_metadata(client: Client, slot: Node, metadata: Mapping[str, object]) -> None:
+    """Patch a slot's metadata, requiring the resourceVersion that was read.
+
+    Raises:
+        ConflictError: The slot has changed since it was read.
+    """
+    body = {"metadata": {**metadata, "resourceVersion": slot.metadata.resource_version}}
+    client.patch(Node, slot.name, slot.namespace, MergePatch(body))

@@ -49,6 +49,7 @@ _CLAIM_OUTCOMES: Final = sorted(
         for reason in reasons
     }
 )
+"""Every (phase, reason) pair with which a claim can end."""
 
 
 class BootResult(StrEnum):
@@ -181,12 +182,15 @@ class ActivityRecorder:
     def on_claim_event(self, event: Event[NodeClaim]) -> None:
         """Count a claim that has ended, and a boot that has ended."""
         old, claim = _old_and_new(event)
-        if claim is None or (old is not None and (old.phase is claim.phase or not old.active)):
+        if claim is None:
             return
+        if old is not None and (old.phase is claim.phase or not old.active):
+            return  # The phase did not change, or the claim had already ended.
         group = self._pool_to_count(claim.namespace, claim.slot_name, claim.spec.group)
         if group is None:
             return
-        pool, status = self.label.for_group(group), claim.status
+        pool = self.label.for_group(group)
+        status = claim.status
         if not claim.active and status.reason is not None:
             self.activity.claims.labels(pool, claim.phase, status.reason).inc()
         # There was no boot (the machine was already on, or power-on was never requested), or it is already counted.
@@ -207,7 +211,8 @@ class ActivityRecorder:
                 self._count_job(event.object)
             return
         old, job = _old_and_new(event)
-        if job is not None and job.finished and not (old is not None and old.finished):
+        was_finished = old is not None and old.finished
+        if job is not None and job.finished and not was_finished:
             self._count_job(job)
 
     def on_slot_event(self, event: Event[Node]) -> None:
@@ -215,8 +220,9 @@ class ActivityRecorder:
         old, slot = _old_and_new(event)
         if old is None or slot is None or old.metadata.annotations == slot.metadata.annotations:
             return
-        record = ShutdownRecord.read(slot)
-        if record.in_progress or record.drain_started_at is None or not ShutdownRecord.read(old).in_progress:
+        record = ShutdownRecord.read(slot)  # The progress of the shutdown, as stored in the slot's annotations.
+        attempt_has_ended = not record.in_progress and ShutdownRecord.read(old).in_progress
+        if not attempt_has_ended or record.drain_started_at is None:
             return
         group = self._pool_to_count(slot.namespace, slot.name)
         if group is None or self._is_shutdown_retry(slot, record):
@@ -227,20 +233,25 @@ class ActivityRecorder:
             return
         job = self.jobs.get(record.job_name, slot.namespace)
         job_created_at = job.metadata.creation_timestamp if job is not None else None
-        duration = (record.detach_started_at or job_created_at or record.ended_at) - record.drain_started_at
+        # The drain ended when the next step of the shutdown began.
+        drain_ended_at = record.detach_started_at or job_created_at or record.ended_at
+        duration = drain_ended_at - record.drain_started_at
         limit = group.spec.drain.timeout if record.drain_timeout is None else record.drain_timeout
-        self.activity.drains.labels(pool, DrainResult.TIMEOUT if duration >= limit else DrainResult.CLEARED).inc()
+        result = DrainResult.TIMEOUT if duration >= limit else DrainResult.CLEARED
+        self.activity.drains.labels(pool, result).inc()
         self.activity.drain_seconds.labels(pool).observe(max(0.0, duration.total_seconds()))
 
     def _is_shutdown_retry(self, slot: Node, record: ShutdownRecord) -> bool:
         """Return whether an earlier shutdown attempt exists, in which case the drain is already counted."""
         claims = self.claims.by_index(INDEX_SLOT, f"{slot.namespace}/{slot.name}")
         attempts = next((c.status.shutdown_attempts for c in claims if c.uid == record.claim_uid), record.attempts)
-        return attempts > (0 if record.ended_at is None else 1)
+        if record.ended_at is not None:
+            attempts -= 1  # The count includes the attempt that has just ended.
+        return attempts > 0
 
     def _count_job(self, job: Job) -> None:
         if job_identity := identify_job(job):
-            operation, slot = job_identity.kind, job_identity.slot
+            operation, slot = job_identity.job_type, job_identity.slot
         elif slot_key := next(iter(slot_of_probe(job)), ""):
             operation, slot = names.JOB_TYPE_PROBE, slot_key.partition("/")[2]
         else:
@@ -253,13 +264,16 @@ class ActivityRecorder:
         if not self.is_leader():
             return None
         slot = self.slots.get(slot_name, namespace)
-        return self.groups.get(fallback_group if slot is None else slot.group, namespace)
+        group_name = fallback_group if slot is None else slot.group
+        return self.groups.get(group_name, namespace)
 
 
 def _old_and_new(event: Event[T]) -> tuple[T | None, T | None]:
     """Return the old and new object. The old is None for a create, and both are None for a delete or initial list."""
     if isinstance(event, UpdateEvent):
-        return (event.old if event.old.uid == event.new.uid else None), event.new
+        if event.old.uid != event.new.uid:  # The object was deleted and re-created.
+            return None, event.new
+        return event.old, event.new
     if isinstance(event, CreateEvent) and not event.initial:
         return None, event.object
     return None, None

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from prometheus_client.registry import Collector
 
 _MAX_LABELS = 16
+"""More labels than any metric has."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -20,6 +20,10 @@ if TYPE_CHECKING:
     from homelab_autoscaler.phase.energy import CounterValues
 
 
+LabeledSlot = tuple[tuple[str, str], "Node"]
+"""The values of a slot's `group` and `slot` labels, and the slot."""
+
+
 class _SlotEnergy(NamedTuple):
     labels: tuple[str, str]
     counters: CounterValues
@@ -30,14 +34,14 @@ class _SlotEnergy(NamedTuple):
 
 
 def energy_families(
-    slots: Iterable[tuple[tuple[str, str], Node]],
+    slots: Iterable[LabeledSlot],
     groups: Iterable[Group],
     leader_period: tuple[datetime, datetime] | None,
 ) -> Iterator[Metric]:
     """Yield the energy metric families one at a time.
 
     Args:
-        slots: Each slot, preceded by the values of its `group` and `slot` labels.
+        slots: The slots to report.
         groups: The slots' pools.
         leader_period: `(became leader, now)`. If None, this process is a standby and the families are empty.
     """
@@ -78,14 +82,18 @@ def energy_families(
 
 
 def _read_slots(
-    slots: Iterable[tuple[tuple[str, str], Node]], groups: Iterable[Group], since: datetime, now: datetime
+    slots: Iterable[LabeledSlot], groups: Iterable[Group], since: datetime, now: datetime
 ) -> Iterator[_SlotEnergy]:
     pools = {(group.namespace, group.name): group for group in groups}
     for slot_labels, slot in slots:
         group = pools.get((slot.namespace, slot.group))
-        if (values := energy_counters(slot, group, since, now)) is not None:
-            has_estimate = estimated_watts(slot, EnergyState.ON)[0] is not None
-            yield _SlotEnergy(slot_labels, *values, has_estimate, slot.spec.may_have_meter, pool_tariff(group).currency)
+        values = energy_counters(slot, group, since, now)
+        if values is None:
+            continue
+        counters, watts = values
+        has_estimate = estimated_watts(slot, EnergyState.ON).used is not None
+        currency = pool_tariff(group).currency
+        yield _SlotEnergy(slot_labels, counters, watts, has_estimate, slot.spec.may_have_meter, currency)
 
 
 def _joules_samples(rows: Iterable[_SlotEnergy]) -> Iterator[tuple[tuple[str, ...], float]]:

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from prometheus_client import Metric
 
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
+    from homelab_autoscaler.monitoring.energy import LabeledSlot
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,7 +85,7 @@ class FleetCollector(Collector):
         yield from _pool_metrics(fleet)
 
 
-def _state_metrics(slots: Sequence[tuple[tuple[str, str], Node]]) -> Iterator[Metric]:
+def _state_metrics(slots: Sequence[LabeledSlot]) -> Iterator[Metric]:
     yield _gauge(
         "slot_phase",
         f"1 for the phase that a slot is in: {', '.join(SlotPhase)}",
@@ -115,7 +116,7 @@ def _state_metrics(slots: Sequence[tuple[tuple[str, str], Node]]) -> Iterator[Me
     )
 
 
-def _attempt_metrics(slots: Sequence[tuple[tuple[str, str], Node]], claims: Sequence[NodeClaim]) -> Iterator[Metric]:
+def _attempt_metrics(slots: Sequence[LabeledSlot], claims: Sequence[NodeClaim]) -> Iterator[Metric]:
     ready_slots = {(claim.namespace, claim.slot_name) for claim in claims if claim.active and claim.status.ready_at}
     yield _gauge(
         "slot_failed_boot_attempts",
@@ -145,7 +146,9 @@ def _attempt_metrics(slots: Sequence[tuple[tuple[str, str], Node]], claims: Sequ
 
 def _consecutive_boot_failures(slot: Node) -> int:
     last_claim = slot.status.last_claim
-    return last_claim.attempt if last_claim is not None and last_claim.streak_at is not None else 0
+    if last_claim is None or last_claim.streak_at is None:  # No boot failure has been counted.
+        return 0
+    return last_claim.attempt
 
 
 def _shutdown_attempts(slot: Node, attempts_by_claim: dict[str, int]) -> int:
@@ -185,6 +188,7 @@ def _pool_metrics(fleet: FleetSnapshot) -> Iterator[Metric]:
 
 
 def _gauge(name: str, help_text: str, labels: Sequence[str], series: Iterable[tuple[Sequence[str], float]]) -> Metric:
+    """Return a gauge. Each item of `series` is a pair of label values and a number."""
     family = GaugeMetricFamily(f"homelab_autoscaler_{name}", help_text, labels=labels)
     for values, number in series:
         family.add_metric(values, number)

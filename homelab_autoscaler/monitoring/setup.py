@@ -22,19 +22,24 @@ def add_machine_metrics(manager: Manager, namespace: str | None) -> None:
         manager: A manager that has the controllers' informers and has not started yet.
         namespace: The pools' namespace, or None for all namespaces.
     """
-    cache, label = manager.cache, PoolLabel(qualified=namespace is None)
-    groups, slots = cache.registered(Group), cache.registered(Node)
-    claims, jobs = cache.registered(NodeClaim), cache.registered(Job)
+    cache = manager.cache
+    label = PoolLabel(qualified=namespace is None)
+    groups = cache.registered(Group)
+    slots = cache.registered(Node)
+    claims = cache.registered(NodeClaim)
+    jobs = cache.registered(Job)
 
     def read_fleet() -> FleetSnapshot:
+        if not manager.leadership.is_leader():
+            return FleetSnapshot()
         # Without leader election, a process leads before its caches have synced. A partial list would look as if
         # machines had disappeared.
-        if not (manager.leadership.is_leader() and groups.has_synced() and slots.has_synced() and claims.has_synced()):
+        if not (groups.has_synced() and slots.has_synced() and claims.has_synced()):
             return FleetSnapshot()
         leader_period = manager.leadership.since, manager.clock.now()
         return FleetSnapshot(groups.lister.list(), slots.lister.list(), claims.lister.list(), label, leader_period)
 
-    counter = ActivityRecorder(
+    recorder = ActivityRecorder(
         activity=ActivityMetrics(),
         label=label,
         is_leader=manager.leadership.is_leader,
@@ -43,9 +48,9 @@ def add_machine_metrics(manager: Manager, namespace: str | None) -> None:
         claims=claims.lister,
         jobs=jobs.lister,
     )
-    groups.add_handler(counter.on_group_event, name="metrics", direct=True)
-    slots.add_handler(counter.on_slot_event, name="metrics", direct=True)
-    claims.add_handler(counter.on_claim_event, name="metrics", direct=True)
-    jobs.add_handler(counter.on_job_event, name="metrics", direct=True)
-    manager.metrics.registry.register(counter.activity)
+    groups.add_handler(recorder.on_group_event, name="metrics", direct=True)
+    slots.add_handler(recorder.on_slot_event, name="metrics", direct=True)
+    claims.add_handler(recorder.on_claim_event, name="metrics", direct=True)
+    jobs.add_handler(recorder.on_job_event, name="metrics", direct=True)
+    manager.metrics.registry.register(recorder.activity)
     manager.metrics.registry.register(FleetCollector(read_fleet))

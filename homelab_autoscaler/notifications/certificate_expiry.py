@@ -27,7 +27,7 @@ _DEDUPE_WINDOW: Final = 86400.0
 
 
 class CertificateExpiryMonitor:
-    """A Runnable that checks certificates hourly and warns once a day. `time_factor` divides its intervals."""
+    """A manager task that checks certificates hourly and warns once a day. `time_factor` divides its intervals."""
 
     name = "expiry"
 

@@ -62,7 +62,8 @@ class Notification:
 
 def notification_for_event(obj: KubeObject, event: RecordedEvent) -> Notification | None:
     """Return the notification for an event, or None if its reason does not cause one."""
-    slot, reason = related_slot_name(obj), event.reason
+    slot = related_slot_name(obj)
+    reason = event.reason
     if reason == MachineReason.RECLAIM_DISABLED_SCHEDULE and slot is None:
         reason = MACHINE_RECLAIMED  # A Cluster API machine has no slot that would record this event.
     if reason not in DEDUPE_SECONDS_BY_REASON:
@@ -73,7 +74,8 @@ def notification_for_event(obj: KubeObject, event: RecordedEvent) -> Notificatio
 
 def summarize(notifications: Sequence[Notification]) -> Notification:
     """Combine notifications into one that has a count per reason and the first ten titles."""
-    counts = ", ".join(f"{count} {reason}" for reason, count in Counter(n.reason for n in notifications).items())
+    count_by_reason = Counter(notification.reason for notification in notifications)
+    counts = ", ".join(f"{count} {reason}" for reason, count in count_by_reason.items())
     lines = [notification.title for notification in notifications[:_MAX_SUMMARY_TITLES]]
     if len(notifications) > _MAX_SUMMARY_TITLES:
         lines.append(f"and {len(notifications) - _MAX_SUMMARY_TITLES} more: see `homelab-autoscaler status`")

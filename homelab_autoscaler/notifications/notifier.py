@@ -28,13 +28,15 @@ _log = structlog.get_logger("homelab_autoscaler.notifications")
 
 BURST: Final = 10
 """This many notifications are sent individually. After that, one per minute summarizes all that are queued."""
+_NOTIFICATIONS_PER_SECOND: Final = 1 / 60
 MAX_QUEUED: Final = 1024
+_MAX_DEDUPE_KEYS: Final = 4 * MAX_QUEUED
 RETRY_DELAYS: Final = (5.0, 10.0, 20.0, 40.0, 80.0, 160.0, 320.0, 600.0, 600.0)
 """Seconds between the attempts to deliver one notification."""
 
 
 class Notifier:
-    """A Runnable that deduplicates, rate-limits and sends notifications.
+    """A manager task that deduplicates, rate-limits and sends notifications.
 
     Register `enqueue` with `EventRecorder.on_event`. The queue is in memory only. Queued notifications get one attempt
     at shutdown and are lost in a crash.
@@ -45,10 +47,10 @@ class Notifier:
     def __init__(self, receiver: NotificationReceiver, clock: Clock) -> None:
         self._receiver = receiver
         self._clock = clock
-        self._bucket = TokenBucket(1 / 60, BURST, clock)
+        self._bucket = TokenBucket(_NOTIFICATIONS_PER_SECOND, BURST, clock)
         self._condition = threading.Condition()
         self._queue: deque[Notification] = deque()
-        self._suppressed_until: LruTable[float] = LruTable(4 * MAX_QUEUED)
+        self._suppressed_until: LruTable[float] = LruTable(_MAX_DEDUPE_KEYS)
 
     def enqueue(self, obj: KubeObject, event: RecordedEvent) -> None:
         """Queue the event's notification, unless it has none or is a duplicate. Never blocks."""
@@ -57,7 +59,8 @@ class Notifier:
             return
         now = self._clock.monotonic()
         with self._condition:
-            if now < (self._suppressed_until.get(notification.dedupe_key) or now):
+            suppressed_until = self._suppressed_until.get(notification.dedupe_key)
+            if suppressed_until is not None and now < suppressed_until:
                 return
             if len(self._queue) >= MAX_QUEUED:
                 _log.warning("notification dropped because the queue is full", title=notification.title)
@@ -87,17 +90,21 @@ class Notifier:
 
     def _send(self, stop: StopSignal, *, as_summary: bool) -> None:
         with self._condition:
-            batch = [self._queue.popleft() for _ in range(len(self._queue) if as_summary else 1)]
-        if batch and not self._deliver(batch[0] if len(batch) == 1 else summarize(batch), stop):
+            count = len(self._queue) if as_summary else 1
+            batch = [self._queue.popleft() for _ in range(count)]
+        if not batch:
+            return
+        combined = batch[0] if len(batch) == 1 else summarize(batch)
+        delivered = self._deliver(combined, stop)
+        if not delivered:
+            # The user has not seen these notifications, so do not suppress the next ones as duplicates.
             with self._condition:
-                for (
-                    notification
-                ) in batch:  # Delivery failed, so the next notification with this key must not be suppressed.
+                for notification in batch:
                     self._suppressed_until.pop(notification.dedupe_key)
 
     def _deliver(self, notification: Notification, stop: StopSignal) -> bool:
         """Post a notification with retries, and return whether it was delivered."""
-        for delay in (*RETRY_DELAYS, None):
+        for delay in (*RETRY_DELAYS, None):  # None marks the last attempt.
             try:
                 self._receiver.post(notification)
             except DeliveryError as error:

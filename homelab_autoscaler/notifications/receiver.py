@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.notifications.notification import Notification, NotificationFormat
 
 _TIMEOUT: Final = 5.0
+_ASCII_HTTP_URL: Final = re.compile(r"https?://[!-~]+")
+"""`[!-~]` is printable ASCII without the space."""
 _RETRYABLE_STATUSES: Final = (HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS)
 
 
@@ -69,23 +71,26 @@ class NotificationReceiver:
         request = urllib.request.Request(url._replace(netloc=host).geturl(), body, headers)  # noqa: S310 - only http(s)
         try:
             with opener.open(request, timeout=_TIMEOUT) as response:
-                status, retry_after = response.status, response.headers.get("Retry-After", "")
+                status = response.status
+                retry_after = response.headers.get("Retry-After", "")
         except (OSError, ValueError, http.client.HTTPException) as error:
             raise DeliveryError(f"no answer ({type(error.__context__ or error).__name__})") from None
         if status >= HTTPStatus.INTERNAL_SERVER_ERROR or status in _RETRYABLE_STATUSES:
-            raise DeliveryError(f"HTTP {status}", float(retry_after) if retry_after.isdecimal() else 0.0)
+            retry_seconds = float(retry_after) if retry_after.isdecimal() else 0.0
+            raise DeliveryError(f"HTTP {status}", retry_after=retry_seconds)
         if status >= HTTPStatus.MULTIPLE_CHOICES:
-            raise DeliveryError(f"HTTP {status}: check the URL and --notify-format", None)
+            raise DeliveryError(f"HTTP {status}: check the URL and --notify-format", retry_after=None)
 
     def _read_url(self) -> SplitResult:
         source = self._url_source
         try:
-            text = (source.read_text(encoding="ascii") if isinstance(source, Path) else source).strip()
+            text = source.read_text(encoding="ascii") if isinstance(source, Path) else source
+            text = text.strip()
             url = urlsplit(text)
-            if re.fullmatch(r"https?://[!-~]+", text) and url.hostname and url.port != 0:
+            if _ASCII_HTTP_URL.fullmatch(text) and url.hostname and url.port != 0:
                 return url
         except OSError as error:
             raise DeliveryError(f"the file with the URL cannot be read: {error.strerror}") from None
         except ValueError:
-            pass
+            pass  # The message could contain the URL, so use the general message below.
         raise DeliveryError("this is no URL (it is a secret, so not shown): write https://HOST/PATH, in ASCII")

@@ -1,8 +1,8 @@
 """Pure functions that decide a slot's phase, its state machine state and its next power operation.
 
 Nothing in this package reads a clock, a cache or a file, or has side effects. Start with `decision_table`. `input`
-defines what the table may read, `usable` interprets a Kubernetes node, and `owning_claim` picks the claim that counts
-for a slot. `history` and `energy` compute the records that are written along with a phase change.
+defines what the table may read and picks the claim that counts for a slot. `usable` interprets a Kubernetes node.
+`history` and `energy` compute the records that are written along with a phase change.
 """
 
 from homelab_autoscaler.phase.decision_table import (
@@ -17,8 +17,11 @@ from homelab_autoscaler.phase.decision_table import (
     state,
 )
 from homelab_autoscaler.phase.history import HistoryLimits, expire_history, next_history_expiry, record, record_energy
-from homelab_autoscaler.phase.input import ClaimInput, ClaimKind, Input, Operation
-from homelab_autoscaler.phase.owning_claim import (
+from homelab_autoscaler.phase.input import (
+    ClaimInput,
+    ClaimKind,
+    Input,
+    Operation,
     find_owning_claim,
     has_duplicate_claims,
     owning_claim_input,

@@ -1,7 +1,8 @@
 """Energy accounting: compute what a machine used and update the energy record in its slot's status.
 
 The record has one open interval, during which the machine is on, off or in an unknown state. When the state changes,
-`advance_energy_record` adds that interval to the daily totals and opens the next one.
+`advance_energy_record` adds that interval to the daily totals and opens the next one. A *session* is an interval
+during which the machine is on. A *tally* is the `EnergyTotals` of some period.
 
 Times are whole seconds since the epoch. The parts of an interval therefore add up exactly wherever it is split, and
 days with a daylight saving change get their real length.
@@ -38,7 +39,10 @@ JOULES_PER_KWH: Final = 3_600_000
 MAX_ENERGY_VALUE: Final = 2**53
 """Upper limit for every number in the record. The API server would reject a status with a larger one."""
 _NO_TARIFF: Final = Tariff()
+_MICROS_PER_UNIT: Final = 1e6
+_SECONDS_PER_HOUR: Final = 3600
 _PARTIAL_RESET_RATIO: Final = 0.9
+"""A meter whose total drops to this fraction or more has lost unsaved data. A lower total means a reset to zero."""
 _MAX_PLAUSIBLE_WATTS: Final = 25_000
 """More than a three-phase 32 A circuit can supply.
 
@@ -71,17 +75,23 @@ def manager_absences(group: Group | None) -> list[ManagerOutage]:
     return (group.status.manager_away if group else None) or []
 
 
-def estimated_watts(slot: Node, state: EnergyState) -> tuple[int | None, int | None]:
-    """Return the watts used and the watts saved in a state, according to the slot's spec.
+class EstimatedWatts(NamedTuple):
+    """The watts that a machine uses, and those it saves compared with being idle. None means unknown."""
 
-    Each value is None if the spec does not provide it.
-    """
+    used: int | None = None
+    saved: int | None = None
+
+
+def estimated_watts(slot: Node, state: EnergyState) -> EstimatedWatts:
+    """Return the watts in a state, according to the slot's spec."""
     watts = slot.spec.watts
     if watts is None or state is EnergyState.UNKNOWN:
-        return None, None
+        return EstimatedWatts()
     if state is EnergyState.ON:
-        return watts.idle or None, None
-    return (watts.standby, max(0, watts.idle - watts.standby)) if watts.idle else (watts.standby or None, None)
+        return EstimatedWatts(used=watts.idle or None)
+    if not watts.idle:
+        return EstimatedWatts(used=watts.standby or None)
+    return EstimatedWatts(used=watts.standby, saved=max(0, watts.idle - watts.standby))
 
 
 def energy_source(tally: EnergyTotals) -> EnergySource:
@@ -119,19 +129,19 @@ class EnergyInterval:
 
         If the spec had no watts when the interval began, its current watts apply to the whole interval.
         """
-        watts = (
-            estimated_watts(slot, open_interval.state)
-            if open_interval.watts is None
-            else (open_interval.watts, open_interval.saved_watts)
-        )
+        if open_interval.watts is None:
+            watts = estimated_watts(slot, open_interval.state)
+        else:
+            watts = EstimatedWatts(open_interval.watts, open_interval.saved_watts)
         unobserved = [(epoch_seconds(gap.start), epoch_seconds(gap.until)) for gap in absences]
         if open_interval.state is EnergyState.OFF and (since := possibly_on_since(slot)):
             unobserved.append((epoch_seconds(since), end))
         return cls(
-            min(epoch_seconds(open_interval.start), end),
-            end,
-            open_interval.state,
-            *watts,
+            start=min(epoch_seconds(open_interval.start), end),
+            end=end,
+            state=open_interval.state,
+            watts=watts.used,
+            saved_watts=watts.saved,
             unobserved=tuple(sorted(unobserved)),
         )
 
@@ -145,10 +155,18 @@ class EnergyInterval:
         known = end - start - unknown
         on = known if self.state is EnergyState.ON else 0
         if self.measured_joules is not None:
-            before, after = (self.measured_joules * (at - self.start) // (self.end - self.start) for at in (start, end))
-            return EnergyTotals(on, after - before, after - before, unknown_seconds=unknown)
-        unrated = on if self.watts is None else 0
-        return EnergyTotals(on, known * (self.watts or 0), 0, known * (self.saved_watts or 0), unknown, unrated)
+            length = self.end - self.start
+            joules_until_start = self.measured_joules * (start - self.start) // length
+            joules_until_end = self.measured_joules * (end - self.start) // length
+            joules = joules_until_end - joules_until_start
+            return EnergyTotals(on_seconds=on, joules=joules, measured_joules=joules, unknown_seconds=unknown)
+        return EnergyTotals(
+            on_seconds=on,
+            joules=known * (self.watts or 0),
+            saved_joules=known * (self.saved_watts or 0),
+            unknown_seconds=unknown,
+            unrated_seconds=on if self.watts is None else 0,
+        )
 
     def without_provisional(self, open_interval: OpenInterval) -> EnergyInterval:
         """Return the part of the open interval that a monotonic counter may include.
@@ -179,10 +197,8 @@ def possibly_on_since(slot: Node) -> datetime | None:
 
     That is the case when its shutdown is unproven or its power device reports a different state.
     """
-    return min(
-        filter(None, (power_unknown_since(slot), _condition_true_since(slot, SlotCondition.POWER_MISMATCH))),
-        default=None,
-    )
+    times = (power_unknown_since(slot), _condition_true_since(slot, SlotCondition.POWER_MISMATCH))
+    return min((since for since in times if since is not None), default=None)
 
 
 def _condition_true_since(slot: Node, condition_type: SlotCondition) -> datetime | None:
@@ -206,7 +222,7 @@ def add_to_counters(record: EnergyRecord, added: EnergyTotals, tariff: Tariff, s
     Counters stored by an earlier leader are ignored, so they restart at zero.
     """
     price = float(record.open.price_per_kwh or tariff.price_per_kwh or 0)
-    cost = round(added.joules * price * 1e6 / JOULES_PER_KWH)
+    cost = round(added.joules * price * _MICROS_PER_UNIT / JOULES_PER_KWH)
     increase = CounterValues(
         added.on_seconds, added.measured_joules, added.joules - added.measured_joules, added.saved_joules, cost
     )
@@ -224,10 +240,13 @@ def metered_joules(open_interval: OpenInterval, total: int | None, end: int) -> 
     value would stay in the slot's total permanently.
     """
     first = open_interval.meter_joules
-    if first is None or total is None or first * _PARTIAL_RESET_RATIO <= total < first:
+    if first is None or total is None:
+        return None
+    if first * _PARTIAL_RESET_RATIO <= total < first:
         return None
     joules = total - first if total >= first else total
-    return joules if joules <= _MAX_PLAUSIBLE_WATTS * max(end - epoch_seconds(open_interval.start), 3600) else None
+    seconds = max(end - epoch_seconds(open_interval.start), _SECONDS_PER_HOUR)
+    return joules if joules <= _MAX_PLAUSIBLE_WATTS * seconds else None
 
 
 def claim_energy(
@@ -245,27 +264,24 @@ def claim_energy(
         meter_joules: The meter's total after the shutdown, if there is one.
     """
     status = claim.status
-    began = status.started_at if status.power_requested_at or not status.job_name else None
-    if began is None or slot.status.energy is None:
+    has_unstarted_job = bool(status.job_name) and status.power_requested_at is None
+    if status.started_at is None or has_unstarted_job or slot.status.energy is None:
         return None
-    record, start = slot.status.energy.without_days(), epoch_seconds(max(began, status.power_requested_at or began))
-    open_interval, last_session = (
-        EnergyInterval.from_open(slot, record.open, epoch_seconds(now), absences),
-        record.last_session,
-    )
-    parts = (
-        [replace(open_interval, measured_joules=metered_joules(record.open, meter_joules, open_interval.end))]
-        if open_interval.state is EnergyState.ON
-        else []
-    )
-    if last_session is not None:
-        bounds = epoch_seconds(last_session.start), epoch_seconds(last_session.until)
+    start = epoch_seconds(max(status.started_at, status.power_requested_at or status.started_at))
+    record = slot.status.energy.without_days()
+    open_interval = EnergyInterval.from_open(slot, record.open, epoch_seconds(now), absences)
+    parts = []
+    if open_interval.state is EnergyState.ON:
+        measured = metered_joules(record.open, meter_joules, open_interval.end)
+        parts.append(replace(open_interval, measured_joules=measured))
+    if record.last_session is not None:
         parts.append(
             EnergyInterval(
-                *bounds,
-                EnergyState.ON,
-                last_session.watts,
-                measured_joules=last_session.measured_joules,
+                start=epoch_seconds(record.last_session.start),
+                end=epoch_seconds(record.last_session.until),
+                state=EnergyState.ON,
+                watts=record.last_session.watts,
+                measured_joules=record.last_session.measured_joules,
                 unobserved=open_interval.unobserved,
             )
         )
@@ -311,83 +327,94 @@ def advance_energy_record(slot: Node, observation: EnergyObservation) -> EnergyR
     The new record replaces the old one in a write that is conditional on the slot's resourceVersion. A lost, rejected
     or repeated write therefore never counts the same time twice.
     """
-    packed, now = slot.status.energy, epoch_seconds(observation.at)
-    if packed is None:
+    now = epoch_seconds(observation.at)
+    stored = slot.status.energy
+    if stored is None:
         return EnergyRecord(
             since=_from_epoch_seconds(now), open=_open_interval(slot, observation, observation.state, now)
         )
-    record = packed.without_days()
-    current, last_session = record.open, record.last_session
-    if current.state is observation.state and current.source is not None:
+    record = stored.without_days()
+    if record.open.state is observation.state and record.open.source is not None:
         return None
-    if (
-        observation.unsuspended_at is not None
-        and last_session is not None
-        and observation.unsuspended_at < last_session.until
-    ):
+    last_session = record.last_session
+    unsuspended_at = observation.unsuspended_at
+    if unsuspended_at is not None and last_session is not None and unsuspended_at < last_session.until:
         observation = replace(observation, unsuspended_at=None)  # That time belongs to an earlier startup.
-    start, closed = max(0, min(epoch_seconds(current.start), now)), []
+
+    current = record.open
+    start = max(0, min(epoch_seconds(current.start), now))
+    closed: list[EnergyInterval] = []
     if current.source is None:
-        # A slot is reported as booting before its Job is unsuspended, which may happen much later or never.
+        # A slot is reported as booting before its Job is unsuspended, which may happen much later or never. Count the
+        # time until then as off.
         began = _clamp_unsuspend_time(observation, start, now, default=start if observation.running else now)
-        closed.append((_open_interval(slot, observation, EnergyState.OFF, start), began))
-        current, start = _open_interval(slot, observation, EnergyState.ON, began), began
-    measured = (
-        metered_joules(current, observation.shutdown_joules, now) if observation.state is EnergyState.OFF else None
-    )
+        before_startup = _open_interval(slot, observation, EnergyState.OFF, start)
+        closed.append(EnergyInterval.from_open(slot, before_startup, began, observation.absences))
+        current = _open_interval(slot, observation, EnergyState.ON, began)
+        start = began
+    measured = None
+    if observation.state is EnergyState.OFF:
+        measured = metered_joules(current, observation.shutdown_joules, now)
     if current.state is not observation.state:
-        end = (
-            _clamp_unsuspend_time(observation, start, now, default=now) if observation.state is EnergyState.ON else now
-        )
-        closed.append((current, end))
+        end = now
+        if observation.state is EnergyState.ON:
+            end = _clamp_unsuspend_time(observation, start, now, default=now)
+        closed.append(EnergyInterval.from_open(slot, current, end, observation.absences))
         current = _open_interval(slot, observation, observation.state, end)
-    intervals = [EnergyInterval.from_open(slot, *ended, observation.absences) for ended in closed]
-    if (session := intervals[-1]).state is EnergyState.ON:
-        intervals[-1] = replace(session, measured_joules=measured)
+    if closed[-1].state is EnergyState.ON:
+        closed[-1] = replace(closed[-1], measured_joules=measured)
         last_session = PowerSession(
             start=_from_epoch_seconds(start),
             until=_from_epoch_seconds(now),
-            watts=session.watts,
+            watts=closed[-1].watts,
             measured_joules=measured,
         )
 
-    # Readers have already published the open interval, and counters must not drop below those values.
+    # Metrics have already included the open interval, and counters must not drop below those published values.
     published = EnergyInterval.from_open(slot, record.open, now).without_provisional(record.open)
-    joules = max(published.tally().joules, sum(part.tally().joules for part in intervals))
-    leader_start = epoch_seconds(observation.leader_since)
-    added = EnergyTotals(
-        *map(max, published.tally(leader_start), sum_tallies(part.tally(leader_start) for part in intervals))
-    )
-    counters = add_to_counters(record, added, observation.tariff, observation.leader_since)
+    joules = max(published.tally().joules, sum(part.tally().joules for part in closed))
+    counters = _advance_counters(record, published, closed, observation)
     return EnergyRecord(
         since=record.since,
         open=current,
-        days=_daily_totals(packed.days(), intervals, observation),
+        days=_daily_totals(stored.days(), closed, observation),
         total_joules=min(record.total_joules + joules, MAX_ENERGY_VALUE),
         last_session=last_session,
-        counters=EnergyCounters(
-            since=_from_epoch_seconds(leader_start), **dict(zip(counters._fields, _capped(counters), strict=True))
-        ),
+        counters=counters,
     )
+
+
+def _advance_counters(
+    record: EnergyRecord, published: EnergyInterval, closed: Sequence[EnergyInterval], observation: EnergyObservation
+) -> EnergyCounters:
+    """Add the closed intervals to the leader's counters. Each counter grows by at least its published amount."""
+    leader_start = epoch_seconds(observation.leader_since)
+    closed_tally = sum_tallies(part.tally(leader_start) for part in closed)
+    added = EnergyTotals(*map(max, published.tally(leader_start), closed_tally))
+    counters = add_to_counters(record, added, observation.tariff, observation.leader_since)
+    capped = dict(zip(counters._fields, _capped(counters), strict=True))
+    return EnergyCounters(since=_from_epoch_seconds(leader_start), **capped)
 
 
 def _clamp_unsuspend_time(observation: EnergyObservation, start: int, end: int, *, default: int) -> int:
-    unsuspended_at = None if observation.unsuspended_at is None else epoch_seconds(observation.unsuspended_at)
-    return default if unsuspended_at is None else max(start, min(unsuspended_at, end))
+    """Return when the startup Job was unsuspended, limited to the range from `start` to `end`."""
+    if observation.unsuspended_at is None:
+        return default
+    return max(start, min(epoch_seconds(observation.unsuspended_at), end))
 
 
 def _open_interval(slot: Node, observation: EnergyObservation, state: EnergyState, start: int) -> OpenInterval:
-    watts, saved = estimated_watts(slot, state)
+    """Return a new open interval. Its `source` is None until the startup has begun and no meter reading is due."""
+    watts = estimated_watts(slot, state)
     meter = observation.startup_joules if state is EnergyState.ON else None
     source = EnergySource.DECLARED if meter is None else EnergySource.MEASURED
-    undecided = state is EnergyState.ON and (
-        observation.reading_due or not (observation.running or observation.unsuspended_at)
-    )
+    startup_begun = observation.running or observation.unsuspended_at is not None
+    undecided = state is EnergyState.ON and (observation.reading_due or not startup_begun)
     return OpenInterval(
         start=_from_epoch_seconds(start),
         state=state,
-        watts=watts,
-        saved_watts=saved,
+        watts=watts.used,
+        saved_watts=watts.saved,
         source=None if undecided else source,
         meter_joules=meter,
         price_per_kwh=observation.tariff.price_per_kwh,
@@ -397,19 +424,23 @@ def _open_interval(slot: Node, observation: EnergyObservation, state: EnergyStat
 def _daily_totals(
     previous: Mapping[str, Sequence[int]], intervals: Sequence[EnergyInterval], observation: EnergyObservation
 ) -> list[EnergyDay]:
-    today, days = observation.at.astimezone(observation.zone).date(), []
-    # A future date was written under another time zone. Add it to today.
-    future_days = [numbers for date, numbers in previous.items() if date > today.isoformat()]
+    """Add the intervals to the previous tallies, which are keyed by ISO date. Return the days, oldest first."""
+    today = observation.at.astimezone(observation.zone).date()
+    # A future date was written under another time zone. Add its tally to today.
+    future_tallies = [tally for iso_date, tally in previous.items() if iso_date > today.isoformat()]
     end = start_of_day(today + timedelta(days=1), observation.zone)
+    days = []
     for days_ago in range(MAX_ENERGY_DAYS):
         day = today - timedelta(days=days_ago)
-        parts = [previous.get(day.isoformat(), EnergyTotals()), *(() if days_ago else future_days)]
+        tallies = [previous.get(day.isoformat(), EnergyTotals())]
+        if day == today:
+            tallies += future_tallies
         if end > intervals[0].start:
             start = start_of_day(day, observation.zone)
-            parts += [part.tally(start, end) for part in intervals]
+            tallies += [interval.tally(start, end) for interval in intervals]
             end = start
-        if any(map(any, parts)):
-            days.append(EnergyTotals(*_capped(sum_tallies(parts))).to_energy_day(day.isoformat()))
+        if any(any(tally) for tally in tallies):
+            days.append(EnergyTotals(*_capped(sum_tallies(tallies))).to_energy_day(day.isoformat()))
     return days[::-1]
 
 

@@ -74,13 +74,16 @@ def record(  # noqa: PLR0917 - all six arguments are required
     if phase is status.phase:
         return fields
     cutoff = at - timedelta(seconds=limits.history_window)
-    entry = SlotTransition(at=at, from_phase=status.phase, to=phase, claim=claim.name if claim else "", reason=reason)
+    new_transition = SlotTransition(
+        at=at, from_phase=status.phase, to=phase, claim=claim.name if claim else "", reason=reason
+    )
     transitions = [transition for transition in status.recent_transitions if transition.at > cutoff]
+    transitions.append(new_transition)
     fields |= {
         "phase": phase.value,
         "previousPhase": status.phase.value if status.phase else None,
         "lastTransitionTime": format_time(at),
-        "recentTransitions": [transition.to_json() for transition in [*transitions, entry][-limits.history_ring :]],
+        "recentTransitions": [transition.to_json() for transition in transitions[-limits.history_ring :]],
     }
     activations = [activated_at for activated_at in status.recent_activations if activated_at > cutoff]
     returned_while_off = status.phase is SlotPhase.RECLAIMED and status.power_state is PowerState.OFF
@@ -106,9 +109,8 @@ def expire_history(status: SlotStatus, now: datetime, limits: HistoryLimits) -> 
     transitions = [transition for transition in status.recent_transitions if transition.at > cutoff]
     if len(transitions) < len(status.recent_transitions):
         fields["recentTransitions"] = [transition.to_json() for transition in transitions]
-    return fields | _activation_fields(
-        status, [activated_at for activated_at in status.recent_activations if activated_at > cutoff]
-    )
+    activations = [activated_at for activated_at in status.recent_activations if activated_at > cutoff]
+    return fields | _activation_fields(status, activations)
 
 
 def next_history_expiry(status: SlotStatus, limits: HistoryLimits) -> datetime | None:

@@ -31,6 +31,7 @@ The memory, disk and PID pressure taints are left out. A new node can have them 
 
 _OWN_CORDON_VALUES: Final = frozenset({"drain", "reclaim"})
 _MAX_LISTED_FINALIZERS: Final = 3
+_MAX_QUOTED_LENGTH: Final = 128
 
 
 def observed_power(node: CoreNode | None) -> PowerState:
@@ -55,9 +56,13 @@ def describe_deletion(node: CoreNode) -> str | None:
 
 def describe_finalizers(node: CoreNode) -> str:
     """Return a message that lists the first few finalizers of a node."""
-    listed = ", ".join(sanitize_message(name, 128) for name in node.metadata.finalizers[:_MAX_LISTED_FINALIZERS])
+    listed = ", ".join(
+        sanitize_message(name, _MAX_QUOTED_LENGTH) for name in node.metadata.finalizers[:_MAX_LISTED_FINALIZERS]
+    )
     unlisted = len(node.metadata.finalizers) - _MAX_LISTED_FINALIZERS
-    return f"it waits for finalizers {listed}{f' and {unlisted} more' if unlisted > 0 else ''}"
+    if unlisted > 0:
+        listed += f" and {unlisted} more"
+    return f"it waits for finalizers {listed}"
 
 
 def unusable_reason(
@@ -88,8 +93,10 @@ def unusable_reason(
     ready = node.condition("Ready")
     if ready is None or ready.status != "True":
         detail = f"Ready is {ready.status}" if ready else "it reports no Ready condition"
-        reason = sanitize_message(ready.reason, 128) if ready else ""
-        return f"node {node.name} is not ready: {detail}{f' ({reason})' if reason else ''}"
+        reason = sanitize_message(ready.reason, _MAX_QUOTED_LENGTH) if ready else ""
+        if reason:
+            detail += f" ({reason})"
+        return f"node {node.name} is not ready: {detail}"
     taint_message = _describe_blocking_taints(node, readiness_taints, ignored_taints)
     if taint_message is not None:
         return taint_message

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import KubeModel
 
 
-class PowerState(StrEnum):
+class DeviceState(StrEnum):
     """A machine's power state as reported by its device."""
 
     ON = "on"
@@ -30,6 +30,10 @@ class PowerState(StrEnum):
     """The machine itself was contacted and did not respond."""
     UNKNOWN = "unknown"
     """The device cannot report the state, or does not know it."""
+
+
+PowerState = DeviceState
+"""The former name, which only `drivers/ipmi.py` still uses."""
 
 
 class ExitCode(IntEnum):
@@ -136,7 +140,7 @@ class DriverContext:
         self.job_name = job_name
         self.clock = clock
         self.command_sent = False
-        self.reported_state = PowerState.UNKNOWN
+        self.reported_state = DeviceState.UNKNOWN
         self.meter = MeterReading()
         self.redactor = Redactor()
 
@@ -156,7 +160,10 @@ class DriverContext:
 
     def optional_secret(self, name: str, key: str) -> str | None:
         """Return a value of a Secret without trailing newlines, or None if the key is missing."""
-        if name not in self._secrets or not (path := self._secrets[name] / key).is_file():
+        if name not in self._secrets:
+            return None
+        path = self._secrets[name] / key
+        if not path.is_file():
             return None
         value = path.read_text(encoding="utf-8").rstrip("\r\n")
         self.redactor.add(value)
@@ -164,7 +171,7 @@ class DriverContext:
 
     def secret_file(self, name: str, key: str) -> Path:
         """Return the path of a Secret value, for libraries that read files. Raises the same error as `secret`."""
-        self.secret(name, key)
+        self.secret(name, key)  # Checks that the key exists, and registers the value for redaction.
         return self._secrets[name] / key
 
     @contextmanager
@@ -174,8 +181,9 @@ class DriverContext:
         Raises:
             StoppedError: The Job was asked to terminate, so the command must not be sent.
         """
-        self.clock.wait(0)
-        sent_before, self.command_sent = self.command_sent, True
+        self.clock.wait(0)  # Raises StoppedError if the Job was asked to terminate.
+        sent_before = self.command_sent
+        self.command_sent = True
         try:
             yield
         except (SettingError, CredentialsError, ConnectError, CommandRejectedError):
@@ -199,15 +207,13 @@ class Driver(ABC):
     """The model of the driver's settings, from `homelab_api.drivers`."""
     no_response_means_off: ClassVar[bool] = False
     """True if the driver contacts the machine itself. No response after an accepted shutdown then means off."""
-    is_relay: ClassVar[bool] = False
-    """True if the device switches mains power. It removes power at once and cannot see the operating system."""
 
     def __init__(self, settings: Any, context: DriverContext) -> None:  # Each driver declares its own settings model.
         self.context = context
         del settings
 
     @abstractmethod
-    def read(self) -> PowerState:
+    def read(self) -> DeviceState:
         """Return the power state that the device currently reports.
 
         Raises:
@@ -243,7 +249,7 @@ class Driver(ABC):
         """Return the meter's total energy, or None if the device does not count it."""
         return None
 
-    def describe_state(self, state: PowerState) -> str:
+    def describe_state(self, state: DeviceState) -> str:
         """Return the message of a Job that only queries the power state."""
         return f"the machine is {state}, as its device says"
 

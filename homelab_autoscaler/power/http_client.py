@@ -55,7 +55,8 @@ class DeviceResponse:
 
 def basic_auth_header(user: str, password: str) -> dict[str, str]:
     """Return the Authorization header for Basic authentication."""
-    return {"Authorization": f"Basic {base64.b64encode(f'{user}:{password}'.encode()).decode()}"}
+    encoded = base64.b64encode(f"{user}:{password}".encode()).decode()
+    return {"Authorization": f"Basic {encoded}"}
 
 
 class _DeviceAdapter(HTTPAdapter):
@@ -75,7 +76,8 @@ class _DeviceAdapter(HTTPAdapter):
         """Do nothing. The base class would trust the public CAs of `certifi` in addition to the configured CA."""
 
     def send(self, request: requests.PreparedRequest, *args: Any, **kwargs: Any) -> requests.Response:
-        self._redactor.add(str(request.headers.get("Authorization", "")).partition(" ")[2])
+        _scheme, _, credentials = str(request.headers.get("Authorization", "")).partition(" ")
+        self._redactor.add(credentials)
         if not self.reuse_connections:
             self.close()
         return super().send(request, *args, **kwargs)
@@ -109,8 +111,8 @@ class DeviceClient:
         self._address = device.address.rstrip("/")
         self._login = login
         self._redactor = context.redactor
-        agent = f"homelab-autoscaler ({context.job_name or 'power'})"
-        self._headers = {"Accept": "application/json", "User-Agent": agent, **headers}
+        user_agent = f"homelab-autoscaler ({context.job_name or 'power'})"
+        self._headers = {"Accept": "application/json", "User-Agent": user_agent, **headers}
         tls_options: dict[str, Any] = {}
         if device.ca_secret_name:
             tls_options["ssl_context"] = context_for_ca(
@@ -208,9 +210,8 @@ class DeviceClient:
                 f"{self._address} refuses the credentials ({response.status_code}): "
                 "check the Secret and the user's rights"
             )
-        busy = response.status_code in _BUSY_STATUSES or (
-            not command and response.status_code >= HTTPStatus.INTERNAL_SERVER_ERROR
-        )
+        is_failed_read = not command and response.status_code >= HTTPStatus.INTERNAL_SERVER_ERROR
+        busy = response.status_code in _BUSY_STATUSES or is_failed_read
         error_class = BusyError if busy else CommandRejectedError
         detail = self._redactor.excerpt(_error_message(text) or response.reason or "nothing more", _MAX_EXCERPT_LENGTH)
         raise error_class(f"{self._address} answered {response.status_code}: {detail}")
@@ -234,12 +235,13 @@ def _error_message(text: str) -> str:
     try:
         body = json.loads(text)
     except ValueError:
-        return "" if text.lstrip().startswith("<") else text
+        is_html = text.lstrip().startswith("<")
+        return "" if is_html else text
     error = body.get("error", body) if isinstance(body, dict) else None
     if not isinstance(error, dict):
         return str(error or "")
-    extended_info = error.get("@Message.ExtendedInfo")
-    entries = (
-        [str(entry.get("Message", "")) for entry in extended_info if isinstance(entry, dict)] if extended_info else []
-    )
-    return " ".join(entry for entry in entries if entry) or str(error.get("message") or error.get("errors") or "")
+    extended_info = error.get("@Message.ExtendedInfo") or []
+    messages = [str(entry.get("Message", "")) for entry in extended_info if isinstance(entry, dict)]
+    if any(messages):
+        return " ".join(message for message in messages if message)
+    return str(error.get("message") or error.get("errors") or "")

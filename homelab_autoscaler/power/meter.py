@@ -7,7 +7,9 @@ import re
 from typing import Final, NamedTuple
 
 _SUFFIX: Final = re.compile(r" \[meter(?: (\d{1,12}\.\d) W)?(?: (\d{1,12}\.\d{3}) Wh)?\]$")
+"""Matches ` [meter 12.3 W 4567.890 Wh]`. Either value may be missing."""
 _MAX_PLAUSIBLE_VALUE: Final = 1e11
+"""Smaller values always fit the twelve digits of `_SUFFIX`."""
 
 
 def parse_number(value: object) -> float | None:
@@ -34,14 +36,15 @@ class MeterReading(NamedTuple):
     def from_message(cls, line: str) -> MeterReading:
         """Parse the reading at the end of a termination message."""
         suffix = _SUFFIX.search(line)
-        return cls(*(None if part is None else float(part) for part in suffix.groups())) if suffix else cls()
+        if suffix is None:
+            return cls()
+        watts, watt_hours = suffix.groups()
+        return cls(parse_number(watts), parse_number(watt_hours))
 
     def message_suffix(self) -> str:
         """Return the suffix for the termination message, or "" if there is no plausible value."""
-        formats = ((self.watts, " {:.1f} W"), (self.watt_hours, " {:.3f} Wh"))
-        parts = "".join(
-            form.format(abs(value))
-            for value, form in formats
-            if value is not None and 0 <= value < _MAX_PLAUSIBLE_VALUE
-        )
+        parts = ""
+        for value, template in ((self.watts, " {:.1f} W"), (self.watt_hours, " {:.3f} Wh")):
+            if value is not None and 0 <= value < _MAX_PLAUSIBLE_VALUE:
+                parts += template.format(abs(value))  # abs() turns -0.0 into 0.0.
         return f" [meter{parts}]" if parts else ""

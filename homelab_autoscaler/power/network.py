@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import socket
 import struct
+import sys
 from contextlib import suppress
 from dataclasses import dataclass
 from ipaddress import IPv4Interface, IPv6Interface, ip_interface
@@ -20,17 +21,31 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.power.driver import DriverClock
 
-_DUMP: Final = 0x301
-_DONE, _ERROR = 3, 2
-_GET_LINKS, _GET_ADDRESSES = 18, 22
-_UP, _BROADCAST, _LOOPBACK = 0x1, 0x2, 0x8
+# Constants and structures from the Linux headers, under their names there. See netlink(7) and rtnetlink(7).
+_NLM_F_REQUEST: Final = 0x1
+_NLM_F_DUMP: Final = 0x300
+_NLMSG_ERROR: Final = 2
+_NLMSG_DONE: Final = 3
+_RTM_GETLINK: Final = 18
+_RTM_GETADDR: Final = 22
+_IFF_UP: Final = 0x1
+_IFF_BROADCAST: Final = 0x2
+_IFF_LOOPBACK: Final = 0x8
+_IFLA_IFNAME: Final = 3
+_IFLA_MASTER: Final = 10
+_IFLA_LINKINFO: Final = 18
+_IFLA_INFO_KIND: Final = 1
+_IFA_ADDRESS: Final = 1
+_NLA_TYPE_MASK: Final = 0x3FFF
 _HEADER: Final = struct.Struct("=IHHII")
+"""nlmsghdr: length, type, flags, sequence number and sender."""
 _LINK: Final = struct.Struct("=BxHiII")
+"""ifinfomsg: family, device type, interface index, flags and change mask."""
 _ADDRESS: Final = struct.Struct("=BBBBI")
+"""ifaddrmsg: family, prefix length, flags, scope and interface index."""
 _ATTRIBUTE: Final = struct.Struct("=HH")
-_NAME, _MASTER, _INFO, _INFO_KIND = 3, 10, 18, 1
-_PREFIX: Final = 1
-_TYPE_BITS: Final = 0x3FFF
+"""rtattr: length and type."""
+
 _RECEIVE_BUFFER_SIZE: Final = 1 << 18
 _INTERNAL_KINDS: Final = frozenset(
     {"veth", "netkit", "tun", "dummy", "ifb", "vxlan", "geneve", "gretap", "ip6gretap", "erspan", "ip6erspan"}
@@ -61,7 +76,7 @@ class NetworkInterface:
     @property
     def up(self) -> bool:
         """Whether the interface is administratively up."""
-        return bool(self.flags & _UP)
+        return bool(self.flags & _IFF_UP)
 
 
 def list_interfaces() -> list[NetworkInterface]:
@@ -71,20 +86,20 @@ def list_interfaces() -> list[NetworkInterface]:
         OSError: The netlink request failed.
     """
     addresses: dict[int, list[IPv4Interface | IPv6Interface]] = {}
-    for body in _dump(_GET_ADDRESSES, _ADDRESS.pack(socket.AF_UNSPEC, 0, 0, 0, 0)):
-        _, length, _, _, index = _ADDRESS.unpack_from(body)
-        value = _attributes(body[_ADDRESS.size :]).get(_PREFIX)
+    for body in _dump(_RTM_GETADDR, _ADDRESS.pack(socket.AF_UNSPEC, 0, 0, 0, 0)):
+        _, prefix_length, _, _, index = _ADDRESS.unpack_from(body)
+        value = _attributes(body[_ADDRESS.size :]).get(_IFA_ADDRESS)
         if value is not None:
-            addresses.setdefault(index, []).append(ip_interface((value, length)))
+            addresses.setdefault(index, []).append(ip_interface((value, prefix_length)))
     interfaces = []
-    for body in _dump(_GET_LINKS, _LINK.pack(socket.AF_UNSPEC, 0, 0, 0, 0)):
+    for body in _dump(_RTM_GETLINK, _LINK.pack(socket.AF_UNSPEC, 0, 0, 0, 0)):
         _, _, index, flags, _ = _LINK.unpack_from(body)
         attributes = _attributes(body[_LINK.size :])
-        kind = _attributes(attributes.get(_INFO, b"")).get(_INFO_KIND, b"")
-        master = int.from_bytes(attributes.get(_MASTER, b""), "little" if struct.pack("=H", 1)[0] else "big")
+        kind = _attributes(attributes.get(_IFLA_LINKINFO, b"")).get(_IFLA_INFO_KIND, b"")
+        master = int.from_bytes(attributes.get(_IFLA_MASTER, b""), sys.byteorder)
         interfaces.append(
             NetworkInterface(
-                index, _text(attributes[_NAME]), _text(kind), flags, master, tuple(addresses.get(index, ()))
+                index, _text(attributes[_IFLA_IFNAME]), _text(kind), flags, master, tuple(addresses.get(index, ()))
             )
         )
     return interfaces
@@ -96,25 +111,28 @@ def external_interfaces(interfaces: Iterable[NetworkInterface]) -> list[NetworkI
     This excludes loopback, tunnels, pod interfaces and bridges without an external port. A bridge or bond is returned
     instead of its members.
     """
-    all_interfaces = list(interfaces)
-    candidates = [link for link in all_interfaces if link.up and link.flags & _BROADCAST and not link.flags & _LOOPBACK]
-    candidates = [link for link in candidates if link.kind not in _INTERNAL_KINDS]
+    candidates = [link for link in interfaces if _can_broadcast(link) and link.kind not in _INTERNAL_KINDS]
     masters = {link.master for link in candidates}
     external = {link.index for link in candidates if link.kind != "bridge" or link.index in masters}
     return [link for link in candidates if link.index in external and link.master not in external]
 
 
-def _dump(kind: int, body: bytes) -> Iterator[bytes]:
+def _can_broadcast(link: NetworkInterface) -> bool:
+    return link.up and bool(link.flags & _IFF_BROADCAST) and not link.flags & _IFF_LOOPBACK
+
+
+def _dump(request_type: int, body: bytes) -> Iterator[bytes]:
     """Send a netlink dump request and yield the payload of each reply."""
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as kernel:
-        kernel.sendto(_HEADER.pack(_HEADER.size + len(body), kind, _DUMP, 1, 0) + body, (0, 0))
+        header = _HEADER.pack(_HEADER.size + len(body), request_type, _NLM_F_REQUEST | _NLM_F_DUMP, 1, 0)
+        kernel.sendto(header + body, (0, 0))  # (0, 0) is the address of the kernel.
         while True:
             data = kernel.recv(_RECEIVE_BUFFER_SIZE)
             while data:
                 length, message_type, _, _, _ = _HEADER.unpack_from(data)
-                if message_type == _DONE:
+                if message_type == _NLMSG_DONE:
                     return
-                if message_type == _ERROR:
+                if message_type == _NLMSG_ERROR:
                     (code,) = struct.unpack_from("=i", data, _HEADER.size)
                     raise OSError(-code, os.strerror(-code))
                 yield data[_HEADER.size : length]
@@ -122,15 +140,17 @@ def _dump(kind: int, body: bytes) -> Iterator[bytes]:
 
 
 def _attributes(data: bytes) -> Mapping[int, bytes]:
+    """Parse a list of netlink attributes into their values by type."""
     attributes = {}
     while len(data) >= _ATTRIBUTE.size:
-        length, kind = _ATTRIBUTE.unpack_from(data)
-        attributes[kind & _TYPE_BITS] = data[_ATTRIBUTE.size : length]
+        length, attribute_type = _ATTRIBUTE.unpack_from(data)
+        attributes[attribute_type & _NLA_TYPE_MASK] = data[_ATTRIBUTE.size : length]
         data = data[max(_aligned(length), _ATTRIBUTE.size) :]
     return attributes
 
 
 def _aligned(length: int) -> int:
+    """Round up to a multiple of four bytes, as netlink pads its messages and attributes."""
     return (length + 3) & ~3
 
 
@@ -142,6 +162,7 @@ _ARP_TABLE: Final = Path("/proc/net/arp")
 _ARP_COMPLETE: Final = 0x2
 _DISCARD_PORT: Final = 9
 _ARP_ATTEMPTS: Final = 6
+_ARP_REPLY_WAIT: Final = 0.5
 
 
 def lookup_mac(address: str, clock: DriverClock) -> str | None:
@@ -152,9 +173,9 @@ def lookup_mac(address: str, clock: DriverClock) -> str | None:
     for _ in range(_ARP_ATTEMPTS):
         with suppress(OSError), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
             sender.sendto(b"", (address, _DISCARD_PORT))
-        clock.wait(0.5)
+        clock.wait(_ARP_REPLY_WAIT)
         for line in _ARP_TABLE.read_text(encoding="utf-8").splitlines()[1:]:
-            entry_address, _kind, flags, mac, *_rest = line.split()
+            entry_address, _hardware_type, flags, mac, *_rest = line.split()
             if entry_address == address and int(flags, 16) & _ARP_COMPLETE:
                 return mac
     return None

@@ -13,9 +13,9 @@ if TYPE_CHECKING:
     from typing import TextIO
 
 _MASK: Final = "***"
-_PLAIN: Final = re.compile(r"[A-Za-z0-9]+")
+_ALPHANUMERIC: Final = re.compile(r"[A-Za-z0-9]+")
 _ENTITIES: Final = {**codepoint2name, ord("'"): "apos"}
-_BACKSLASHES: Final = 4
+_MAX_BACKSLASHES: Final = 4
 """What one backslash becomes when it is escaped twice."""
 
 
@@ -36,12 +36,13 @@ class Redactor:
             match.span()
             for value in self._values
             # Escaping leaves letters and digits unchanged, so this check avoids compiling most patterns.
-            if all(run in text for run in _PLAIN.findall(value))
+            if all(run in text for run in _ALPHANUMERIC.findall(value))
             for match in re.finditer(_pattern(value), text)
         )
-        parts, position = [], 0
+        parts = []
+        position = 0
         for start, end in spans:
-            if start >= position:
+            if start >= position:  # Overlapping matches share one mask.
                 parts += [text[position:start], _MASK]
             position = max(position, end)
         return "".join([*parts, text[position:]])
@@ -56,30 +57,33 @@ def _pattern(value: str) -> str:
     parts = []
     for character, repeats in groupby(value):
         count = len(list(repeats))
-        if _PLAIN.fullmatch(character):
+        if _ALPHANUMERIC.fullmatch(character):
             parts.append(character * count)
         else:
-            most = count * _BACKSLASHES if character == "\\" else count
-            parts.append(f"(?:{'|'.join(_forms(character))}){{1,{most}}}")
+            max_repeats = count * _MAX_BACKSLASHES if character == "\\" else count
+            parts.append(f"(?:{'|'.join(_character_patterns(character))}){{1,{max_repeats}}}")
     return "".join(parts)
 
 
-def _forms(character: str) -> list[str]:
+def _character_patterns(character: str) -> list[str]:
     """Return regular expressions for the escaped forms of one character. The literal form comes last."""
-    code, utf8, utf16 = ord(character), character.encode(), character.encode("utf-16-be").hex(" ", 2).split()
-    backslash = rf"\\{{1,{_BACKSLASHES}}}"
+    code = ord(character)
+    utf8 = character.encode()
+    utf16 = character.encode("utf-16-be").hex(" ", 2).split()
+    backslash = rf"\\{{1,{_MAX_BACKSLASHES}}}"
     escaped = [
-        "".join(f"%(?:25)?{byte:02x}" for byte in utf8),
-        "".join(f"{backslash}x{byte:02x}" for byte in utf8),
-        "".join(f"{backslash}u{unit}" for unit in utf16),
-        f"{backslash}(?:x|u0000|u000)0?{code:x}",
-        f"&(?:#0{{0,3}}{code}|#x0{{0,3}}{code:x}|{_ENTITIES.get(code, '#')});",
+        "".join(f"%(?:25)?{byte:02x}" for byte in utf8),  # URL, encoded once or twice
+        "".join(f"{backslash}x{byte:02x}" for byte in utf8),  # Python bytes
+        "".join(f"{backslash}u{unit}" for unit in utf16),  # JSON
+        f"{backslash}(?:x|u0000|u000)0?{code:x}",  # Python string
+        f"&(?:#0{{0,3}}{code}|#x0{{0,3}}{code:x}|{_ENTITIES.get(code, '#')});",  # HTML
     ]
     if character.isspace():
         escaped += [rf"(?!{re.escape(character)})\s", r"\+", "%2b", f"{backslash}t"]
     if character in "\"'/":
         escaped.append(backslash + character)
-    return [f"(?i:{'|'.join(escaped)})", *map(re.escape, dict.fromkeys((utf8.decode("latin-1"), character)))]
+    literals = dict.fromkeys((utf8.decode("latin-1"), character))  # The first one is UTF-8 misread as Latin-1.
+    return [f"(?i:{'|'.join(escaped)})", *map(re.escape, literals)]
 
 
 class RedactedStream(io.TextIOBase):

@@ -17,7 +17,7 @@ from homelab_autoscaler.power.driver import (
     BusyError,
     CommandRejectedError,
     ConnectError,
-    PowerState,
+    DeviceState,
     SettingError,
     UnconfirmedError,
 )
@@ -37,27 +37,29 @@ DEFAULT_OFF_WATTS: Final = 5.0
 class RelaySwitcher(PowerSwitcher):
     """Powers one machine on or off through a relay."""
 
-    def read_state(self, policy: ForceOffPolicy) -> PowerState:
+    def read_state(self, policy: ForceOffPolicy) -> DeviceState:
         """Return OFF if the relay is off. Otherwise derive the state from the meter, if there is one."""
-        if self._initial_state() is PowerState.OFF:
-            return PowerState.OFF
-        watts = self._driver.watts() if policy.idle_below_watts is not None else None
-        if watts is None or policy.idle_below_watts is None:
-            return PowerState.UNKNOWN
-        return PowerState.ON if watts >= policy.idle_below_watts else PowerState.OFF
+        if self._initial_state() is DeviceState.OFF:
+            return DeviceState.OFF
+        if policy.idle_below_watts is None:
+            return DeviceState.UNKNOWN
+        watts = self._driver.watts()
+        if watts is None:
+            return DeviceState.UNKNOWN
+        return DeviceState.ON if watts >= policy.idle_below_watts else DeviceState.OFF
 
     def power_on(self, policy: ForceOffPolicy) -> str:
         """Turn the relay on. If it is already on but the machine is off, cycle the power."""
-        if self._initial_state() is PowerState.ON:
+        if self._initial_state() is DeviceState.ON:
             if policy.idle_below_watts is None:
                 self.confirmed = False
                 return "the relay was on already; whether the machine runs, only its node shows"
             watts = self._draw_unless_idle(policy.idle_below_watts)
             if watts is not None:
                 return f"was on already: it draws {watts:.0f} W"
-            self._switch(self._driver.power_off, PowerState.OFF)
+            self._switch(self._driver.power_off, DeviceState.OFF)
             self._clock.wait(POWER_CYCLE_PAUSE)
-        message = self._switch(self._driver.power_on, PowerState.ON)
+        message = self._switch(self._driver.power_on, DeviceState.ON)
         if policy.idle_below_watts is None:
             self.confirmed = False
             return message
@@ -72,29 +74,28 @@ class RelaySwitcher(PowerSwitcher):
 
     def power_off(self, policy: ForceOffPolicy) -> str:
         """Turn the relay off once the machine has shut down, or immediately if the slot sets `cutRunning`."""
-        if self._initial_state() is PowerState.OFF:
+        if self._initial_state() is DeviceState.OFF:
             return "was off already, as the relay says"
         if not policy.while_running:
             if policy.idle_below_watts is None:
                 raise SettingError("set idleBelowWatts, so that only a machine that has gone is cut")
-            while (watts := self._draw_unless_idle(policy.idle_below_watts)) is not None:
-                if self._clock.monotonic() + IDLE_PERIOD >= self._deadline:
-                    raise CommandRejectedError(
-                        f"not cut: the machine still draws {watts:.0f} W, and idleBelowWatts is "
-                        f"{policy.idle_below_watts:.0f}"
-                    )
-                self._clock.wait(POLL_INTERVAL)
-        message = self._switch(self._driver.power_off, PowerState.OFF)
+            self._wait_until_idle(policy.idle_below_watts)
+        message = self._switch(self._driver.power_off, DeviceState.OFF)
         limit = policy.idle_below_watts or DEFAULT_OFF_WATTS
-        watts, matched = self._wait_for_reading(
-            lambda reading: reading < limit, self._deadline - self._clock.monotonic()
-        )
+        time_left = self._deadline - self._clock.monotonic()
+        watts, matched = self._wait_for_reading(lambda reading: reading < limit, time_left)
         if matched or watts is None:
             return message
         raise UnconfirmedError(f"the relay says off, and its meter still shows {watts:.0f} W: look at the plug")
 
-    def _switch(self, command: Callable[[], None], target: PowerState) -> str:
-        return self._send_command(command, target) or self._wait_for_state(target, ForceOffPolicy())
+    def _wait_until_idle(self, threshold: float) -> None:
+        """Wait until the draw shows that the machine has shut down. Give up if no full idle period fits any more."""
+        while (watts := self._draw_unless_idle(threshold)) is not None:
+            if self._clock.monotonic() + IDLE_PERIOD >= self._deadline:
+                raise CommandRejectedError(
+                    f"not cut: the machine still draws {watts:.0f} W, and idleBelowWatts is {threshold:.0f}"
+                )
+            self._clock.wait(POLL_INTERVAL)
 
     def _draw_unless_idle(self, threshold: float) -> float | None:
         """Return the first reading at or above the threshold, or None after 30 seconds of lower readings."""
@@ -112,7 +113,8 @@ class RelaySwitcher(PowerSwitcher):
                     raise SettingError("the plug has no meter that idleBelowWatts could mean: leave that out")
                 if watts >= threshold:
                     return watts
-                low_since = now if low_since is None else low_since
+                if low_since is None:
+                    low_since = now
                 if now - low_since >= IDLE_PERIOD:
                     return None
                 if now >= self._deadline:
@@ -129,10 +131,12 @@ class RelaySwitcher(PowerSwitcher):
             try:
                 watts = self._driver.watts()
             except (ConnectError, BusyError):
-                pass
+                pass  # Try again until the deadline.
             else:
-                if watts is None or matches(watts):
-                    return watts, watts is not None
+                if watts is None:
+                    return None, False
+                if matches(watts):
+                    return watts, True
             if self._clock.monotonic() >= deadline:
                 return watts, False
             self._pause()

@@ -34,7 +34,8 @@ SECRETS_PATH: Final = "/var/run/homelab/secrets"
 MESSAGE_PATH: Final = "/dev/termination-log"
 _ADDRESS_FIELDS: Final = ("address", "host", "node")
 """The driver settings that can hold the device's address."""
-_SECRET_FIELD_SUFFIX: Final = "ecretName"  # noqa: S105 - matches both secretName and caSecretName
+_SECRET_FIELD_SUFFIX: Final = "ecretName"  # noqa: S105 - not a credential
+"""Only Secrets named in fields with this suffix are mounted. It matches both `secretName` and `caSecretName`."""
 
 
 class Action(StrEnum):

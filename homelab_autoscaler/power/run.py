@@ -17,14 +17,15 @@ from typing import TYPE_CHECKING, Final
 
 from pydantic import ValidationError
 
+from homelab_api.driver_catalog import RELAY_DRIVERS
 from homelab_autoscaler.power.driver import (
     CommandRejectedError,
     ConnectError,
     CredentialsError,
+    DeviceState,
     DriverContext,
     ExitCode,
     PowerError,
-    PowerState,
     SettingError,
     StoppedError,
     UnconfirmedError,
@@ -94,17 +95,13 @@ def execute_request(request: PowerRequest, context: DriverContext) -> tuple[Exit
             steps_left = len(request.steps) - number
             is_last = not steps_left
             time_left = deadline - context.clock.monotonic()
+            reserve_per_step = min(_STEP_RESERVE, time_left / (steps_left + 1))
             try:
-                text = _run_step(
-                    request.action,
-                    step,
-                    context,
-                    deadline - steps_left * min(_STEP_RESERVE, time_left / (steps_left + 1)),
-                )
+                text = _run_step(request.action, step, context, deadline - steps_left * reserve_per_step)
             except (UnconfirmedError, UnreachableError) as error:
                 if is_last:
                     raise
-                text = str(error)
+                text = str(error)  # Continue, because only the last step has to confirm the result.
             if not is_last:
                 context.clock.wait(step.then_wait)
     except StoppedError:
@@ -112,12 +109,15 @@ def execute_request(request: PowerRequest, context: DriverContext) -> tuple[Exit
             return ExitCode.UNCONFIRMED, "stopped after a command was sent: nobody looked what became of it"
         return ExitCode.REJECTED, "stopped before a command was sent: the machine is wanted otherwise"
     except PowerError as error:
-        # An earlier step may have changed the power state, whatever the error of this step is.
-        return (ExitCode.UNCONFIRMED if context.command_sent else error.code), str(error)
+        if context.command_sent:
+            # An earlier step may have changed the power state, whatever the error of this step is.
+            return ExitCode.UNCONFIRMED, str(error)
+        return error.code, str(error)
     return ExitCode.DONE, text
 
 
 def _run_step(action: Action, step: DriverStep, context: DriverContext, deadline: float) -> str:
+    """Perform the action with the step's driver. Return a message for the user, prefixed with the driver's name."""
     driver_type = driver_class(step.driver)
     try:
         settings = driver_type.model.model_validate(step.settings)
@@ -128,7 +128,9 @@ def _run_step(action: Action, step: DriverStep, context: DriverContext, deadline
     driver: Driver | None = None
     try:
         driver = driver_type(settings, context)
-        switcher = (RelaySwitcher if driver_type.is_relay else PowerSwitcher)(driver, deadline)
+        switcher_type = RelaySwitcher if step.driver in RELAY_DRIVERS else PowerSwitcher
+        switcher = switcher_type(driver, deadline)
+        # Each driver's settings have only some of these fields.
         policy = ForceOffPolicy(
             after_seconds=getattr(settings, "hard_after_seconds", None),
             if_unsupported=getattr(settings, "hard_if_no_soft", False),
@@ -138,7 +140,8 @@ def _run_step(action: Action, step: DriverStep, context: DriverContext, deadline
         context.reported_state, text = _perform_action(action, driver, switcher, policy)
         if context.clock.monotonic() + _METER_MARGIN < deadline:
             with suppress(Exception):  # A meter failure must not fail a successful operation.
-                context.meter = MeterReading(driver.watts() if action is Action.QUERY else None, driver.watt_hours())
+                watts = driver.watts() if action is Action.QUERY else None
+                context.meter = MeterReading(watts, driver.watt_hours())
     except (
         SettingError,
         CredentialsError,
@@ -157,27 +160,27 @@ def _run_step(action: Action, step: DriverStep, context: DriverContext, deadline
 
 def _perform_action(
     action: Action, driver: Driver, switcher: PowerSwitcher, policy: ForceOffPolicy
-) -> tuple[PowerState, str]:
+) -> tuple[DeviceState, str]:
     """Perform the action. Return the confirmed power state and a message for the user."""
     if action is Action.QUERY:
         state = switcher.read_state(policy)
         return state, driver.describe_state(state)
     text = switcher.power_on(policy) if action is Action.ON else switcher.power_off(policy)
-    return PowerState(action.value) if switcher.confirmed else PowerState.UNKNOWN, text
+    if not switcher.confirmed:
+        return DeviceState.UNKNOWN, text
+    return DeviceState(action.value), text
 
 
 def termination_message(code: ExitCode, text: str, context: DriverContext) -> str:
     """Return one redacted, printable line of limited length. It starts with the confirmed state or the result."""
-    label = (
-        context.reported_state.value
-        if code is ExitCode.DONE and context.reported_state in {PowerState.ON, PowerState.OFF}
-        else _RESULT_LABELS[code]
-    )
+    label: str
+    if code is ExitCode.DONE and context.reported_state in {DeviceState.ON, DeviceState.OFF}:
+        label = context.reported_state.value
+    else:
+        label = _RESULT_LABELS[code]
     text = context.redactor.excerpt(text, _MAX_MESSAGE_LENGTH)
-    line, suffix = (
-        "".join(character if character.isprintable() else " " for character in f"{label}: {text}"),
-        context.meter.message_suffix(),
-    )
+    line = "".join(character if character.isprintable() else " " for character in f"{label}: {text}")
+    suffix = context.meter.message_suffix()
     return line[: _MAX_MESSAGE_LENGTH - len(suffix)] + suffix
 
 
@@ -186,7 +189,7 @@ def main(environment: Mapping[str, str], *, query_only: bool = False) -> int:
 
     Args:
         environment: The process's environment variables.
-        query_only: Allow only a query of the power state. This needs no unsuspend token.
+        query_only: Allow only a query of the power state. Such a Job runs without the token in `ENV_RELEASED`.
     """
     clock = JobClock()
     signal.signal(signal.SIGTERM, clock.terminate)
@@ -219,12 +222,11 @@ def main(environment: Mapping[str, str], *, query_only: bool = False) -> int:
 
 def _exit_on_timeout(context: DriverContext, message_path: str) -> None:
     """Report that a driver hangs and exit, before the Job's timeout kills the process without a message."""
-    text = (
-        "the device hangs after a command was sent" if context.command_sent else "the device hangs; no command was sent"
-    )
-    os._exit(
-        _report(ExitCode.UNCONFIRMED if context.command_sent else ExitCode.CONNECTION, text, message_path, context)
-    )
+    if context.command_sent:
+        exit_code = _report(ExitCode.UNCONFIRMED, "the device hangs after a command was sent", message_path, context)
+    else:
+        exit_code = _report(ExitCode.CONNECTION, "the device hangs; no command was sent", message_path, context)
+    os._exit(exit_code)
 
 
 def _report(code: ExitCode, text: str, message_path: str, context: DriverContext) -> int:

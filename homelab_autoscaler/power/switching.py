@@ -17,8 +17,8 @@ from homelab_autoscaler.power.driver import (
     CommandRejectedError,
     ConnectError,
     CredentialsError,
+    DeviceState,
     NotSupportedError,
-    PowerState,
     UnconfirmedError,
     UnreachableError,
 )
@@ -74,7 +74,7 @@ class PowerSwitcher:
         self.confirmed = True
         """False if a command was accepted but the device could not confirm its effect."""
 
-    def read_state(self, policy: ForceOffPolicy) -> PowerState:
+    def read_state(self, policy: ForceOffPolicy) -> DeviceState:
         """Return the power state without sending a command. Retry for a while if the device does not respond.
 
         Raises:
@@ -97,35 +97,43 @@ class PowerSwitcher:
             PowerError: The machine did not power on, or this could not be confirmed.
             StoppedError: The Job was asked to terminate.
         """
-        if self._initial_state() is PowerState.ON:
+        if self._initial_state() is DeviceState.ON:
             return "was on already, as its device says"
-        return self._send_command(self._driver.power_on, PowerState.ON) or self._wait_for_state(
-            PowerState.ON, ForceOffPolicy()
-        )
+        return self._switch(self._driver.power_on, DeviceState.ON)
 
     def power_off(self, policy: ForceOffPolicy) -> str:
         """Power the machine off. The result and the errors are the same as for powering on."""
         initial = self._initial_state()
-        if initial is PowerState.OFF:
+        if initial is DeviceState.OFF:
             return "was off already, as its device says"
-        if initial is PowerState.NO_RESPONSE:
+        if initial is DeviceState.NO_RESPONSE:
             raise UnreachableError(
                 f"nobody answered for {INITIAL_READ_TIMEOUT:.0f} s: the machine may be off or cut off from the "
                 "network; a device that knows its power (a BMC, a plug) could tell"
             )
         try:
-            message = self._send_command(self._driver.power_off, PowerState.OFF)
+            sent = self._send_command(self._driver.power_off, DeviceState.OFF)
         except NotSupportedError:
             if not policy.if_unsupported:
                 raise
-            message = self._send_command(self._driver.force_off, PowerState.OFF)
-        return message or self._wait_for_state(PowerState.OFF, policy)
+            sent = self._send_command(self._driver.force_off, DeviceState.OFF)
+        if not sent:
+            return _already_in_state_message(DeviceState.OFF)
+        return self._wait_for_state(DeviceState.OFF, policy)
+
+    def _switch(self, command: Callable[[], None], target: DeviceState) -> str:
+        """Send a command and wait for the target state, without ever forcing power off. Return the user's message."""
+        sent = self._send_command(command, target)
+        if not sent:
+            return _already_in_state_message(target)
+        return self._wait_for_state(target, ForceOffPolicy())
 
     def _pause(self) -> None:
+        """Wait before the next poll, with exponential backoff."""
         self._clock.wait(self._poll_interval)
         self._poll_interval = min(POLL_INTERVAL, self._poll_interval * 2)
 
-    def _initial_state(self) -> PowerState:
+    def _initial_state(self) -> DeviceState:
         """Read the state before any command is sent. Retry for a while if the device does not respond."""
         deadline = min(self._deadline, self._clock.monotonic() + INITIAL_READ_TIMEOUT)
         while True:
@@ -135,12 +143,12 @@ class PowerSwitcher:
                 if self._clock.monotonic() >= deadline:
                     raise
             else:
-                if state is not PowerState.NO_RESPONSE or self._clock.monotonic() >= deadline:
+                if state is not DeviceState.NO_RESPONSE or self._clock.monotonic() >= deadline:
                     return state
             self._pause()
 
-    def _send_command(self, command: Callable[[], None], target: PowerState) -> str:
-        """Send a command, with retries. Return a message if the machine is already in the target state, or ""."""
+    def _send_command(self, command: Callable[[], None], target: DeviceState) -> bool:
+        """Send a command, with retries. Return False if it was rejected and the machine is in the target state."""
         deadline = min(self._deadline, self._clock.monotonic() + COMMAND_RETRY_TIMEOUT)
         while True:
             try:
@@ -148,54 +156,48 @@ class PowerSwitcher:
                     command()
                 break
             except NotSupportedError:
-                raise
+                raise  # Unlike other rejections, the caller handles this one.
             except CommandRejectedError as error:
                 # Many devices reject a command for the current state. Read the state again to find out.
                 if self._try_read() is target:
-                    return f"is {target} already, as its device says"
+                    return False
                 if not isinstance(error, BusyError) or self._clock.monotonic() >= deadline:
                     raise
             except ConnectError:
                 if self._clock.monotonic() >= deadline:
                     raise
             except CommandFailedError:
-                raise
+                raise  # Unlike other unconfirmed results, polling cannot resolve this one.
             except UnconfirmedError:
                 break  # The command may have arrived without a response. Polling will show its effect.
             self._pause()
-        return ""
+        return True
 
-    def _wait_for_state(self, target: PowerState, policy: ForceOffPolicy) -> str:
+    def _wait_for_state(self, target: DeviceState, policy: ForceOffPolicy) -> str:
         """Poll until the machine reaches the target state. Force power off if the policy allows it."""
         sent_at = self._clock.monotonic()
         self._poll_interval = _FIRST_POLL_INTERVAL
         no_response_since: float | None = None
         forced = False
         while True:
-            try:
-                state = self._try_read()
-            except CommandFailedError:
-                state = self._try_read()
-                if state is not target and (forced or policy.after_seconds is None):
-                    raise
+            can_still_force = policy.after_seconds is not None and not forced
+            state = self._read_after_command(target, can_still_force=can_still_force)
             now = self._clock.monotonic()
             if state is target:
-                return f"{'was cut' if forced else f'went {target}'}, as its device says, after {now - sent_at:.0f} s"
-            if state is PowerState.UNKNOWN:
+                change = "was cut" if forced else f"went {target}"
+                return f"{change}, as its device says, after {now - sent_at:.0f} s"
+            if state is DeviceState.UNKNOWN:
                 self.confirmed = False
                 return f"was told to go {target}; {self._driver.explain_unknown_state()}"
-            no_response_since = (
-                None if state is not PowerState.NO_RESPONSE else now if no_response_since is None else no_response_since
-            )
+            if state is not DeviceState.NO_RESPONSE:
+                no_response_since = None
+            elif no_response_since is None:
+                no_response_since = now
             stopped_responding = no_response_since is not None and now - no_response_since >= NO_RESPONSE_PERIOD
-            if target is PowerState.OFF and self._driver.no_response_means_off and stopped_responding:
+            if target is DeviceState.OFF and self._driver.no_response_means_off and stopped_responding:
                 return f"took the command and fell silent after {now - sent_at - NO_RESPONSE_PERIOD:.0f} s"
-            if (
-                state is PowerState.ON
-                and not forced
-                and policy.after_seconds is not None
-                and now - sent_at >= policy.after_seconds
-            ):
+            grace_period_over = policy.after_seconds is not None and now - sent_at >= policy.after_seconds
+            if state is DeviceState.ON and grace_period_over and not forced:
                 with self._driver.context.sending_command():
                     self._driver.force_off()
                 forced = True
@@ -203,18 +205,27 @@ class PowerSwitcher:
                 raise UnconfirmedError(self._timeout_message(target, state, now - sent_at, forced=forced))
             self._pause()
 
-    def _timeout_message(self, target: PowerState, state: PowerState | None, seconds: float, *, forced: bool) -> str:
+    def _read_after_command(self, target: DeviceState, *, can_still_force: bool) -> DeviceState | None:
+        """Read the state. Ignore a failed command if the target is reached anyway, or power can still be forced off."""
+        try:
+            return self._try_read()
+        except CommandFailedError:
+            state = self._try_read()  # The driver raises the error only once.
+            if state is target or can_still_force:
+                return state
+            raise
+
+    def _timeout_message(self, target: DeviceState, state: DeviceState | None, seconds: float, *, forced: bool) -> str:
         action = "was cut" if forced else f"took the command to go {target}"
-        observed = (
-            f"its device still says {state}"
-            if state in {PowerState.ON, PowerState.OFF}
-            else "its device answers no more"
-        )
+        if state in {DeviceState.ON, DeviceState.OFF}:
+            observed = f"its device still says {state}"
+        else:
+            observed = "its device answers no more"
         return (
             f"the machine {action}, and {observed} after {seconds:.0f} s: look at the machine, or raise timeoutSeconds"
         )
 
-    def _try_read(self) -> PowerState | None:
+    def _try_read(self) -> DeviceState | None:
         """Return the current state, or None if it cannot be read, which is common during a power change.
 
         Credential errors are ignored too. A restarting device or a system that is shutting down may reject valid
@@ -224,3 +235,7 @@ class PowerSwitcher:
             return self._driver.read()
         except (ConnectError, CommandRejectedError, CredentialsError):
             return None
+
+
+def _already_in_state_message(state: DeviceState) -> str:
+    return f"is {state} already, as its device says"

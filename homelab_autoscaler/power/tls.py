@@ -1,14 +1,27 @@
-"""TLS verification of devices that use a private CA."""
+"""TLS for devices that use a private CA: a context that trusts the CA, and gRPC calls over such a connection."""
 
 from __future__ import annotations
 
+import os
+import secrets
+import select
+import socket
 import ssl
+import struct
+from contextlib import ExitStack, suppress
+from typing import Final
 
 from homelab_autoscaler.power.driver import SettingError
 
+_POLL_INTERVAL: Final = 0.005
+_BUFFER_SIZE: Final = 65536
+"""Larger than a TLS record, so that no decrypted data stays buffered where `select` cannot see it."""
+_UCRED: Final = struct.Struct("iII")
+"""pid, uid and gid. See SO_PEERCRED in unix(7)."""
 
-def context_for_ca(ca_pem: str, secret: str) -> ssl.SSLContext:
-    """Return a TLS context that trusts only the given PEM CA. `secret` names its Secret in error messages.
+
+def context_for_ca(ca_pem: str, secret_name: str) -> ssl.SSLContext:
+    """Return a TLS context that trusts only the given PEM CA. `secret_name` names its Secret in error messages.
 
     Raises:
         SettingError: The text is not a PEM certificate.
@@ -16,7 +29,113 @@ def context_for_ca(ca_pem: str, secret: str) -> ssl.SSLContext:
     try:
         context = ssl.create_default_context(cadata=ca_pem)
     except (ssl.SSLError, ValueError) as error:
-        raise SettingError(f'ca.crt of Secret "{secret}" is no certificate in PEM form') from error
+        raise SettingError(f'ca.crt of Secret "{secret_name}" is no certificate in PEM form') from error
     # Self-made CAs often lack the extensions that Python 3.13 and later require by default.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return context
+
+
+class ConnectionLostError(Exception):
+    """The connection ended before the server returned a status.
+
+    Attributes:
+        has_responded: False if the server sent nothing. In TLS 1.3, that is how a client certificate is rejected.
+    """
+
+    def __init__(self, *, has_responded: bool) -> None:
+        super().__init__("the connection ended during the call")
+        self.has_responded = has_responded
+
+
+def unary_call(
+    connection: ssl.SSLSocket, method: str, request: bytes, *, metadata: tuple[tuple[str, str], ...], timeout: float
+) -> bytes:
+    """Make one gRPC call with a small request over an open TLS connection, and return the serialized response.
+
+    Talos uses Ed25519 certificates, which the TLS library in grpcio cannot verify
+    (https://github.com/grpc/grpc/issues/24252). grpcio therefore connects to a local Unix socket without TLS, and
+    `_Tunnel` copies the bytes. The socket is in the abstract namespace of Linux, so it needs no writable file system.
+
+    Args:
+        connection: A connection that has negotiated HTTP/2. It cannot be used again afterwards.
+        method: `/package.Service/Method`.
+        request: The serialized request.
+        metadata: Request headers.
+        timeout: Seconds.
+
+    Raises:
+        ConnectionLostError: The connection ended first.
+        grpc.RpcError: The server returned an error, or the timeout passed.
+    """
+    import grpc  # noqa: PLC0415 - a large library that the other users of this module do not need
+
+    name = secrets.token_hex(16)
+    with ExitStack() as stack:
+        listener = stack.enter_context(socket.socket(socket.AF_UNIX))
+        listener.bind(f"\0{name}")
+        listener.listen()
+        tunnel = _Tunnel(listener, connection, stack)
+        options = [("grpc.default_authority", connection.server_hostname), ("grpc.enable_http_proxy", 0)]
+        channel = stack.enter_context(grpc.insecure_channel(f"unix-abstract:{name}", options))
+        call: grpc.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(method)
+        response = call.future(request, timeout=timeout, metadata=metadata)
+        while not response.done():
+            tunnel.forward(_POLL_INTERVAL)
+        tunnel.forward(0)  # Detects whether grpcio closed its end when the call failed.
+        # grpcio also reports a lost connection as UNAVAILABLE. Callers must not mistake that for the server's answer.
+        if response.code() is grpc.StatusCode.UNAVAILABLE and tunnel.is_broken:
+            raise ConnectionLostError(has_responded=tunnel.has_responded)
+        return response.result()
+
+
+class _Tunnel:
+    """Copies bytes between the remote connection and the first connection that this process makes to `listener`."""
+
+    def __init__(self, listener: socket.socket, remote: ssl.SSLSocket, cleanup: ExitStack) -> None:
+        self.is_broken = False
+        self.has_responded = False
+        self._listener = listener
+        self._remote = remote
+        self._cleanup = cleanup
+        self._peers: dict[socket.socket, socket.socket] = {}
+        remote.setblocking(False)
+
+    def forward(self, timeout: float) -> None:
+        readable, _, _ = select.select([*self._peers, self._listener], [], [], timeout)
+        for source in readable:
+            if source is self._listener:
+                self._accept()
+            elif source in self._peers:
+                self._copy(source)
+
+    def _accept(self) -> None:
+        local, _ = self._listener.accept()
+        pid, _, _ = _UCRED.unpack(local.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _UCRED.size))
+        if pid != os.getpid():
+            # Any process in the network namespace can connect, and must not get the authenticated connection.
+            local.close()
+        elif self._peers or self.is_broken:
+            # grpcio reconnects only after it has given up the first connection, for example after a GOAWAY.
+            self._disconnect()
+            local.close()
+        else:
+            self._cleanup.enter_context(local).setblocking(False)
+            self._peers = {local: self._remote, self._remote: local}
+
+    def _copy(self, source: socket.socket) -> None:
+        with suppress(OSError):
+            try:
+                data = source.recv(_BUFFER_SIZE)
+            except ssl.SSLWantReadError:  # An incomplete record or a session ticket.
+                return
+            if data:
+                self.has_responded |= source is self._remote
+                self._peers[source].sendall(data)
+                return
+        self._disconnect()
+
+    def _disconnect(self) -> None:
+        self.is_broken = True
+        if self._peers:
+            self._peers[self._remote].close()
+            self._peers = {}

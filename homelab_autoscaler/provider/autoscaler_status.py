@@ -23,6 +23,13 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Group
     from homelab_autoscaler.runtime import Client, Clock
 
+log = structlog.get_logger(__name__)
+
+_STARTUP_TAINT_PREFIXES: Final = (
+    "startup-taint.cluster-autoscaler.kubernetes.io/",
+    "ignore-taint.cluster-autoscaler.kubernetes.io/",
+)
+"""Cluster Autoscaler treats taints with these prefixes as startup taints even without a flag."""
 HEARTBEAT_TIMEOUT: Final = 600.0
 """Seconds without a call after which the autoscaler counts as disconnected. It normally calls every 10 seconds."""
 
@@ -37,19 +44,19 @@ class AutoscalerHeartbeat:
 
     def record_call(self) -> None:
         """Record that the autoscaler has started a loop."""
-        self._quiet_since, self._last_call = self._clock.monotonic(), self._clock.now()
+        self._quiet_since = self._clock.monotonic()
+        self._last_call = self._clock.now()
 
     def conditions(self, current: Sequence[Condition]) -> list[Condition]:
         """Return the AutoscalerConnected condition, or no condition while a new leader is waiting for a call.
 
         The message changes only when the state does. Otherwise every autoscaler loop would cause a status write.
         """
-        timed_out = self._clock.monotonic() - self._quiet_since >= HEARTBEAT_TIMEOUT
-        if not timed_out:
+        if self._clock.monotonic() - self._quiet_since < HEARTBEAT_TIMEOUT:
+            if self._last_call is None:
+                return []
             message = "Cluster Autoscaler asks for this pool"
-            return (
-                [new_condition(GroupCondition.AUTOSCALER_CONNECTED, True, "Calls", message)] if self._last_call else []
-            )
+            return [new_condition(GroupCondition.AUTOSCALER_CONNECTED, True, "Calls", message)]
         previous = next((entry for entry in current if entry.type == GroupCondition.AUTOSCALER_CONNECTED), None)
         if self._last_call is None and (previous is None or previous.reason == "NeverCalled"):
             message = (
@@ -61,14 +68,6 @@ class AutoscalerHeartbeat:
             f"Cluster Autoscaler has not called {since}: look at its pod, and at its address and certificate for us"
         )
         return [new_condition(GroupCondition.AUTOSCALER_CONNECTED, False, "Silent", message)]
-
-
-log = structlog.get_logger(__name__)
-
-_STARTUP_TAINT_PREFIXES: Final = (
-    "startup-taint.cluster-autoscaler.kubernetes.io/",
-    "ignore-taint.cluster-autoscaler.kubernetes.io/",
-)
 
 
 def parse_flags(deployment: Deployment) -> dict[str, list[str]]:
@@ -83,7 +82,7 @@ def parse_flags(deployment: Deployment) -> dict[str, list[str]]:
         if not argument.startswith("-"):
             continue
         key, equals, value = argument.lstrip("-").partition("=")
-        if not equals:
+        if not equals:  # Either `--flag value`, or a boolean `--flag`.
             value = following if following and not following.startswith("-") else "true"
         values.setdefault(key, []).append(value)
     return values
@@ -118,8 +117,10 @@ class AutoscalerFlags:
             self._read()
             self._stale_at = self._clock.monotonic() + self._ttl
         flag_values = self._flag_values
-        text = "" if flag_values is None else describe_missing_startup_taints(flag_values, [group])
-        return text and f"{text} to Deployment {self._namespace}/{self._name}"
+        if flag_values is None:
+            return ""
+        text = describe_missing_startup_taints(flag_values, [group])
+        return f"{text} to Deployment {self._namespace}/{self._name}" if text else ""
 
     def _read(self) -> None:
         try:

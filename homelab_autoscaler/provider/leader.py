@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 log = structlog.get_logger(__name__)
 _TRUE = "true"
-_CONTAINER = "manager"
+_MANAGER_CONTAINER = "manager"
 
 
 class LeaderLabel:
@@ -61,7 +61,7 @@ class LeaderLabel:
             others = self._client.list(Pod, self._namespace, label_selector=f"{names.LABEL_LEADER}={_TRUE}")
             for pod in others.items:
                 if pod.name != self._name:
-                    self._patch_label(pod.name, None)
+                    self._patch_label(pod.name, value=None)
         except ApiError as error:
             log.exception(
                 "failed to label the leader pod; Cluster Autoscaler may be unable to connect", error=str(error)
@@ -72,7 +72,7 @@ class LeaderLabel:
         if not self._name:
             return
         try:
-            self._patch_label(self._name, None)
+            self._patch_label(self._name, value=None)
         except ApiError as error:
             log.warning("failed to remove the leader label", error=str(error))
 
@@ -80,4 +80,6 @@ class LeaderLabel:
         body = {"metadata": {"labels": {names.LABEL_LEADER: value}}}
         patched = self._client.patch(Pod, pod, self._namespace, MergePatch(body))
         if pod == self._name:
-            self.image = next((entry.image for entry in patched.spec.containers if entry.name == _CONTAINER), "")
+            self.image = next(
+                (entry.image for entry in patched.spec.containers if entry.name == _MANAGER_CONTAINER), ""
+            )

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import Group, GroupSpec
 
-_NANOSECONDS: Final = 1_000_000_000
+_NANOSECONDS_PER_MICROSECOND: Final = 1000
 
 # Cluster Autoscaler's flag defaults, used when the request contains none.
 _DEFAULT_UNNEEDED_TIME: Final = timedelta(minutes=10)
@@ -51,13 +51,11 @@ def autoscaling_options(
         defaults: The defaults from the request. If None, the autoscaler's documented defaults are used.
     """
     spec = group.spec
-    base = (
-        defaults
-        if defaults is not None
-        else pb.NodeGroupAutoscalingOptions(
+    base = defaults
+    if base is None:
+        base = pb.NodeGroupAutoscalingOptions(
             scaleDownUtilizationThreshold=_DEFAULT_THRESHOLD, scaleDownGpuUtilizationThreshold=_DEFAULT_THRESHOLD
         )
-    )
     unneeded = _duration_option(
         spec.scale_down_unneeded_time,
         base,
@@ -105,12 +103,13 @@ def _duration_option(
         duration: Duration = getattr(defaults, field_name)
         return duration.ToTimedelta()
     if defaults.HasField(legacy_field_name):
-        return timedelta(microseconds=getattr(defaults, legacy_field_name).duration / 1000)
+        nanoseconds = getattr(defaults, legacy_field_name).duration
+        return timedelta(microseconds=nanoseconds / _NANOSECONDS_PER_MICROSECOND)
     return fallback
 
 
 def _nanoseconds(value: timedelta) -> int:
-    return (value // timedelta(microseconds=1)) * (_NANOSECONDS // 1_000_000)
+    return (value // timedelta(microseconds=1)) * _NANOSECONDS_PER_MICROSECOND
 
 
 def _number_option(override: str | None, default: float) -> float:

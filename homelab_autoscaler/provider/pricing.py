@@ -39,7 +39,8 @@ def node_price(views: Iterable[GroupView], name: str, labels: Mapping[str, str],
         node_slot = next((slot for slot in view.slots if slot.spec.kubernetes_node_name == name), None)
         if node_slot is None and view.group.name != labels.get(names.LABEL_GROUP):
             continue
-        candidates = _slots_with_pricing([node_slot] if node_slot else view.free) or _slots_with_pricing(view.slots)
+        preferred = [node_slot] if node_slot else view.free
+        candidates = _slots_with_pricing(preferred) or _slots_with_pricing(view.slots)
         if not candidates:
             raise CallError(ErrorCode.UNIMPLEMENTED, f'group "{view.id}": no slot has spec.pricing')
         return float(min(hourly_rate(slot) for slot in candidates) * Decimal(repr(hours)))

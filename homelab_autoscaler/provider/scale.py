@@ -9,6 +9,7 @@ from __future__ import annotations
 import threading
 from contextlib import contextmanager
 from datetime import timedelta
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, TypeVar
 from weakref import WeakValueDictionary
 
@@ -21,7 +22,6 @@ from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
-from homelab_autoscaler.provider.state.store import ObjectKey
 from homelab_autoscaler.provider.state.view import has_own_node
 from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.deadline import time_limit
@@ -84,21 +84,21 @@ class Scaler:
         if delta <= 0:
             raise CallError(ErrorCode.INVALID_ARGUMENT, f'group "{group_id}": delta {delta} must be positive')
         with self._locked(group_id):
-            placed: list[NodeClaim] = []
+            new_claims: list[NodeClaim] = []
             try:
                 with time_limit(self._clock, timeout):
                     read_at = self._clock.monotonic()
                     view = self._read_group(group_id)
                     self._check_can_grow(view, delta)
-                    self._claim_slots(view, delta, read_at, placed)
+                    self._claim_slots(view, delta, read_at, new_claims)
                 _check_client_is_waiting(group_id, is_active)
             except BaseException as error:
-                self._roll_back(group_id, placed)
+                self._roll_back(group_id, new_claims)
                 if isinstance(error, ApiError):
                     raise to_call_error(f'group "{group_id}": no machine was claimed', error) from error
                 raise
-        log.info("claimed machines", group=group_id, delta=delta, slots=[claim.slot_name for claim in placed])
-        return placed
+        log.info("claimed machines", group=group_id, delta=delta, slots=[claim.slot_name for claim in new_claims])
+        return new_claims
 
     def delete(
         self, group_id: str, refs: Sequence[NodeRef], *, warn: Callable[[str], None] = lambda _: None
@@ -130,8 +130,8 @@ class Scaler:
                 else:
                     claims_by_uid[target.claim.uid] = target.claim
             claims = list(claims_by_uid.values())
-            ending = [claim for claim in claims if claim.wants_machine]
-            self._check_can_shrink(view, ending)
+            to_release = [claim for claim in claims if claim.wants_machine]
+            self._check_can_shrink(view, to_release)
             failures: list[str] = []
             for claim in claims:
                 try:
@@ -158,14 +158,14 @@ class Scaler:
             raise CallError(ErrorCode.INVALID_ARGUMENT, f'group "{group_id}": delta {delta} must be negative')
         with self._locked(group_id):
             view = self._read_group(group_id)
-            unregistered = [
-                i.claim for i in view.instances if i.claim.wants_machine and not self._pool.has_registered_node(i.claim)
-            ]
+            requested = [instance.claim for instance in view.instances if instance.claim.wants_machine]
+            unregistered = [claim for claim in requested if not self._pool.has_registered_node(claim)]
             preferred = [claim for claim in unregistered if source_of(claim).cancelled_first]
             try:
-                released = self._cancel_claims(preferred, -delta) or self._cancel_claims(
-                    [claim for claim in unregistered if claim not in preferred], -delta
-                )
+                released = self._cancel_claims(preferred, -delta)
+                if not released:
+                    others = [claim for claim in unregistered if claim not in preferred]
+                    released = self._cancel_claims(others, -delta)
             except ApiError as error:
                 raise to_call_error(f'group "{view.id}": cannot lower the target', error) from error
             if not released:
@@ -187,37 +187,30 @@ class Scaler:
                 ErrorCode.FAILED_PRECONDITION, f"{prefix}, but {view.target} are claimed already and maxSize is {limit}"
             )
         if delta > len(view.free):
-            self._raise_not_enough_slots(view, delta, len(view.free), [])
+            raise _not_enough_slots_error(view, delta, len(view.free), rejections=[])
 
-    def _raise_not_enough_slots(self, view: GroupView, delta: int, free: int, rejections: Sequence[str]) -> None:
-        reasons = "; ".join([*rejections, *([view.describe_unavailable()] if view.unavailable else [])])
-        raise CallError(
-            ErrorCode.FAILED_PRECONDITION,
-            f'group "{view.id}": {delta} more machines wanted, but {free} of {len(view.slots)} slots are free'
-            + (f" ({reasons})" if reasons else ""),
-        )
-
-    def _claim_slots(self, view: GroupView, delta: int, read_at: float, placed: list[NodeClaim]) -> None:
+    def _claim_slots(self, view: GroupView, delta: int, read_at: float, new_claims: list[NodeClaim]) -> None:
         """Create claims until `delta` of them own their slots.
 
-        If this raises, `placed` holds the claims to roll back.
+        If this raises, `new_claims` holds the claims to roll back.
         """
         request = ClaimRequest(AUTOSCALER, max_node_provision_time=self._provision_time(view.group))
         candidates = list(view.free)
         rejections: list[str] = []
-        while len(placed) < delta:
-            batch, candidates = candidates[: delta - len(placed)], candidates[delta - len(placed) :]
-            if len(batch) < delta - len(placed):
-                self._raise_not_enough_slots(view, delta, len(placed) + len(batch), rejections)
+        while len(new_claims) < delta:
+            needed = delta - len(new_claims)
+            batch, candidates = candidates[:needed], candidates[needed:]
+            if len(batch) < needed:
+                raise _not_enough_slots_error(view, delta, len(new_claims) + len(batch), rejections)
             created: list[NodeClaim] = []
             for slot in batch:
                 claim = self._try_create_claim(slot, request, read_at, rejections)
                 if claim is not None:
                     created.append(claim)
-                    placed.append(claim)
+                    new_claims.append(claim)
             rejected = self._factory.verify(created)
             rejections.extend(str(error) for error in rejected.values())
-            placed[:] = [claim for claim in placed if claim.uid not in rejected]
+            new_claims[:] = [claim for claim in new_claims if claim.uid not in rejected]
             for claim in created:
                 if claim.uid not in rejected:
                     self._pool.index.put(claim, from_watch=False)
@@ -235,9 +228,9 @@ class Scaler:
             rejections.append(f"{slot.name}: {error.message}")
         return None
 
-    def _roll_back(self, group_id: str, placed: Sequence[NodeClaim]) -> None:
+    def _roll_back(self, group_id: str, new_claims: Sequence[NodeClaim]) -> None:
         """Delete the claims of a failed increase. A claim that cannot be deleted stays counted in the target size."""
-        for claim in placed:
+        for claim in new_claims:
             try:
                 with time_limit(self._clock, _ROLLBACK_TIMEOUT):
                     self._factory.release(claim, Reason.CANCELLED_BY_DECREASE)
@@ -252,31 +245,30 @@ class Scaler:
 
     def _provision_time(self, group: Group) -> timedelta:
         configured = group.spec.max_node_provision_time
-        return (
-            configured
-            if configured is not None
-            else timedelta(seconds=self._settings.autoscaler_max_node_provision_time)
-        )
+        if configured is not None:
+            return configured
+        return timedelta(seconds=self._settings.autoscaler_max_node_provision_time)
 
-    def _check_can_shrink(self, view: GroupView, ending: Sequence[NodeClaim]) -> None:
+    def _check_can_shrink(self, view: GroupView, to_release: Sequence[NodeClaim]) -> None:
         """Reject a deletion that would go below minSize. Claims without a node can always be deleted.
 
         Also reject it during a freeze or dry run, when the machine would stay on. The autoscaler then removes its taint
         from the node.
         """
-        registered = [claim for claim in ending if self._pool.has_registered_node(claim)]
+        registered = [claim for claim in to_release if self._pool.has_registered_node(claim)]
         if registered and view.freeze is not None:
             kept = ", ".join(claim.slot_name for claim in registered)
             raise CallError(ErrorCode.FAILED_PRECONDITION, f'group "{view.id}": {kept} stays: {view.freeze.message}')
         min_size = view.group.spec.min_size
-        if registered and view.target - len(ending) < min_size:
+        if registered and view.target - len(to_release) < min_size:
             raise CallError(
                 ErrorCode.FAILED_PRECONDITION,
                 f'group "{view.id}": giving back {", ".join(claim.slot_name for claim in registered)} would leave '
-                f"{view.target - len(ending)} machines, minSize is {min_size}",
+                f"{view.target - len(to_release)} machines, minSize is {min_size}",
             )
 
     def _delete_or_acknowledge(self, claim: NodeClaim, reason: Reason) -> None:
+        """Delete an active claim. Annotate a failed one, so that it is no longer reported as a failed instance."""
         if claim.active:
             self._factory.release(claim, reason)
             self._reread_claim(claim)
@@ -290,9 +282,10 @@ class Scaler:
                 self._pool.index.put(patched, from_watch=False)
 
     def _cancel_claims(self, claims: Sequence[NodeClaim], count: int) -> list[NodeClaim]:
+        """Delete up to `count` of the claims and return those. Claims whose power-on has not begun go first."""
         newest_first = sorted(claims, key=_creation_order, reverse=True)
         pending = [claim for claim in newest_first if claim.phase is ClaimPhase.PENDING and not claim.committed]
-        committed = [claim for claim in newest_first if claim not in pending]
+        maybe_booting = [claim for claim in newest_first if claim not in pending]
         released: list[NodeClaim] = []
         for claim in pending:
             if len(released) == count:
@@ -300,9 +293,9 @@ class Scaler:
             if self._factory.release(claim, Reason.CANCELLED_BY_DECREASE, only_pending=True):
                 released.append(claim)
             else:
-                committed.append(claim)
+                maybe_booting.append(claim)  # Its startup began in the meantime.
             self._reread_claim(claim)
-        for claim in committed:
+        for claim in maybe_booting:
             if len(released) == count:
                 break
             if self._is_still_unregistered(claim):
@@ -313,8 +306,7 @@ class Scaler:
 
     def _is_still_unregistered(self, claim: NodeClaim) -> bool:
         """Check with an uncached read that the claim still has no node. It may have registered a moment ago."""
-        slot = self._pool.index.slots.objects.get(ObjectKey(claim.namespace, claim.slot_name))
-        name = claim.status.node_name or (slot.spec.kubernetes_node_name if slot else "")
+        name = self._pool.index.node_name_of_claim(claim)
         try:
             node = self._client.get(CoreNode, name) if name else None
         except NotFoundError:
@@ -323,8 +315,8 @@ class Scaler:
 
     @contextmanager
     def _locked(self, group_id: str) -> Iterator[None]:
-        """Serialize the writing calls of one group. An unknown group raises NOT_FOUND before a lock is created."""
-        self._pool.view(group_id)
+        """Serialize the writing calls of one group."""
+        self._pool.view(group_id)  # Raises if the group does not exist.
         with self._locks_guard:
             lock = self._locks.setdefault(group_id, threading.Lock())
         with lock:
@@ -358,6 +350,16 @@ class Scaler:
         self._pool.index.put(found, from_watch=False)
 
 
+def _not_enough_slots_error(view: GroupView, delta: int, free: int, rejections: Sequence[str]) -> CallError:
+    reasons = list(rejections)
+    if view.unavailable:
+        reasons.append(view.describe_unavailable())
+    message = f'group "{view.id}": {delta} more machines wanted, but {free} of {len(view.slots)} slots are free'
+    if reasons:
+        message += f" ({'; '.join(reasons)})"
+    return CallError(ErrorCode.FAILED_PRECONDITION, message)
+
+
 def _creation_order(claim: NodeClaim) -> tuple[str, str]:
     created = claim.metadata.creation_timestamp
     return (format_time(created) if created else "", claim.name)
@@ -370,5 +372,7 @@ def _check_client_is_waiting(group_id: str, is_active: Callable[[], bool]) -> No
 
 def to_call_error(text: str, error: ApiError) -> CallError:
     """Convert a failed API request to the error that the client receives."""
-    unreachable = error.status == 0 or error.status >= 500 or error.status == 429
-    return CallError(ErrorCode.UNAVAILABLE if unreachable else ErrorCode.INTERNAL, f"{text}: {error}")
+    got_no_response = error.status == 0
+    is_temporary = got_no_response or error.status >= 500 or error.status == HTTPStatus.TOO_MANY_REQUESTS
+    code = ErrorCode.UNAVAILABLE if is_temporary else ErrorCode.INTERNAL
+    return CallError(code, f"{text}: {error}")

@@ -22,8 +22,7 @@ from homelab_autoscaler.provider.leader import LeaderLabel
 from homelab_autoscaler.provider.metrics import ProviderMetrics
 from homelab_autoscaler.provider.scale import Scaler
 from homelab_autoscaler.provider.service import SERVICE_NAME, CloudProviderService
-from homelab_autoscaler.provider.state.index import PoolIndex
-from homelab_autoscaler.provider.state.informers import IndexUpdater
+from homelab_autoscaler.provider.state.index import IndexUpdater, PoolIndex
 from homelab_autoscaler.provider.state.pool import PoolState
 from homelab_autoscaler.provider.tls import CLIENT_NAME, HANDSHAKE_TIMEOUT, ConnectionTracker, RotatingCredentials
 from homelab_autoscaler.runtime.certs import CertificateError, MutualTlsFiles, MutualTlsSecrets
@@ -156,7 +155,7 @@ class ProviderServer:
         self._recorder = recorder
         self._index_updater = IndexUpdater(cache, self.index, namespace)
         self._metrics = ProviderMetrics(registry)
-        self._source = None if options.plaintext else self._certificate_source()
+        self._tls_source = None if options.plaintext else self._certificate_source()
         self._credentials: RotatingCredentials | None = None
         self._connections = ConnectionTracker(clock)
         self._expiry: dict[str, datetime] = {}
@@ -211,7 +210,8 @@ class ProviderServer:
         """Register the provider, health and reflection services, and return the health service."""
         clients = self.options.clients
         if clients is None:
-            clients = () if self.options.certificate or self.options.plaintext else (CLIENT_NAME,)
+            uses_own_ca = not (self.options.certificate or self.options.plaintext)
+            clients = (CLIENT_NAME,) if uses_own_ca else ()  # Empty allows every client.
         service = CloudProviderService(
             self._client,
             self.pool,
@@ -252,7 +252,7 @@ class ProviderServer:
 
     def _load_credentials(self) -> grpc.ServerCredentials | None:
         address = self.options.address
-        if self._source is None:
+        if self._tls_source is None:
             log.warning(
                 "PLAINTEXT: anyone who can reach this port can power machines on and off; use TLS except in "
                 "experiments",
@@ -260,7 +260,7 @@ class ProviderServer:
             )
             return None
         try:
-            bundle = self._source.load()
+            bundle = self._tls_source.load()
         except (CertificateError, ApiError) as error:
             raise ProviderError(f"no usable certificate for the autoscaler's port {address}: {error}") from error
         self._credentials = RotatingCredentials(bundle, self._connections)
@@ -287,10 +287,10 @@ class ProviderServer:
 
     def renew_certificates(self) -> None:
         """Reload the certificates for new connections. On failure, keep the current ones."""
-        if self._source is None or self._credentials is None:
+        if self._tls_source is None or self._credentials is None:
             return
         try:
-            bundle = self._source.load()
+            bundle = self._tls_source.load()
         except (CertificateError, ApiError) as error:
             log.exception("failed to reload the provider's certificates; keeping the current ones", error=str(error))
             return

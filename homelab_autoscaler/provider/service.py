@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import time
+from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeVar, cast
 
 import grpc
 import structlog
@@ -23,7 +24,7 @@ from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import ApiError, NotFoundError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Callable, Collection, Iterator
 
     from google.protobuf.message import Message
 
@@ -40,6 +41,9 @@ log = structlog.get_logger(__name__)
 
 SERVICE_NAME: Final[str] = pb.DESCRIPTOR.services_by_name["CloudProvider"].full_name
 ERROR_CLASS_OTHER: Final = 99
+"""Cluster Autoscaler's `OtherErrorClass`, for instance errors other than a lack of capacity."""
+_DEADLINE_SHARE: Final = 0.8
+"""The share of the client's deadline that a scale-up may use. The rest is left for a rollback and the response."""
 _SECONDS_PER_HOUR: Final = 3600.0
 
 
@@ -49,6 +53,16 @@ class WarningPublisher(Protocol):
     def __call__(self, group: Group, reason: str, text: str) -> None:
         """Publish the event."""
         ...
+
+
+class _CachedTemplate(NamedTuple):
+    view: GroupView
+    node_bytes: bytes
+
+
+class _CachedGroupMessage(NamedTuple):
+    view: GroupView
+    message: pb.NodeGroup
 
 
 class CloudProviderService:
@@ -94,20 +108,19 @@ class CloudProviderService:
         self._allowed_clients = frozenset(allowed_clients)
         self._call_timeout = call_timeout
         self._on_refresh = on_refresh
-        self._templates: dict[str, tuple[GroupView, bytes]] = {}
-        self._group_messages: dict[str, tuple[GroupView, pb.NodeGroup]] = {}
+        # By group ID. An entry is valid until the group has a new view.
+        self._templates: dict[str, _CachedTemplate] = {}
+        self._group_messages: dict[str, _CachedGroupMessage] = {}
 
     def Refresh(self, _request: pb.RefreshRequest, context: grpc.ServicerContext) -> pb.RefreshResponse:
         """Check that the API server is reachable, and drop cached state that has expired."""
 
-        def answer() -> pb.RefreshResponse:
+        def respond() -> pb.RefreshResponse:
             self._on_refresh()
             try:
                 with time_limit(self._clock, self._call_timeout):
-                    index = self._pool.index
-                    self._client.list(
-                        Group, self._pool.namespace, known=lambda found: index.get_if_unchanged(Group, found)
-                    )
+                    # Only success matters. The selector keeps the cost independent of the number of groups.
+                    self._client.list(Group, self._pool.namespace, field_selector="metadata.name=reachability-check")
                     self._reread_unconfirmed()
             except ApiError as error:
                 raise to_call_error("the pool cannot be read", error) from error
@@ -115,14 +128,14 @@ class CloudProviderService:
             self._prune_cached_messages()
             return pb.RefreshResponse()
 
-        return self._respond("Refresh", context, answer)
+        return self._handle_call("Refresh", context, respond)
 
     def NodeGroups(self, _request: pb.NodeGroupsRequest, context: grpc.ServicerContext) -> pb.NodeGroupsResponse:
         """Return all groups with their current size limits."""
-        return self._respond(
+        return self._handle_call(
             "NodeGroups",
             context,
-            lambda: pb.NodeGroupsResponse(nodeGroups=[self._group_message(v) for v in self._pool.views()]),
+            lambda: pb.NodeGroupsResponse(nodeGroups=[self._group_message(view) for view in self._pool.views()]),
         )
 
     def NodeGroupForNode(
@@ -130,19 +143,18 @@ class CloudProviderService:
     ) -> pb.NodeGroupForNodeResponse:
         """Return the group of a node or instance. An empty ID tells the autoscaler not to manage it."""
 
-        def answer() -> pb.NodeGroupForNodeResponse:
+        def respond() -> pb.NodeGroupForNodeResponse:
             view = self._pool.group_of(_to_node_ref(request.node))
-            return pb.NodeGroupForNodeResponse(
-                nodeGroup=self._group_message(view) if view is not None else pb.NodeGroup()
-            )
+            message = pb.NodeGroup() if view is None else self._group_message(view)
+            return pb.NodeGroupForNodeResponse(nodeGroup=message)
 
-        return self._respond("NodeGroupForNode", context, answer)
+        return self._handle_call("NodeGroupForNode", context, respond)
 
     def NodeGroupTargetSize(
         self, request: pb.NodeGroupTargetSizeRequest, context: grpc.ServicerContext
     ) -> pb.NodeGroupTargetSizeResponse:
         """Return the number of requested machines."""
-        return self._respond(
+        return self._handle_call(
             "NodeGroupTargetSize",
             context,
             lambda: pb.NodeGroupTargetSizeResponse(targetSize=self._pool.view(request.id).target),
@@ -152,11 +164,11 @@ class CloudProviderService:
         self, request: pb.NodeGroupNodesRequest, context: grpc.ServicerContext
     ) -> pb.NodeGroupNodesResponse:
         """Return the group's instances, including failed boots."""
-        return self._respond(
+        return self._handle_call(
             "NodeGroupNodes",
             context,
             lambda: pb.NodeGroupNodesResponse(
-                instances=[_to_instance_message(i) for i in self._pool.view(request.id).instances]
+                instances=[_to_instance_message(instance) for instance in self._pool.view(request.id).instances]
             ),
         )
 
@@ -165,24 +177,24 @@ class CloudProviderService:
     ) -> pb.NodeGroupTemplateNodeInfoResponse:
         """Return the group's template node, in both the legacy and the current field."""
 
-        def answer() -> pb.NodeGroupTemplateNodeInfoResponse:
+        def respond() -> pb.NodeGroupTemplateNodeInfoResponse:
             view = self._pool.view(request.id)
             cached = self._templates.get(view.id)
-            if cached is None or cached[0] is not view:
+            if cached is None or cached.view is not view:
                 nodes = [self._pool.index.node(slot.spec.kubernetes_node_name) for slot in view.slots]
                 node = template_node(view.group, view.slots, [node for node in nodes if node is not None])
-                cached = (view, node.SerializeToString(deterministic=True))
+                cached = _CachedTemplate(view, node.SerializeToString(deterministic=True))
                 self._templates[view.id] = cached
-            return pb.NodeGroupTemplateNodeInfoResponse(nodeInfo=cached[1], nodeBytes=cached[1])
+            return pb.NodeGroupTemplateNodeInfoResponse(nodeInfo=cached.node_bytes, nodeBytes=cached.node_bytes)
 
-        return self._respond("NodeGroupTemplateNodeInfo", context, answer)
+        return self._handle_call("NodeGroupTemplateNodeInfo", context, respond)
 
     def NodeGroupGetOptions(
         self, request: pb.NodeGroupAutoscalingOptionsRequest, context: grpc.ServicerContext
     ) -> pb.NodeGroupAutoscalingOptionsResponse:
         """Return the group's autoscaling options, or UNIMPLEMENTED if it sets none."""
 
-        def answer() -> pb.NodeGroupAutoscalingOptionsResponse:
+        def respond() -> pb.NodeGroupAutoscalingOptionsResponse:
             group = self._pool.view(request.id).group
             if not has_autoscaling_options(group.spec):
                 raise CallError(ErrorCode.UNIMPLEMENTED, f'group "{request.id}" sets no scaling options')
@@ -191,66 +203,66 @@ class CloudProviderService:
                 nodeGroupAutoscalingOptions=autoscaling_options(group, defaults)
             )
 
-        return self._respond("NodeGroupGetOptions", context, answer)
+        return self._handle_call("NodeGroupGetOptions", context, respond)
 
     def NodeGroupIncreaseSize(
         self, request: pb.NodeGroupIncreaseSizeRequest, context: grpc.ServicerContext
     ) -> pb.NodeGroupIncreaseSizeResponse:
         """Claim `delta` more machines, either all of them or none."""
 
-        def answer() -> pb.NodeGroupIncreaseSizeResponse:
+        def respond() -> pb.NodeGroupIncreaseSizeResponse:
             # Without a deadline, grpcio reports a very large number of seconds.
-            timeout = min(self._call_timeout, context.time_remaining() * 0.8)
-            with _WarnOnError(self, request.id, SCALE_UP_REFUSED):
+            timeout = min(self._call_timeout, context.time_remaining() * _DEADLINE_SHARE)
+            with self._warn_on_error(request.id, SCALE_UP_REFUSED):
                 self._scaler.increase(request.id, request.delta, is_active=context.is_active, timeout=timeout)
             return pb.NodeGroupIncreaseSizeResponse()
 
-        return self._respond("NodeGroupIncreaseSize", context, answer)
+        return self._handle_call("NodeGroupIncreaseSize", context, respond)
 
     def NodeGroupDeleteNodes(
         self, request: pb.NodeGroupDeleteNodesRequest, context: grpc.ServicerContext
     ) -> pb.NodeGroupDeleteNodesResponse:
         """Delete the claims of the given nodes."""
 
-        def answer() -> pb.NodeGroupDeleteNodesResponse:
+        def respond() -> pb.NodeGroupDeleteNodesResponse:
             limit = time_limit(self._clock, self._call_timeout)
-            with _WarnOnError(self, request.id, SCALE_DOWN_REFUSED), limit:
+            with self._warn_on_error(request.id, SCALE_DOWN_REFUSED), limit:
                 warn_kept = partial(self.warn, request.id, INSTANCE_KEPT)
                 self._scaler.delete(request.id, [_to_node_ref(node) for node in request.nodes], warn=warn_kept)
             return pb.NodeGroupDeleteNodesResponse()
 
-        return self._respond("NodeGroupDeleteNodes", context, answer)
+        return self._handle_call("NodeGroupDeleteNodes", context, respond)
 
     def NodeGroupDecreaseTargetSize(
         self, request: pb.NodeGroupDecreaseTargetSizeRequest, context: grpc.ServicerContext
     ) -> pb.NodeGroupDecreaseTargetSizeResponse:
         """Cancel claims that have no node yet."""
 
-        def answer() -> pb.NodeGroupDecreaseTargetSizeResponse:
+        def respond() -> pb.NodeGroupDecreaseTargetSizeResponse:
             limit = time_limit(self._clock, self._call_timeout)
-            with _WarnOnError(self, request.id, SCALE_DOWN_REFUSED), limit:
+            with self._warn_on_error(request.id, SCALE_DOWN_REFUSED), limit:
                 self._scaler.decrease(request.id, request.delta)
             return pb.NodeGroupDecreaseTargetSizeResponse()
 
-        return self._respond("NodeGroupDecreaseTargetSize", context, answer)
+        return self._handle_call("NodeGroupDecreaseTargetSize", context, respond)
 
     def PricingNodePrice(
         self, request: pb.PricingNodePriceRequest, context: grpc.ServicerContext
     ) -> pb.PricingNodePriceResponse:
         """Return the price of a node for the requested period."""
 
-        def answer() -> pb.PricingNodePriceResponse:
+        def respond() -> pb.PricingNodePriceResponse:
             node = request.node
             price = node_price(self._pool.views(), node.name, dict(node.labels), _period_in_hours(request))
             return pb.PricingNodePriceResponse(price=price)
 
-        return self._respond("PricingNodePrice", context, answer)
+        return self._handle_call("PricingNodePrice", context, respond)
 
     def PricingPodPrice(
         self, request: pb.PricingPodPriceRequest, context: grpc.ServicerContext
     ) -> pb.PricingPodPriceResponse:
         """Return the price of a pod for the requested period."""
-        return self._respond(
+        return self._handle_call(
             "PricingPodPrice",
             context,
             lambda: pb.PricingPodPriceResponse(price=pod_price(self._pool.views(), _period_in_hours(request))),
@@ -258,21 +270,21 @@ class CloudProviderService:
 
     def GPULabel(self, _request: pb.GPULabelRequest, context: grpc.ServicerContext) -> pb.GPULabelResponse:
         """Return the label that identifies GPU nodes in the groups' templates."""
-        return self._respond("GPULabel", context, lambda: pb.GPULabelResponse(label=gpu_label(self._groups())))
+        return self._handle_call("GPULabel", context, lambda: pb.GPULabelResponse(label=gpu_label(self._groups())))
 
     def GetAvailableGPUTypes(
         self, _request: pb.GetAvailableGPUTypesRequest, context: grpc.ServicerContext
     ) -> pb.GetAvailableGPUTypesResponse:
         """Return the GPU types as map keys. The values are unused."""
 
-        def answer() -> pb.GetAvailableGPUTypesResponse:
-            return pb.GetAvailableGPUTypesResponse(gpuTypes={kind: AnyMessage() for kind in gpu_types(self._groups())})
+        def respond() -> pb.GetAvailableGPUTypesResponse:
+            return pb.GetAvailableGPUTypesResponse(gpuTypes={name: AnyMessage() for name in gpu_types(self._groups())})
 
-        return self._respond("GetAvailableGPUTypes", context, answer)
+        return self._handle_call("GetAvailableGPUTypes", context, respond)
 
     def Cleanup(self, _request: pb.CleanupRequest, context: grpc.ServicerContext) -> pb.CleanupResponse:
         """Do nothing. The autoscaler calls this whenever it stops, which must not affect any machine."""
-        return self._respond("Cleanup", context, pb.CleanupResponse)
+        return self._handle_call("Cleanup", context, pb.CleanupResponse)
 
     def warn(self, group_id: str, reason: str, text: str) -> None:
         """Publish a warning event on the group, if it exists, so that users can see why it does not scale."""
@@ -282,14 +294,23 @@ class CloudProviderService:
             return
         self._publish_warning(group, reason, text)
 
+    @contextmanager
+    def _warn_on_error(self, group_id: str, reason: str) -> Iterator[None]:
+        """Publish a `CallError` from the enclosed code as a warning event on the group, and raise it again."""
+        try:
+            yield
+        except CallError as error:
+            self.warn(group_id, reason, error.message)
+            raise
+
     def _group_message(self, view: GroupView) -> pb.NodeGroup:
         """Return the group's message. It is cached per view, because most calls need it."""
         cached = self._group_messages.get(view.id)
-        if cached is None or cached[0] is not view:
+        if cached is None or cached.view is not view:
             message = pb.NodeGroup(id=view.id, minSize=view.min_size, maxSize=view.max_size, debug=view.describe())
-            cached = (view, message)
+            cached = _CachedGroupMessage(view, message)
             self._group_messages[view.id] = cached
-        return cached[1]
+        return cached.message
 
     def _prune_cached_messages(self) -> None:
         """Drop the cached messages of deleted groups."""
@@ -315,14 +336,14 @@ class CloudProviderService:
                     index.remove(indexed, from_watch=False)
                 index.put(found, from_watch=False)
 
-    def _respond(self, method: str, context: grpc.ServicerContext, answer: Callable[[], M]) -> M:
-        """Authorize the client, run `answer`, record metrics and convert errors to gRPC status codes."""
+    def _handle_call(self, method: str, context: grpc.ServicerContext, respond: Callable[[], M]) -> M:
+        """Authorize the client, run `respond`, record metrics and convert errors to gRPC status codes."""
         started = time.perf_counter()
         code = "OK"
         try:
             self._connections.record_call(context.peer())
             self._authorize(method, context)
-            return answer()
+            return respond()
         except Exception as error:  # noqa: BLE001 - grpcio would send the exception text to the client
             failure = _log_failure(method, error)
             code = failure.code.name
@@ -352,22 +373,6 @@ def _log_failure(method: str, error: Exception) -> CallError:
     return CallError(ErrorCode.INTERNAL, f"{method}: a fault in the provider, see the manager's log")
 
 
-class _WarnOnError:
-    """A context manager that publishes a `CallError` as a warning event on the group."""
-
-    def __init__(self, service: CloudProviderService, group_id: str, reason: str) -> None:
-        self._service = service
-        self._group_id = group_id
-        self._reason = reason
-
-    def __enter__(self) -> None:
-        return None
-
-    def __exit__(self, _kind: object, error: BaseException | None, _trace: object) -> None:
-        if isinstance(error, CallError):
-            self._service.warn(self._group_id, self._reason, error.message)
-
-
 def _to_node_ref(node: pb.ExternalGrpcNode) -> NodeRef:
     return NodeRef(node.name, node.providerID, dict(node.annotations))
 
@@ -388,13 +393,16 @@ def _period_in_hours(request: pb.PricingNodePriceRequest | pb.PricingPodPriceReq
     Raises:
         CallError: The period is missing or negative.
     """
-    bounds: list[Any] = []
-    for new, old in (("startTimestamp", "startTime"), ("endTimestamp", "endTime")):
-        name = new if request.HasField(cast("Any", new)) else old
-        if not request.HasField(cast("Any", name)):
-            raise CallError(ErrorCode.INVALID_ARGUMENT, f"the request has no {new}")
-        bounds.append(getattr(request, name))
-    begin, end = (bound.seconds + bound.nanos / 1e9 for bound in bounds)
-    if end < begin:
+    start = _timestamp_seconds(request, "startTimestamp", legacy_field="startTime")
+    end = _timestamp_seconds(request, "endTimestamp", legacy_field="endTime")
+    if end < start:
         raise CallError(ErrorCode.INVALID_ARGUMENT, "the request's period ends before it begins")
-    return float(end - begin) / _SECONDS_PER_HOUR
+    return (end - start) / _SECONDS_PER_HOUR
+
+
+def _timestamp_seconds(request: Message, field: str, *, legacy_field: str) -> float:
+    for name in (field, legacy_field):
+        if request.HasField(name):
+            timestamp = getattr(request, name)
+            return float(timestamp.seconds + timestamp.nanos / 1e9)
+    raise CallError(ErrorCode.INVALID_ARGUMENT, f"the request has no {field}")

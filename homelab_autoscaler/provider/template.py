@@ -27,7 +27,8 @@ _DEFAULT_LABELS: Final = {LABEL_OS: "linux", LABEL_ARCH: "amd64"}
 DEFAULT_PODS: Final = "110"
 """The kubelet's default. Without a `pods` resource, no pod fits on the template."""
 
-# Two exponent digits, as in the CRDs: Decimal and Cluster Autoscaler both fail on huge exponents.
+# A Kubernetes quantity. The groups are the number, and then either an exponent (`e3`) or a unit (`Gi`, `m`).
+# The exponent has at most two digits, as in the CRDs, because Decimal and Cluster Autoscaler fail on huge exponents.
 _QUANTITY: Final = re.compile(
     r"([+-]?(?:[0-9]+(?:[.][0-9]*)?|[.][0-9]+))(?:([eE][+-]?[0-9]{1,2})|([KMGTPE]i|[numkMGTPE]))?"
 )
@@ -59,16 +60,7 @@ def template_node(group: Group, slots: Sequence[Node], nodes: Sequence[CoreNode]
         nodes: The currently registered nodes of those slots.
     """
     configured = group.spec.template
-    capacity = valid_quantities(configured.capacity) if configured else {}
-    allocatable = valid_quantities(configured.allocatable) if configured else {}
-    if not capacity and not allocatable:
-        capacity = _minimum_resources([valid_quantities(slot.spec.capacity) for slot in slots if slot.spec.capacity])
-    if not capacity and not allocatable:
-        capacity = _minimum_resources([valid_quantities(node.status.capacity) for node in nodes])
-        allocatable = _minimum_resources([valid_quantities(node.status.allocatable) for node in nodes])
-    capacity = {**allocatable, **capacity}
-    allocatable = {"pods": DEFAULT_PODS, "cpu": "0", "memory": "0", **capacity, **allocatable}
-    capacity = {**{name: allocatable[name] for name in ("pods", "cpu", "memory")}, **capacity}
+    capacity, allocatable = _capacity_and_allocatable(group, slots, nodes)
     labels = {
         **_DEFAULT_LABELS,
         **_shared_labels(slots, nodes),
@@ -88,6 +80,22 @@ def template_node(group: Group, slots: Sequence[Node], nodes: Sequence[CoreNode]
             nodeInfo=pb.NodeSystemInfo(operatingSystem=labels[LABEL_OS], architecture=labels[LABEL_ARCH]),
         ),
     )
+
+
+def _capacity_and_allocatable(
+    group: Group, slots: Sequence[Node], nodes: Sequence[CoreNode]
+) -> tuple[dict[str, str], dict[str, str]]:
+    configured = group.spec.template
+    capacity = valid_quantities(configured.capacity) if configured else {}
+    allocatable = valid_quantities(configured.allocatable) if configured else {}
+    if not capacity and not allocatable:
+        capacity = _minimum_resources([valid_quantities(slot.spec.capacity) for slot in slots if slot.spec.capacity])
+    if not capacity and not allocatable:
+        capacity = _minimum_resources([valid_quantities(node.status.capacity) for node in nodes])
+        allocatable = _minimum_resources([valid_quantities(node.status.allocatable) for node in nodes])
+    # A resource that is missing from one of the two is taken from the other, or else from the defaults.
+    defaults = {"pods": DEFAULT_PODS, "cpu": "0", "memory": "0"}
+    return defaults | allocatable | capacity, defaults | capacity | allocatable
 
 
 def permanent_taints(group: Group, slots: Sequence[Node]) -> list[Taint]:
@@ -173,7 +181,10 @@ def gpu_label(groups: Iterable[Group]) -> str:
     with_gpu: list[Mapping[str, str]] = []
     without_gpu: list[Mapping[str, str]] = []
     for group in groups:
-        (with_gpu if has_gpu(group) else without_gpu).append(template_labels(group))
+        if has_gpu(group):
+            with_gpu.append(template_labels(group))
+        else:
+            without_gpu.append(template_labels(group))
     if not with_gpu:
         return ""
     shared = set(with_gpu[0]).intersection(*with_gpu[1:])

@@ -78,7 +78,8 @@ class RotatingCredentials:
         with self._lock:
             changed = (bundle.server, bundle.client_ca) != (self._bundle.server, self._bundle.client_ca)
             if changed:
-                self._bundle, self._pending = bundle, _configuration(bundle)
+                self._pending = _configuration(bundle)
+                self._bundle = bundle
             return changed
 
     def for_server(self) -> grpc.ServerCredentials:

@@ -47,20 +47,19 @@ class AgentConfigWriter:
         Returns:
             False if the agent is not installed, which means that its namespace or the manager's Role there is missing.
         """
+        if not patterns:
+            if names.LABEL_RECLAIM_AGENT in node.metadata.labels:
+                self._remove(node)
+            return True
+        try:
+            installed = self._apply_config_map(node, render_config(patterns))
+        except ForbiddenError as error:
+            _raise_if_admission_denial(error)
+            return False
         labelled = node.metadata.labels.get(names.LABEL_RECLAIM_AGENT) == names.RECLAIM_AGENT_ENABLED
-        if patterns:
-            try:
-                installed = self._apply_config_map(node, render_config(patterns))
-            except ForbiddenError as error:
-                _raise_if_admission_denial(error)
-                installed = False
-            if not installed:
-                return False
-            if not labelled:
-                self._set_label(node, names.RECLAIM_AGENT_ENABLED)
-        elif names.LABEL_RECLAIM_AGENT in node.metadata.labels:
-            self._remove(node)
-        return True
+        if installed and not labelled:
+            self._set_label(node, names.RECLAIM_AGENT_ENABLED)
+        return installed
 
     def _remove(self, node: CoreNode) -> None:
         """Remove the ConfigMap, then the label. After a crash, only the label shows that a ConfigMap may remain."""
@@ -68,7 +67,7 @@ class AgentConfigWriter:
             self.delete_config_map(node.name)
         except ApiError as error:
             # An ejection starts with this call. Remove the label anyway, so that retries do not hit the same error.
-            if error.status:
+            if error.status:  # The API server responded.
                 self._set_label(node, None)
             raise
         self._set_label(node, None)
@@ -99,14 +98,14 @@ class AgentConfigWriter:
             except NotFoundError:
                 return False
             return True
-        if existing.data.get(CONFIG_KEY) != text or [entry.uid for entry in existing.metadata.owner_references] != [
-            node.uid
-        ]:
+        owner_uids = [entry.uid for entry in existing.metadata.owner_references]
+        if existing.data.get(CONFIG_KEY) != text or owner_uids != [node.uid]:
             body = {"metadata": {"ownerReferences": [owner.to_json()]}, "data": {CONFIG_KEY: text}}
             self._client.patch(ConfigMap, name, self._namespace, MergePatch(body))
         return True
 
     def _set_label(self, node: CoreNode, value: str | None) -> None:
+        """Set the agent's label on the node. A value of None removes the label."""
         body = {"metadata": {"uid": node.uid, "labels": {names.LABEL_RECLAIM_AGENT: value}}}
         try:
             self._client.patch(CoreNode, node.name, None, MergePatch(body))

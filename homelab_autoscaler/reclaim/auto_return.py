@@ -100,6 +100,7 @@ def reenable_command(machine: ScheduledMachine) -> str:
 
 
 _RETURN_DELAYS: Final = tuple(timedelta(minutes=minutes) for minutes in (0, 1, 2, 4, 8, 16, 30))
+"""Minimum time from a reclaim to the automatic return, indexed by the number of recent returns."""
 _DELAY_RESET_AFTER: Final = timedelta(hours=1)
 """The return delay is reset if the previous reclaim was handled longer ago than this."""
 
@@ -111,24 +112,33 @@ def slot_reclaim_status(
     previous = machine.status.reclaim
     if previous is not None and (previous.node_uid, previous.requested_at) == (handled.node_uid, handled.requested_at):
         return previous
-    recent = previous is not None and previous.handled_at is not None and now < previous.handled_at + _DELAY_RESET_AFTER
     return ReclaimStatus(
         node_name=reclaim.status.node_name,
         node_uid=handled.node_uid,
         reason=reclaim.spec.reason,
         requested_at=handled.requested_at,
         handled_at=now,
-        returns=previous.returns if previous is not None and recent else 0,
+        returns=_recent_return_count(machine, now),
     )
+
+
+def _recent_return_count(machine: ScheduledMachine, now: datetime) -> int:
+    """Return the number of automatic returns that a new reclaim inherits from the previous one."""
+    previous = machine.status.reclaim
+    if previous is None or previous.handled_at is None:
+        return 0
+    return previous.returns if now < previous.handled_at + _DELAY_RESET_AFTER else 0
+
+
+def _was_disabled_by(machine: ScheduledMachine, record: ReclaimStatus, reclaim_uid: str) -> bool:
+    """Return whether the reclaim-disabled annotation names this reclaim, by its request or by its NodeReclaim's UID."""
+    request_id = f"{record.node_uid}/{record.requested_at}"
+    return machine.metadata.annotations.get(ANNOTATION_RECLAIM_DISABLED) in {request_id, reclaim_uid}
 
 
 def with_disabled_generation(machine: ScheduledMachine, record: ReclaimStatus, reclaim_uid: str = "") -> ReclaimStatus:
     """Return the record with `disabledGeneration` set, once the ScheduledMachine has this reclaim's annotation."""
-    disabled_for = machine.metadata.annotations.get(ANNOTATION_RECLAIM_DISABLED)
-    if record.disabled_generation is not None or disabled_for not in {
-        f"{record.node_uid}/{record.requested_at}",
-        reclaim_uid,
-    }:
+    if record.disabled_generation is not None or not _was_disabled_by(machine, record, reclaim_uid):
         return record
     return record.model_copy(update={"disabled_generation": machine.metadata.generation})
 
@@ -136,9 +146,9 @@ def with_disabled_generation(machine: ScheduledMachine, record: ReclaimStatus, r
 def is_capi_reclaimed(machine: ScheduledMachine) -> bool:
     """Return whether a Cluster API machine is being reclaimed, or was reclaimed and has not returned yet."""
     record = machine.status.reclaim
-    return record is not None and (
-        record.handled_at is None or ANNOTATION_RECLAIM_DISABLED in machine.metadata.annotations
-    )
+    if record is None:
+        return False
+    return record.handled_at is None or ANNOTATION_RECLAIM_DISABLED in machine.metadata.annotations
 
 
 def is_manually_reclaimed(machine: ScheduledMachine) -> bool:
@@ -187,21 +197,21 @@ def count_return(record: ReclaimStatus, now: datetime) -> ReclaimStatus | None:
 
 def _return_delay(record: ReclaimStatus) -> timedelta:
     """Return the minimum time from the reclaim to the return, based on the number of earlier returns."""
-    earlier_returns = record.returns - (record.returned_at is not None)
+    earlier_returns = record.returns
+    if record.returned_at is not None:
+        earlier_returns -= 1  # The current return is already counted.
     return _RETURN_DELAYS[max(0, min(earlier_returns, len(_RETURN_DELAYS) - 1))]
 
 
 def new_reclaim_status(machine: ScheduledMachine, request: ReclaimRequest, now: datetime) -> ReclaimStatus:
     """Return the initial `status.reclaim` for a request. Store it before acting on the request."""
-    previous = machine.status.reclaim
-    recent = previous is not None and previous.handled_at is not None and now < previous.handled_at + _DELAY_RESET_AFTER
     return ReclaimStatus(
         node_name=request.node,
         node_uid=request.node_uid,
         reason=request.reason,
         by_hand=request.manual or None,
         requested_at=request.requested_at,
-        returns=previous.returns if previous is not None and recent else 0,
+        returns=_recent_return_count(machine, now),
     )
 
 
@@ -223,7 +233,6 @@ def slot_return_time(
         return handled_at if window_open else None
     if reclaim.spec.source is not ReclaimSource.AGENT or not was_reenabled(machine):
         return None
-    disabled_for = machine.metadata.annotations[ANNOTATION_RECLAIM_DISABLED]
-    if disabled_for not in {f"{status.node_uid}/{status.requested_at}", reclaim.uid}:
+    if not _was_disabled_by(machine, status, reclaim.uid):
         return None
     return handled_at + _return_delay(status)

@@ -20,23 +20,24 @@ CONFIG_KEY: Final = "reclaim.toml"
 POLL_INTERVAL_MS: Final = 250
 """Default interval between process scans when kernel events are not available."""
 _MAX_COMM_BYTES: Final = 15
-_COMM_PREFIX, _ARGV_PREFIX = "comm:", "argv:"
+_COMM_PREFIX: Final = "comm:"
+_ARGV_PREFIX: Final = "argv:"
 
 
 def split_patterns(patterns: Sequence[str]) -> tuple[list[str], list[str]]:
     """Split patterns into process names and command-line substrings, in order and without duplicates."""
-    commands: dict[str, None] = {}
-    arguments: dict[str, None] = {}
+    commands: list[str] = []
+    arguments: list[str] = []
     for pattern in patterns:
         if pattern.startswith(_COMM_PREFIX):
-            commands[pattern.removeprefix(_COMM_PREFIX)] = None
+            commands.append(pattern.removeprefix(_COMM_PREFIX))
         elif pattern.startswith(_ARGV_PREFIX):
-            arguments[pattern.removeprefix(_ARGV_PREFIX)] = None
+            arguments.append(pattern.removeprefix(_ARGV_PREFIX))
         else:
-            arguments[pattern] = None
+            arguments.append(pattern)
             if len(pattern.encode()) <= _MAX_COMM_BYTES:
-                commands[pattern] = None
-    return list(commands), list(arguments)
+                commands.append(pattern)
+    return list(dict.fromkeys(commands)), list(dict.fromkeys(arguments))
 
 
 def render_config(patterns: Sequence[str]) -> str:

@@ -36,6 +36,7 @@ if TYPE_CHECKING:
 EJECT_TIMEOUT: Final = 30.0
 """Seconds to wait for Jobs, pods and volume attachments to disappear."""
 _MAX_LISTED: Final = 5
+"""Number of remaining objects that a condition's message names."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,7 +99,7 @@ class Ejector:
             # If the NodeReclaim is being deleted, the user has returned the machine and its schedule must stay enabled.
             for machine in snapshot.schedules:
                 self._disabler.disable(machine, request_id, reason)
-        running = self._deps.jobs.stop_orphaned_pods(snapshot.slot)
+        job_pods_running = self._deps.jobs.stop_orphaned_pods(snapshot.slot)
         timed_out = self._has_timed_out(reclaim.uid)
         if snapshot.node is not None and (timed_out or not remaining):
             # A rescheduled pod cannot start while its volume is still attached here. Check this last, because it lists
@@ -106,16 +107,14 @@ class Ejector:
             remaining += [
                 f"the VolumeAttachment of {volume}" for volume in self._volumes.awaiting_detach(snapshot.node)
             ]
+        remaining_job_pods = ["a pod of a power Job"] if job_pods_running else []
+        cordon_reason = "Cordoned" if snapshot.node else "NoNode"
         return EjectProgress(
-            done=timed_out or not (running or remaining),
+            done=timed_out or not (remaining_job_pods or remaining),
             conditions=(
-                _progress_condition(
-                    ReclaimCondition.JOBS_STOPPED, ["a pod of a power Job"] if running else [], timed_out
-                ),
-                new_condition(
-                    ReclaimCondition.CORDONED, snapshot.node is not None, "Cordoned" if snapshot.node else "NoNode"
-                ),
-                _progress_condition(ReclaimCondition.PODS_GONE, remaining, timed_out),
+                _progress_condition(ReclaimCondition.JOBS_STOPPED, remaining_job_pods, timed_out=timed_out),
+                new_condition(ReclaimCondition.CORDONED, snapshot.node is not None, cordon_reason),
+                _progress_condition(ReclaimCondition.PODS_GONE, remaining, timed_out=timed_out),
             ),
         )
 
@@ -134,7 +133,11 @@ class Ejector:
         if snapshot.node is None:
             return
         node, _ = self._deps.node_patcher.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoExecute"))
-        self._deps.evictor.eject(node, lambda pod: not recorded and self._protection.is_own_pod(pod), self._force_after)
+
+        def is_spared(pod: Pod) -> bool:
+            return not recorded and self._protection.is_own_pod(pod)
+
+        self._deps.evictor.eject(node, is_spared, self._force_after)
 
     def forget(self, reclaim: NodeReclaim) -> None:
         """Drop the timer of a finished ejection."""
@@ -142,9 +145,10 @@ class Ejector:
             self._started_at.pop(reclaim.uid, None)
 
     def _cordon_and_delete_pods(self, snapshot: SlotSnapshot) -> list[str]:
+        """Also remove the agent's label and ConfigMap. Return the pods that still exist."""
         if snapshot.node is None:
             return []
-        self._agent_config.sync(snapshot.node, ())
+        self._agent_config.sync(snapshot.node, patterns=())
         node, _ = self._deps.node_patcher.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoSchedule"))
         return self._deps.evictor.eject(node, self._protection.is_own_pod, self._force_after)
 
@@ -155,13 +159,15 @@ class Ejector:
             return now - self._started_at.setdefault(uid, now) >= EJECT_TIMEOUT
 
 
-def _progress_condition(condition_type: ReclaimCondition, remaining: list[str], timed_out: bool) -> Condition:  # noqa: FBT001 - private helper
+def _progress_condition(condition_type: ReclaimCondition, remaining: list[str], *, timed_out: bool) -> Condition:
     """Return a condition that is True if nothing remains and otherwise lists what remains."""
     if not remaining:
         return new_condition(condition_type, True, "Gone")
-    more = len(remaining) - _MAX_LISTED
-    text = ", ".join(remaining[:_MAX_LISTED]) + (f" and {more} more" if more > 0 else "")
-    return new_condition(condition_type, False, "GivenUp" if timed_out else "Leaving", f"still there: {text}")
+    text = ", ".join(remaining[:_MAX_LISTED])
+    if len(remaining) > _MAX_LISTED:
+        text += f" and {len(remaining) - _MAX_LISTED} more"
+    reason = "GivenUp" if timed_out else "Leaving"
+    return new_condition(condition_type, False, reason, f"still there: {text}")
 
 
 _MANAGER_TOLERATION: Final = ("node-role.kubernetes.io/control-plane", "NoSchedule")
@@ -185,13 +191,15 @@ class ReclaimProtection:
     def protection_reason(self, node: CoreNode, slot: Node | None = None) -> str:
         """Return why no pods may be ejected from the node, or "" if it is not protected."""
         # Only role labels count here. Otherwise a compromised node could keep its owner from reclaiming it.
-        if has_control_plane_role(node) and not (slot is not None and slot.spec.allow_control_plane):
+        control_plane_allowed = slot is not None and slot.spec.allow_control_plane
+        if has_control_plane_role(node) and not control_plane_allowed:
             return f"node {node.name} has a control-plane role"
-        if node.name == self.own_node and not any(
-            _can_run_manager(other) for other in self.nodes() if other.name != node.name
-        ):
+        if node.name == self.own_node and not self._can_manager_move():
             return f"node {node.name} runs the manager, and no other node could"
         return ""
+
+    def _can_manager_move(self) -> bool:
+        return any(_can_run_manager(node) for node in self.nodes() if node.name != self.own_node)
 
     def recheck_after(self, node_name: str) -> float | None:
         """Return the seconds after which to check the node's protection again, or None if that is not needed.
@@ -211,7 +219,9 @@ class ReclaimProtection:
 def _can_run_manager(node: CoreNode) -> bool:
     """Return whether the manager's pod fits the node, given the default Deployment's affinity and toleration."""
     ready = node.condition("Ready")
-    if ready is None or ready.status != "True" or node.spec.unschedulable or names.LABEL_GROUP in node.metadata.labels:
+    if ready is None or ready.status != "True":
+        return False
+    if node.spec.unschedulable or names.LABEL_GROUP in node.metadata.labels:
         return False
     return all(
         taint.effect == "PreferNoSchedule" or (taint.key, taint.effect) == _MANAGER_TOLERATION

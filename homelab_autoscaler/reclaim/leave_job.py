@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 
     from homelab_api.core import Job
     from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import MinimalPodSpec, Node
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
@@ -38,6 +39,7 @@ _MAX_ATTEMPTS: Final = 3
 _RETRY_DELAY: Final = timedelta(minutes=1)
 _REQUEUE_DELAY: Final = timedelta(seconds=1)
 _DONE: Final = "done"
+"""Replaces the number of attempts in the NodeReclaim's annotation once the Job has succeeded."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,11 +65,11 @@ class LeaveJobRunner:
     def reconcile(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> LeaveJobResult:
         """Advance the leave Job by one step. Do nothing if the slot has no `reclaimPodSpec`."""
         pod = snapshot.slot.spec.reclaim_pod_spec
-        recorded = reclaim.metadata.annotations.get(names.ANNOTATION_LEAVE_TRIES, "0")
+        recorded = reclaim.metadata.annotations.get(names.ANNOTATION_LEAVE_ATTEMPTS, "0")
         if pod is None or recorded == _DONE:
             return LeaveJobResult()
         attempts = annotation_values.read_count(recorded) or 0
-        name = job_name(snapshot.slot.name, f"reclaim-{reclaim.uid[:8]}-{attempts}", snapshot.slot.uid)
+        name = _leave_job_name(snapshot.slot, reclaim, attempts)
         job = next((entry for entry in snapshot.jobs if entry.name == name), None)
         if job is not None and not job.finished:
             return self._monitor(snapshot, reclaim, job, recorded)
@@ -76,33 +78,38 @@ class LeaveJobRunner:
             return LeaveJobResult((new_condition(ReclaimCondition.LEFT_CLUSTER, True, "Left"),))
         if attempts >= _MAX_ATTEMPTS:
             return self._give_up(reclaim, name, job, attempts)
-        retry_at = (job_ended_at(job) or snapshot.now) + _RETRY_DELAY if job is not None else snapshot.now
-        if snapshot.now < retry_at:
-            text = f"Job {name} failed{self._failure_details(job)}, and is tried again"
-            return LeaveJobResult((new_condition(ReclaimCondition.LEFT_CLUSTER, False, "Leaving", text),), retry_at)
-        recorded = str(attempts + 1)
-        self._record_attempt(reclaim, recorded)
-        name = job_name(snapshot.slot.name, f"reclaim-{reclaim.uid[:8]}-{recorded}", snapshot.slot.uid)
+        if job is not None:
+            retry_at = (job_ended_at(job) or snapshot.now) + _RETRY_DELAY
+            if snapshot.now < retry_at:
+                return _in_progress(f"Job {name} failed{self._failure_details(job)}, and is tried again", retry_at)
+        return self._start_attempt(snapshot, reclaim, pod, attempts + 1)
+
+    def _start_attempt(
+        self, snapshot: SlotSnapshot, reclaim: NodeReclaim, pod: MinimalPodSpec, number: int
+    ) -> LeaveJobResult:
+        attempt = str(number)
+        self._record_attempt(reclaim, attempt)
+        name = _leave_job_name(snapshot.slot, reclaim, number)
         command = PowerCommand(pod)
         body = build_job(
             name, names.JOB_TYPE_RECLAIM, snapshot.slot, None, command, self._options, self._deps.pool_node_names()
         )
-        return self._unsuspend(snapshot, reclaim, self._deps.jobs.ensure(body, snapshot.slot.uid), recorded)
+        job = self._deps.jobs.ensure(body, snapshot.slot.uid)
+        return self._unsuspend(snapshot, reclaim, job, attempt)
 
     def _monitor(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, job: Job, attempt: str) -> LeaveJobResult:
-        if job.suspended and names.ANNOTATION_RELEASED not in template_annotations(job):
+        if job.suspended and names.ANNOTATION_UNSUSPEND_TOKEN not in template_annotations(job):
             return self._unsuspend(snapshot, reclaim, job, attempt)
         # The Job was suspended again externally. It would never finish and would block all other Jobs of the slot.
         if job.suspended:
             self._deps.jobs.delete(job)
         problem, requeue_at = self._deps.pods.check_start_problem(job, snapshot.now)
         if not problem:
-            return LeaveJobResult(
-                (new_condition(ReclaimCondition.LEFT_CLUSTER, False, "Leaving", f"Job {job.name} runs"),), requeue_at
-            )
+            return _in_progress(f"Job {job.name} runs", requeue_at)
         text = waits.job_cannot_start(job.name, problem).message
         cannot_start = new_condition(ReclaimCondition.LEFT_CLUSTER, False, events.JOB_CANNOT_START, text)
-        if all(existing.message != cannot_start.message for existing in reclaim.status.conditions):
+        already_reported = any(existing.message == cannot_start.message for existing in reclaim.status.conditions)
+        if not already_reported:
             self._deps.recorder.event(snapshot.slot, "Warning", events.JOB_CANNOT_START, text)
         return LeaveJobResult((cannot_start,), requeue_at)
 
@@ -131,18 +138,16 @@ class LeaveJobRunner:
         A paused former leader may get here with an outdated attempt, so the attempt is checked against the API server.
         The check is repeated afterwards, because the owner may return the machine at the same moment.
         """
-        leaving = new_condition(ReclaimCondition.LEFT_CLUSTER, False, "Leaving", f"Job {job.name} runs")
+        requeue_at = None
         if not self._is_current_attempt(reclaim, attempt):
             self._deps.jobs.cancel(job)
         elif self._deps.jobs.stop_orphaned_pods(snapshot.slot):
-            return LeaveJobResult(
-                (leaving,), snapshot.now + _REQUEUE_DELAY
-            )  # The pod of an earlier attempt is still running.
+            requeue_at = snapshot.now + _REQUEUE_DELAY  # The pod of an earlier attempt is still running.
         elif all(job_type(other) == names.JOB_TYPE_RECLAIM for other in snapshot.unfinished_jobs()):
             self._deps.jobs.unsuspend(job, self._deps.locks.unsuspend_token(snapshot.slot.uid))
             if not self._is_current_attempt(reclaim, attempt):
                 self._deps.jobs.delete(job)
-        return LeaveJobResult((leaving,))
+        return _in_progress(f"Job {job.name} runs", requeue_at)
 
     def _is_current_attempt(self, reclaim: NodeReclaim, attempt: str) -> bool:
         """Return whether the NodeReclaim is still in effect and this is its latest attempt. Bypasses the cache."""
@@ -150,14 +155,24 @@ class LeaveJobRunner:
             current = self._deps.client.get(NodeReclaim, reclaim.name, reclaim.namespace)
         except NotFoundError:
             return False
-        same = current.uid == reclaim.uid and not current.deleting
-        return same and current.metadata.annotations.get(names.ANNOTATION_LEAVE_TRIES) == attempt
+        if current.uid != reclaim.uid or current.deleting:
+            return False
+        return current.metadata.annotations.get(names.ANNOTATION_LEAVE_ATTEMPTS) == attempt
 
     def _record_attempt(self, reclaim: NodeReclaim, attempt: str) -> None:
         """Record an attempt on the NodeReclaim. The resourceVersion stops a former leader from starting one."""
         metadata = {
             "uid": reclaim.uid,
             "resourceVersion": reclaim.metadata.resource_version,
-            "annotations": {names.ANNOTATION_LEAVE_TRIES: attempt},
+            "annotations": {names.ANNOTATION_LEAVE_ATTEMPTS: attempt},
         }
         self._deps.client.patch(NodeReclaim, reclaim.name, reclaim.namespace, MergePatch({"metadata": metadata}))
+
+
+def _leave_job_name(slot: Node, reclaim: NodeReclaim, attempt: int) -> str:
+    return job_name(slot.name, f"reclaim-{reclaim.uid[:8]}-{attempt}", slot.uid)
+
+
+def _in_progress(message: str, requeue_at: datetime | None) -> LeaveJobResult:
+    """Return the result for a machine that has not left the cluster yet."""
+    return LeaveJobResult((new_condition(ReclaimCondition.LEFT_CLUSTER, False, "Leaving", message),), requeue_at)

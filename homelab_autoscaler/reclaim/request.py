@@ -42,14 +42,12 @@ def clear_request(client: Client, node: CoreNode) -> None:
     if not present:
         return
     time_key = names.ANNOTATION_RECLAIM_REQUESTED_AT
-    tests = (
-        [{"op": "test", "path": _json_pointer(time_key), "value": annotations[time_key]}]
-        if time_key in annotations
-        else []
-    )
+    preconditions = []
+    if time_key in annotations:
+        preconditions.append({"op": "test", "path": _json_pointer(time_key), "value": annotations[time_key]})
     removals = [{"op": "remove", "path": _json_pointer(key)} for key in present]
     try:
-        client.patch(CoreNode, node.name, None, JsonPatch([*tests, *removals]))
+        client.patch(CoreNode, node.name, None, JsonPatch([*preconditions, *removals]))
     except (PatchTestError, NotFoundError):
         return
 

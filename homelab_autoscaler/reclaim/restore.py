@@ -76,11 +76,9 @@ class Restorer:
             True if there was such a return. The slot may then have been patched and must be read again.
         """
         node = snapshot.node
-        if (
-            snapshot.is_reclaimed
-            or node is None
-            or all(taint.key != names.TAINT_RECLAIMED for taint in node.spec.taints)
-        ):
+        if snapshot.is_reclaimed or node is None:
+            return False
+        if not any(taint.key == names.TAINT_RECLAIMED for taint in node.spec.taints):
             return False
         self.restore(snapshot, snapshot.now)
         return True

@@ -20,7 +20,7 @@ _deadline: ContextVar[float | None] = ContextVar("reconcile_deadline", default=N
 
 
 class time_limit:  # noqa: N801 - named like a function, as contextlib.suppress is
-    """Sets a deadline `seconds` from now for the enclosed code, unless it is None or an outer one is earlier."""
+    """Sets a deadline `seconds` from now for the enclosed code. None sets none, and an earlier outer deadline wins."""
 
     __slots__ = ("_clock", "_seconds", "_token")
 

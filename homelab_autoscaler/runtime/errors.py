@@ -22,7 +22,7 @@ from __future__ import annotations
 
 import re
 from email.utils import parsedate_to_datetime
-from typing import TYPE_CHECKING, ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple
 
 import orjson
 
@@ -37,7 +37,16 @@ _ADMISSION_DENIAL: Final = re.compile(
     r"ValidatingAdmissionPolicy '[^']*' with binding '[^']*' denied request"
 )
 _NOT_UNDERSTOOD: Final = frozenset({405, 406, 413, 414, 415, 431})
+_MAX_BODY_IN_MESSAGE: Final = 300
 _NO_DRY_RUN: Final = "does not support dry run"
+
+
+class StatusCause(NamedTuple):
+    """One entry of `details.causes` in a Status."""
+
+    reason: str
+    field: str
+    message: str
 
 
 class ApiError(Exception):
@@ -85,17 +94,21 @@ class ApiError(Exception):
     @property
     def namespace_terminating(self) -> bool:
         """Whether a create failed because the namespace is being deleted."""
-        return any(reason == "NamespaceTerminating" for reason, _, _ in self.causes())
+        return any(cause.reason == "NamespaceTerminating" for cause in self.causes())
 
     @property
     def dry_run_unsupported(self) -> bool:
         """Whether a webhook does not support dry runs, so the result does not predict the real request."""
         return self.status == 400 and _NO_DRY_RUN in self.message
 
-    def causes(self) -> list[tuple[str, str, str]]:
-        """Return the reason, field and message of each cause in the details."""
+    def causes(self) -> list[StatusCause]:
+        """Return the causes in the details."""
         causes = self.details.get("causes") or []
-        return [(c.get("reason", ""), c.get("field", ""), c.get("message", "")) for c in causes if isinstance(c, dict)]
+        return [
+            StatusCause(cause.get("reason", ""), cause.get("field", ""), cause.get("message", ""))
+            for cause in causes
+            if isinstance(cause, dict)
+        ]
 
 
 class BadRequestError(ApiError):
@@ -199,7 +212,7 @@ class TooManyRequestsError(ApiError):
     @property
     def disruption_budget(self) -> bool:
         """Whether the cause is a PodDisruptionBudget."""
-        return any(reason == "DisruptionBudget" for reason, _, _ in self.causes())
+        return any(cause.reason == "DisruptionBudget" for cause in self.causes())
 
 
 class InternalServerError(ApiError):
@@ -285,9 +298,8 @@ def from_status(status: JsonObject, code: int | None = None, retry_after: float 
     if retry_after is None and details.get("retryAfterSeconds"):
         retry_after = float(details["retryAfterSeconds"])
     message = str(status.get("message") or "") or f"the server answered {status_code}"
-    return _error_class(status_code, reason, details, message)(
-        message, status=status_code, reason=reason, details=details, retry_after=retry_after
-    )
+    error_class = _error_class(status_code, reason, details, message)
+    return error_class(message, status=status_code, reason=reason, details=details, retry_after=retry_after)
 
 
 def _error_class(status_code: int, reason: str, details: JsonObject, message: str) -> type[ApiError]:
@@ -295,12 +307,13 @@ def _error_class(status_code: int, reason: str, details: JsonObject, message: st
     if _ADMISSION_DENIAL.search(message):
         return DeniedError
     fallback = InternalServerError if status_code >= 500 else ApiError
-    kind = _BY_REASON.get(reason) or _BY_CODE.get(status_code, fallback)
-    if kind is NotFoundError and not details.get("name"):
+    error_class = _BY_REASON.get(reason) or _BY_CODE.get(status_code, fallback)
+    # A 404 for a missing object has the object's name in its details, and a validation error has the object's kind.
+    if error_class is NotFoundError and not details.get("name"):
         return KindNotServedError
-    if kind is InvalidError and not details.get("kind"):
+    if error_class is InvalidError and not details.get("kind"):
         return PatchTestError
-    return kind
+    return error_class
 
 
 def from_reply(code: int, body: bytes, headers: Mapping[str, str], now: datetime) -> ApiError:
@@ -314,7 +327,7 @@ def from_reply(code: int, body: bytes, headers: Mapping[str, str], now: datetime
     except orjson.JSONDecodeError:
         status = None
     if not isinstance(status, dict) or status.get("kind") != "Status":
-        text = body[:300].decode("utf-8", "replace").strip()
+        text = body[:_MAX_BODY_IN_MESSAGE].decode("utf-8", "replace").strip()
         status = {"message": text or f"the server answered {code} without a body"}
     return from_status(status, code, retry_after)
 
@@ -334,6 +347,6 @@ def parse_retry_after(text: str | None, now: datetime) -> float | None:
 
 def is_too_large_resource_version(error: ApiError) -> bool:
     """Return whether the server has not reached the requested version, because it lags or was restored."""
-    if any(reason == "ResourceVersionTooLarge" for reason, _, _ in error.causes()):
+    if any(cause.reason == "ResourceVersionTooLarge" for cause in error.causes()):
         return True
     return isinstance(error, ServerTimeoutError) and "too large resource version" in error.message.lower()

@@ -42,74 +42,95 @@ class Metrics:
 
     def __init__(self, registry: CollectorRegistry | None = None) -> None:
         self.registry = registry or CollectorRegistry()
-        r = self.registry
-        c = ("controller",)
-        self.workqueue = WorkqueueMetrics(r)
-        self.reconcile_total = _counter("controller_runtime_reconcile_total", "Passes by result", (*c, "result"), r)
-        self.reconcile_time = Histogram(
-            "controller_runtime_reconcile_time_seconds", "Length of passes", c, registry=r, buckets=RECONCILE_BUCKETS
+        registry = self.registry
+        by_controller = ("controller",)
+        self.workqueue = WorkqueueMetrics(registry)
+        self.reconcile_total = _counter(
+            "controller_runtime_reconcile_total", "Passes by result", (*by_controller, "result"), registry
         )
-        self.active_workers = Gauge("controller_runtime_active_workers", "Workers with a request", c, registry=r)
-        self.reconcile_errors = _counter("controller_runtime_reconcile_errors_total", "Passes that failed", c, r)
+        self.reconcile_time = Histogram(
+            "controller_runtime_reconcile_time_seconds",
+            "Length of passes",
+            by_controller,
+            registry=registry,
+            buckets=RECONCILE_BUCKETS,
+        )
+        self.active_workers = Gauge(
+            "controller_runtime_active_workers", "Workers with a request", by_controller, registry=registry
+        )
+        self.reconcile_errors = _counter(
+            "controller_runtime_reconcile_errors_total", "Passes that failed", by_controller, registry
+        )
         self.terminal_errors = _counter(
-            "controller_runtime_terminal_reconcile_errors_total", "Passes that failed for good", c, r
+            "controller_runtime_terminal_reconcile_errors_total", "Passes that failed for good", by_controller, registry
         )
         self.reconcile_panics = _counter(
-            "controller_runtime_reconcile_panics_total", "Passes that ended in a bug (an unexpected exception)", c, r
+            "controller_runtime_reconcile_panics_total",
+            "Passes that ended in a bug (an unexpected exception)",
+            by_controller,
+            registry,
         )
         self.reconcile_timeouts = _counter(
-            "controller_runtime_reconcile_timeouts_total", "Passes that ran over their time limit", c, r
+            "controller_runtime_reconcile_timeouts_total",
+            "Passes that ran over their time limit",
+            by_controller,
+            registry,
         )
         self.max_concurrent = Gauge(
-            "controller_runtime_max_concurrent_reconciles", "Workers of a controller", c, registry=r
+            "controller_runtime_max_concurrent_reconciles", "Workers of a controller", by_controller, registry=registry
         )
         self.stale_skips = _counter(
             "controller_runtime_reconcile_stale_cache_skips_total",
             "Passes put off because the cache had not yet seen the writes of the one before",
-            c,
-            r,
+            by_controller,
+            registry,
         )
         self.rest_requests = _counter(
-            "rest_client_requests_total", "Requests to the API server", ("code", "method", "host"), r
+            "rest_client_requests_total", "Requests to the API server", ("code", "method", "host"), registry
         )
         self.refused_writes = _counter(
             "rest_client_refused_writes_total",
             "Writes that the API server, a policy, a quota or a missing right refused for good",
             ("kind", "verb", "reason"),
-            r,
+            registry,
         )
         self.refused_reads = _counter(
             "rest_client_refused_reads_total",
             "Reads, lists and watches that the API server refused for good",
             ("kind", "verb", "reason"),
-            r,
+            registry,
         )
-        self.leader = Gauge("leader_election_master_status", "1 while this process leads", ("name",), registry=r)
+        self.leader = Gauge("leader_election_master_status", "1 while this process leads", ("name",), registry=registry)
         self.leader_slowpath = _counter(
-            "leader_election_slowpath_total", "Renewals that needed a read first", ("name",), r
+            "leader_election_slowpath_total", "Renewals that needed a read first", ("name",), registry
         )
         self.webhook_latency = Histogram(
-            "controller_runtime_webhook_latency_seconds", "Length of admission calls", ("webhook",), registry=r
+            "controller_runtime_webhook_latency_seconds", "Length of admission calls", ("webhook",), registry=registry
         )
         self.webhook_requests = _counter(
-            "controller_runtime_webhook_requests_total", "Admission calls", ("webhook", "code"), r
+            "controller_runtime_webhook_requests_total", "Admission calls", ("webhook", "code"), registry
         )
         self.webhook_in_flight = Gauge(
-            "controller_runtime_webhook_requests_in_flight", "Admission calls under way", ("webhook",), registry=r
+            "controller_runtime_webhook_requests_in_flight",
+            "Admission calls under way",
+            ("webhook",),
+            registry=registry,
         )
         self.webhook_panics = _counter(
-            "controller_runtime_webhook_panics_total", "Admission calls that ended in a bug", (), r
+            "controller_runtime_webhook_panics_total", "Admission calls that ended in a bug", (), registry
         )
-        self.certificate_reads = _counter("certwatcher_read_certificate_total", "Certificates read", (), r)
+        self.certificate_reads = _counter("certwatcher_read_certificate_total", "Certificates read", (), registry)
         self.certificate_errors = _counter(
-            "certwatcher_read_certificate_errors_total", "Certificates that could not be read", (), r
+            "certwatcher_read_certificate_errors_total", "Certificates that could not be read", (), registry
         )
-        self.events_dropped = _counter("event_recorder_dropped_total", "Events not written, by cause", ("cause",), r)
-        ProcessCollector(registry=r)
-        PlatformCollector(registry=r)
-        GCCollector(registry=r)
+        self.events_dropped = _counter(
+            "event_recorder_dropped_total", "Events not written, by cause", ("cause",), registry
+        )
+        ProcessCollector(registry=registry)
+        PlatformCollector(registry=registry)
+        GCCollector(registry=registry)
         self._informers = _InformerCollector()
-        r.register(self._informers)
+        registry.register(self._informers)
 
     def watch_cache(self, cache: Cache) -> None:
         """Export the state of the informers of a cache."""

@@ -10,7 +10,7 @@ from __future__ import annotations
 import threading
 from datetime import datetime, timedelta
 from email.utils import parsedate_to_datetime
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_autoscaler.runtime.clock import Clock, SystemClock
 
@@ -21,6 +21,13 @@ if TYPE_CHECKING:
 
 TOLERANCE: Final = 2.0
 """The skew in seconds that is left uncorrected. The Date header has whole seconds and is delayed by the network."""
+
+
+class _Anchor(NamedTuple):
+    """A wall-clock time and the monotonic time of the same moment."""
+
+    wall: datetime
+    monotonic: float
 
 
 class ServerClock(Clock):
@@ -37,7 +44,7 @@ class ServerClock(Clock):
     def __init__(self, base: Clock | None = None) -> None:
         self._base = base or SystemClock()
         self._lock = threading.Lock()
-        self._anchor = self._base.now(), self._base.monotonic()
+        self._anchor = _Anchor(self._base.now(), self._base.monotonic())
         self._last_date = ""
         self._listeners: list[Callable[[float], None]] = []
 
@@ -84,10 +91,11 @@ class ServerClock(Clock):
             received_at = self._base.monotonic()
             if header_time.tzinfo is None or received_at - sent_at > TOLERANCE:
                 return
-            server = header_time + timedelta(seconds=0.5)
-            skew = (server - self.now()).total_seconds()
+            # The header is rounded down to whole seconds, so it is half a second behind on average.
+            server_time = header_time + timedelta(seconds=0.5)
+            skew = (server_time - self.now()).total_seconds()
             if abs(skew) <= TOLERANCE:
                 return
-            self._anchor = server, received_at
+            self._anchor = _Anchor(server_time, received_at)
         for listener in self._listeners:
             listener(skew)

@@ -33,12 +33,12 @@ class ScheduleState:
 
     Attributes:
         enabled: `spec.schedule.enabled`.
-        kill_switch: `spec.killSwitch`.
+        kill_switch: `spec.killSwitch`, which removes the machine immediately and keeps it out of the cluster.
         errors: All validation errors of the ScheduledMachine.
         calendar: The parsed schedule, or None if it is invalid.
         override: The manual override, if one is set and has not expired.
         in_window: A window is open, regardless of `enabled` and the kill switch.
-        exception: The exception that keeps a window closed now.
+        exception: The entry of `spec.schedule.exceptions`, such as a holiday, that keeps a window closed now.
         change: The next opening or closing of a window, or None if there is none within the search horizon.
         opens_at: When the next window opens, or None.
         valid_until: When this state may become outdated without a change to the object, or None for never. During an
@@ -77,22 +77,28 @@ def evaluate_schedule(machine: ScheduledMachine, now: datetime) -> ScheduleState
     """Validate and evaluate the schedule at `now`. The cost grows with the size of the schedule."""
     spec = machine.spec
     if spec.unreadable_field:
+        field, value = spec.unreadable_field
         unsupported = FieldError(
-            *spec.unreadable_field, "run the newer manager again, or change it", Blocks.SCHEDULE, "is too new"
+            field, value, "run the newer manager again, or change it", Blocks.SCHEDULE, "is too new"
         )
-        return ScheduleState(spec.schedule.enabled, spec.kill_switch, (unsupported,))
+        return ScheduleState(spec.schedule.enabled, spec.kill_switch, errors=(unsupported,))
     annotations = machine.metadata.annotations
+    errors = validate_spec(spec, machine.name)
     override_error = validate_override(annotations)
-    errors = (*validate_spec(spec, machine.name), *((override_error,) if override_error is not None else ()))
-    base_state = ScheduleState(spec.schedule.enabled, spec.kill_switch, errors)
+    if override_error is not None:
+        errors.append(override_error)
+    base_state = ScheduleState(spec.schedule.enabled, spec.kill_switch, errors=tuple(errors))
     manual_override = parse_override(annotations)
-    manual_override = manual_override if manual_override is not None and now < manual_override.until else None
+    if manual_override is not None and now >= manual_override.until:
+        manual_override = None
     try:
         calendar = parse_schedule(spec.schedule)
     except ValueError:
         return base_state
     change = next_change(calendar, now, manual_override)
-    next_opening = change if change is None or change.opens else next_change(calendar, change.at, manual_override)
+    next_opening = change
+    if change is not None and not change.opens:
+        next_opening = next_change(calendar, change.at, manual_override)
     exception = active_exception(calendar, now)
     expiry_times = (
         change.at if change is not None else None,
@@ -124,12 +130,24 @@ def _next_exception_change(calendar: Calendar, now: datetime, exception: Schedul
     return min(times, default=None)
 
 
+@dataclass(frozen=True, slots=True)
+class _CacheEntry:
+    version: str
+    evaluated_at: datetime
+    state: ScheduleState
+
+    def is_valid_at(self, now: datetime) -> bool:
+        if now < self.evaluated_at:
+            return False  # The clock was set back.
+        return self.state.valid_until is None or now < self.state.valid_until
+
+
 class ScheduleStateCache:
     """An LRU cache of schedule states. An entry is used until it expires or the object changes. Thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._entries: OrderedDict[str, tuple[str, datetime, ScheduleState]] = OrderedDict()
+        self._entries: OrderedDict[str, _CacheEntry] = OrderedDict()
 
     def get(self, machine: ScheduledMachine, now: datetime) -> ScheduleState:
         """Return the state of the ScheduledMachine's schedule at `now`."""
@@ -137,17 +155,13 @@ class ScheduleStateCache:
         version = f"{machine.metadata.generation}/{sorted(machine.metadata.annotations.items())}"
         with self._lock:
             cached = self._entries.get(machine.uid)
-            if cached is not None and cached[0] == version and cached[1] <= now and not _is_expired(cached[2], now):
+            if cached is not None and cached.version == version and cached.is_valid_at(now):
                 self._entries.move_to_end(machine.uid)
-                return cached[2]
+                return cached.state
         state = evaluate_schedule(machine, now)
         with self._lock:
-            self._entries[machine.uid] = (version, now, state)
+            self._entries[machine.uid] = _CacheEntry(version, now, state)
             self._entries.move_to_end(machine.uid)
             while len(self._entries) > _MAX_CACHE_SIZE:
                 self._entries.popitem(last=False)
         return state
-
-
-def _is_expired(state: ScheduleState, now: datetime) -> bool:
-    return state.valid_until is not None and now >= state.valid_until

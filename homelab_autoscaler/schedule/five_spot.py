@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
 FIVE_SPOT_LEASE: Final = "5spot-leader"
 """Name of 5-spot's leader election Lease. It can be in any namespace."""
+_CACHE_TTL: Final = timedelta(seconds=5)
 
 
 class FiveSpotDetector:
@@ -39,7 +40,7 @@ class FiveSpotDetector:
             ApiError: The request failed with a transient error. A denied request counts as no controller.
         """
         with self._lock:
-            fresh = self._checked_at is not None and timedelta() <= now - self._checked_at < timedelta(seconds=5)
+            fresh = self._checked_at is not None and timedelta() <= now - self._checked_at < _CACHE_TTL
             if not fresh:
                 self._cached_result = self._check_lease(now)
                 self._checked_at = now

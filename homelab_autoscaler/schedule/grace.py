@@ -1,6 +1,10 @@
-"""Computes the grace period after a window closes, and how long to skip a window after a manual release.
+"""Computes three time limits of a ScheduledMachine.
 
-Both are based on timestamps stored in objects, so a manager restart or outage does not move a deadline.
+- The *grace period* is how long pods may keep running after a window closes, before the node is drained.
+- The *drain timeout* is how long that drain may take.
+- A *skip* is how long a schedule leaves its machine off after a user or the autoscaler ended the claim during a window.
+
+The limits count from timestamps that are stored in objects, so a manager restart or outage does not move a deadline.
 """
 
 from __future__ import annotations
@@ -40,45 +44,49 @@ def grace_period(
         now: The API server's time.
         may_run_pods: Whether the machine has a node that may run pods. If not, the period has zero length.
     """
-    length = (
-        duration_or_default(machine.spec.graceful_shutdown_timeout, DEFAULT_TIMEOUT) if may_run_pods else timedelta()
-    )
-    started = (
-        _recorded_start(machine, schedule, now)
-        or _recorded_window_end(machine, now, length)
-        or now.replace(microsecond=0)
-    )
-    return GracePeriod(started, started + length)
+    length = timedelta()
+    if may_run_pods:
+        length = duration_or_default(machine.spec.graceful_shutdown_timeout, DEFAULT_TIMEOUT)
+    # Continue a period that has already started. A new one starts when the window closed, or else now.
+    started_at = _recorded_start(machine, schedule, now)
+    if started_at is None:
+        started_at = _recent_window_end(machine, now, length)
+    if started_at is None:
+        started_at = now.replace(microsecond=0)
+    return GracePeriod(started_at=started_at, ends_at=started_at + length)
 
 
 def _recorded_start(machine: ScheduledMachine, schedule: ScheduleState, now: datetime) -> datetime | None:
-    """Return the start from the status, or None if it is unset, in the future, or from an earlier window."""
-    started = machine.status.shutdown_started_at
-    if started is None or started > now or schedule.calendar is None:
-        return started if started is not None and started <= now else None
-    change = next_change(schedule.calendar, started)
-    return None if change is not None and change.opens and change.at <= now else started
+    """Return `status.shutdownStartedAt`, or None if it is unset, in the future, or from an earlier window."""
+    started_at = machine.status.shutdown_started_at
+    if started_at is None or started_at > now:
+        return None
+    if schedule.calendar is None:
+        return started_at  # The schedule is invalid, so its windows are unknown.
+    change = next_change(schedule.calendar, started_at)
+    window_opened_since = change is not None and change.opens and change.at <= now
+    return None if window_opened_since else started_at
 
 
-def _recorded_window_end(machine: ScheduledMachine, now: datetime, length: timedelta) -> datetime | None:
-    """Return the stored end of the window, if the spec is unchanged and the grace period from then is still running."""
-    status = machine.status
-    window_end = status.next_cleanup
-    spec_unchanged = status.observed_generation == machine.metadata.generation
-    return window_end if spec_unchanged and window_end is not None and window_end <= now < window_end + length else None
+def _recent_window_end(machine: ScheduledMachine, now: datetime, grace_length: timedelta) -> datetime | None:
+    """Return when the window closed, if that was less than `grace_length` ago. Otherwise return None."""
+    if machine.status.observed_generation != machine.metadata.generation:
+        return None  # The spec has changed since the end of the window was stored.
+    window_end = machine.status.next_cleanup  # While a window is open, this field holds its end.
+    if window_end is not None and window_end <= now < window_end + grace_length:
+        return window_end
+    return None
 
 
 def drain_timeout(machine: ScheduledMachine) -> timedelta:
-    """Return the machine's drain timeout, which is zero if the kill switch is on."""
-    return (
-        timedelta()
-        if machine.spec.kill_switch
-        else duration_or_default(machine.spec.node_drain_timeout, DEFAULT_TIMEOUT)
-    )
+    """Return the machine's drain timeout. It is zero if `spec.killSwitch` demands an immediate removal."""
+    if machine.spec.kill_switch:
+        return timedelta()
+    return duration_or_default(machine.spec.node_drain_timeout, DEFAULT_TIMEOUT)
 
 
 def skip_until(schedule: ScheduleState, released_at: datetime, now: datetime) -> datetime | None:
-    """Return until when a deliberately released machine is not claimed again.
+    """Return when the schedule may claim a machine again whose claim was deliberately ended at `released_at`.
 
     Returns:
         The end of the window that was open at `released_at`, at most 24 hours later. None if no window was open then or
@@ -86,7 +94,8 @@ def skip_until(schedule: ScheduleState, released_at: datetime, now: datetime) ->
     """
     if schedule.calendar is None or not is_window_open(schedule.calendar, released_at, schedule.override):
         return None
-    change = next_change(schedule.calendar, released_at, schedule.override)
-    latest = released_at + _MAX_SKIP
-    until = min(change.at, latest) if change is not None else latest
+    until = released_at + _MAX_SKIP
+    closing = next_change(schedule.calendar, released_at, schedule.override)
+    if closing is not None:
+        until = min(until, closing.at)
     return until if now < until else None

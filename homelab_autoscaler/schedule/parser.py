@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OVERRIDE
 from homelab_api.meta import format_time
 from homelab_autoscaler import zones
-from homelab_autoscaler.schedule.validation import Blocks, FieldError, machine_warnings, validate_machine_fields
+from homelab_autoscaler.schedule.validation import Blocks, FieldError, pattern_warnings, validate_machine_fields
 from homelab_autoscaler.schedule.window import MINUTES_PER_DAY, Calendar, ClosedDays, ScheduleOverride, WeeklyWindow
 
 if TYPE_CHECKING:
@@ -46,12 +46,14 @@ _EVERY_DAY: Final = frozenset(range(len(DAYS)))
 MAX_DURATION: Final = timedelta(hours=24)
 """Maximum value of `gracefulShutdownTimeout` and `nodeDrainTimeout`."""
 
-# Leading zeros are not captured, because int() rejects strings with thousands of digits.
+# An hour such as `9`, and a duration such as `90s`. Leading zeros are not captured, because int() rejects strings with
+# thousands of digits.
 _HOUR: Final = re.compile(r"[+]?0*([0-9]{1,2})")
 _DURATION: Final = re.compile(r"[+]?0*([0-9]{1,5})([smh])")
 _UNITS: Final = {"s": timedelta(seconds=1), "m": timedelta(minutes=1), "h": timedelta(hours=1)}
-_TIME_OF_DAY: Final = re.compile(r"([01]?[0-9]|2[0-3]):([0-5][0-9])")
+_TIME_OF_DAY: Final = re.compile(r"([01]?[0-9]|2[0-3]):([0-5][0-9])")  # 00:00 to 23:59
 _DATE: Final = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
+# An RFC 3339 time and the forced state, for example `2026-12-24T18:00:00Z/off`.
 _OVERRIDE: Final = re.compile(
     r"([0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(?:[.][0-9]{1,9})?(?:Z|[+-][0-9]{2}:[0-9]{2}))/(on|off)"
 )
@@ -63,6 +65,9 @@ _MAX_WINDOWS: Final = 64
 
 _MAX_ABBREVIATION_LENGTH: Final = 4
 """Names up to this length, such as CEST, get no fuzzy suggestion, because a similar name would be another zone."""
+_MAX_COMPARED_LENGTH: Final = 64
+"""Limits the cost of the fuzzy search for a time zone."""
+_MIN_SIMILARITY: Final = 0.8
 
 _HOURS_HINT: Final = "write whole hours from 0 to 23, like 9 or 9-17; minutes belong into spec.schedule.windows"
 _WHOLE_DAY_HINT: Final = "a whole day is from 00:00 to 24:00"
@@ -92,7 +97,7 @@ def validate_spec(spec: ScheduledMachineSpec, name: str = "") -> list[FieldError
 
 def spec_warnings(spec: ScheduledMachineSpec) -> list[str]:
     """Return warnings for values that are valid but probably unintended. Each starts with its field path."""
-    return machine_warnings(spec)
+    return pattern_warnings(spec.kill_if_commands or ())
 
 
 def parse_schedule(schedule: Schedule) -> Calendar:
@@ -176,20 +181,22 @@ def _parse_calendar(schedule: Schedule, errors: list[FieldError]) -> Calendar:
             FieldError("spec.schedule.windows", f"{len(windows)} windows", fix, Blocks.SCHEDULE, "are too many")
         )
         windows = []
+    zone = _parse_zone(schedule.timezone, errors)
+    days = _parse_ranges("spec.schedule.daysOfWeek", schedule.days_of_week, _WEEKDAYS, errors)
+    hours = _parse_ranges("spec.schedule.hoursOfDay", schedule.hours_of_day, _HOURS, errors)
+    parsed_windows = [
+        _parse_window(f"spec.schedule.windows[{index}]", entry, errors) for index, entry in enumerate(windows)
+    ]
+    parsed_exceptions = [
+        _parse_exception(f"spec.schedule.exceptions[{index}]", entry, errors)
+        for index, entry in enumerate(schedule.exceptions)
+    ]
     return Calendar(
-        zone=_parse_zone(schedule.timezone, errors),
-        days=_parse_ranges("spec.schedule.daysOfWeek", schedule.days_of_week, _WEEKDAYS, errors),
-        hours=_parse_ranges("spec.schedule.hoursOfDay", schedule.hours_of_day, _HOURS, errors),
-        windows=tuple(
-            window
-            for index, entry in enumerate(windows)
-            if (window := _parse_window(f"spec.schedule.windows[{index}]", entry, errors))
-        ),
-        exceptions=tuple(
-            closed_days
-            for index, entry in enumerate(schedule.exceptions)
-            if (closed_days := _parse_exception(f"spec.schedule.exceptions[{index}]", entry, errors))
-        ),
+        zone=zone,
+        days=days,
+        hours=hours,
+        windows=tuple(window for window in parsed_windows if window is not None),
+        exceptions=tuple(closed_days for closed_days in parsed_exceptions if closed_days is not None),
     )
 
 
@@ -197,11 +204,8 @@ def _parse_zone(name: str, errors: list[FieldError]) -> ZoneInfo:
     try:
         return zones.load_zone(name)
     except ValueError:
-        fix = (
-            f'write "{suggestion}"'
-            if (suggestion := _suggest_zone(name))
-            else "write a name like Europe/Berlin, or UTC"
-        )
+        suggestion = _suggest_zone(name)
+        fix = f'write "{suggestion}"' if suggestion else "write a name like Europe/Berlin, or UTC"
         errors.append(FieldError("spec.schedule.timezone", name, fix, Blocks.SCHEDULE, "is no time zone"))
         return zones.load_zone("UTC")
 
@@ -213,7 +217,7 @@ def _suggest_zone(name: str) -> str:
     normalized = name.strip().replace(" ", "_").lower()
     if normalized in known or len(normalized) <= _MAX_ABBREVIATION_LENGTH:
         return known.get(normalized, "")
-    matches = get_close_matches(normalized[:64], known, n=1, cutoff=0.8)
+    matches = get_close_matches(normalized[:_MAX_COMPARED_LENGTH], known, n=1, cutoff=_MIN_SIMILARITY)
     return known[matches[0]] if matches else ""
 
 
@@ -231,10 +235,12 @@ def _parse_ranges(field: str, texts: Sequence[str], syntax: _RangeSyntax, errors
             first, last = ends[0], ends[-1]
             if first is None or last is None or len(ends) > 2:
                 value = part.strip() or text
-                problem = syntax.problem if part.strip() or not text else "has nothing between two commas or at an end"
+                is_empty_part = bool(text) and not part.strip()
+                problem = "has nothing between two commas or at an end" if is_empty_part else syntax.problem
                 errors.append(FieldError(f"{field}[{index}]", value, syntax.fix(part), Blocks.SCHEDULE, problem))
                 continue
-            numbers.update((first + step) % syntax.size for step in range((last - first) % syntax.size + 1))
+            count = (last - first) % syntax.size + 1
+            numbers.update((first + step) % syntax.size for step in range(count))
     return _intern(frozenset(numbers))
 
 
@@ -287,7 +293,9 @@ def _parse_window(field: str, entry: TimeWindow, errors: list[FieldError]) -> We
         errors.append(FieldError(f"{field}.to", entry.to, fix, Blocks.SCHEDULE, "leaves no time between from and to"))
     if start is None or end is None or len(errors) > errors_before:
         return None
-    return WeeklyWindow(days, start, end if end > start else end + MINUTES_PER_DAY)
+    if end <= start:  # The window crosses midnight.
+        end += MINUTES_PER_DAY
+    return WeeklyWindow(days, start, end)
 
 
 def _parse_time_of_day(field: str, text: str, fix: str, errors: list[FieldError]) -> int | None:

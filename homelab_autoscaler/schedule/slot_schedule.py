@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Clock, Lister
     from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache
 
-_NEVER_STORED: Final = datetime.min.replace(tzinfo=UTC)
+_NO_CREATION_TIME: Final = datetime.min.replace(tzinfo=UTC)
 
 
 def effective_schedule(machines: Iterable[ScheduledMachine]) -> ScheduledMachine | None:
@@ -32,7 +32,7 @@ def effective_schedule(machines: Iterable[ScheduledMachine]) -> ScheduledMachine
 
 
 def _creation_order(machine: ScheduledMachine) -> tuple[datetime, str]:
-    return (machine.metadata.creation_timestamp or _NEVER_STORED, machine.uid)
+    return (machine.metadata.creation_timestamp or _NO_CREATION_TIME, machine.uid)
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,10 +62,10 @@ class SlotSchedules:
         if machine is None:
             return None
         schedule = self._states.get(machine, now)
-        return (
-            None
-            if schedule.is_open
-            else ClosedSchedule(_closed_message(machine, schedule), _next_opening(schedule), schedule.kill_switch)
+        if schedule.is_open:
+            return None
+        return ClosedSchedule(
+            _closed_message(machine, schedule), until=_next_opening(schedule), killed=schedule.kill_switch
         )
 
     def describe(self, machines: Iterable[ScheduledMachine], now: datetime) -> str:
@@ -77,12 +77,10 @@ class SlotSchedules:
         if not schedule.is_open or schedule.calendar is None:
             return _closed_message(machine, schedule)
         effect = "wants the machine" if machine.spec.mode is Mode.ALWAYS else "lets others claim it"
-        until = (
-            f" until {format_window_time(schedule.change.at, schedule.calendar.zone)}"
-            if schedule.change is not None
-            else ""
-        )
-        return f'schedule "{machine.name}" {effect}{until}'
+        summary = f'schedule "{machine.name}" {effect}'
+        if schedule.change is None:
+            return summary
+        return f"{summary} until {format_window_time(schedule.change.at, schedule.calendar.zone)}"
 
     def requires_machine(self, machines: Iterable[ScheduledMachine], now: datetime) -> bool:
         """Return whether a schedule in mode Always is open, regardless of which claim has the slot."""
@@ -147,11 +145,9 @@ def _closed_message(machine: ScheduledMachine, schedule: ScheduleState) -> str:
     if not schedule.enabled:
         return f"{name} is switched off"
     if schedule.calendar is None:
-        return (
-            f"{name} cannot be read: {schedule.errors[0].field}: {schedule.errors[0].message}"
-            if schedule.errors
-            else name
-        )
+        if not schedule.errors:
+            return name
+        return f"{name} cannot be read: {schedule.errors[0]}"
     opens_at = _next_opening(schedule)
     until = f"it opens {format_window_time(opens_at, schedule.calendar.zone)}" if opens_at else "no window is ahead"
     if schedule.exception is not None:

@@ -72,9 +72,8 @@ class ScheduleSnapshot:
         """The parameters for removing the machine, if the rule calls for that."""
         drain_start = self.timestamps.grace_ends_at or self.timestamps.shutdown_started_at or self.now
         cause = _REMOVAL_CAUSES.get(self.rule.action, RemovalCause.WINDOW)
-        return RemovalRequest(
-            cause, drain_start, timedelta() if cause is RemovalCause.KILL_SWITCH else drain_timeout(self.machine)
-        )
+        timeout = timedelta() if cause is RemovalCause.KILL_SWITCH else drain_timeout(self.machine)
+        return RemovalRequest(cause, drain_start, timeout)
 
 
 def build_schedule_snapshot(
@@ -84,7 +83,7 @@ def build_schedule_snapshot(
     skip_deadline = _skip_deadline(machine, schedule, observed, now)
     rule = match_schedule_rule(
         ScheduleInput(
-            reclaim=observed.reclaim_request is not None,
+            reclaim_requested=observed.reclaim_request is not None,
             deleting=machine.deleting,
             kill_switch=schedule.kill_switch,
             unreadable=schedule.calendar is None,
@@ -92,10 +91,10 @@ def build_schedule_snapshot(
             in_window=schedule.in_window,
             on_demand=machine.spec.slot_ref is not None and machine.spec.mode is Mode.ON_DEMAND,
             skipped=skip_deadline is not None,
-            held=observed.reclaimed,
+            reclaimed=observed.reclaimed,
             returning=observed.returning,
-            child=observed.exists,
-            going=observed.terminating,
+            exists=observed.exists,
+            terminating=observed.terminating,
         )
     )
     timestamps = replace(_shutdown_timestamps(machine, schedule, observed, rule, now), skip_until=skip_deadline)

@@ -1,4 +1,4 @@
-"""Staggers scheduled startups, so that machines with the same window do not trip a circuit breaker.
+"""Staggers scheduled startups, so that machines with the same window do not overload an electrical circuit.
 
 The state is in memory, so a new leader may start one machine immediately.
 """
@@ -30,7 +30,8 @@ class StartupStagger:
         if not self._spread:
             return now
         with self._lock:
-            for other in [other for other, start_at in self._reservations.items() if start_at + _RESERVATION_TTL < now]:
+            expired = [other for other, start_at in self._reservations.items() if start_at + _RESERVATION_TTL < now]
+            for other in expired:
                 del self._reservations[other]
             start_at = self._reservations.get(key)
             if start_at is None:

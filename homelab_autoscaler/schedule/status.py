@@ -23,6 +23,7 @@ from homelab_autoscaler.schedule.window import format_window_time
 
 if TYPE_CHECKING:
     from datetime import datetime
+    from zoneinfo import ZoneInfo
 
     from homelab_api.meta import Condition, JsonObject
     from homelab_autoscaler.schedule.backend.base import BackendResult
@@ -68,23 +69,17 @@ class ScheduleStatusUpdate:
 
 def build_schedule_status(snapshot: ScheduleSnapshot, result: BackendResult) -> ScheduleStatusUpdate:
     """Build the status from a reconcile's snapshot and the backend's result."""
-    machine, schedule, observed, timestamps = (
-        snapshot.machine,
-        snapshot.schedule,
-        snapshot.observed,
-        snapshot.timestamps,
-    )
+    machine, schedule, observed = snapshot.machine, snapshot.schedule, snapshot.observed
+    timestamps = snapshot.timestamps
     phase = _phase(snapshot, result)
     reported = {entry.type: entry for entry in (*observed.conditions, *result.conditions)}
-    # During an open window, the backend knows best why there is no machine. A closed window is reason enough.
-    backend_scheduled = reported.pop(MachineCondition.SCHEDULED, None)
-    scheduled = (
-        backend_scheduled if backend_scheduled is not None and schedule.is_open else _scheduled_condition(snapshot)
-    )
+    # During an open window, the backend's condition explains why there is no machine. Otherwise the schedule does.
+    scheduled = reported.pop(MachineCondition.SCHEDULED, None)
+    if scheduled is None or not schedule.is_open:
+        scheduled = _scheduled_condition(snapshot)
     machine_ready = reported.get(MachineCondition.MACHINE_READY)
-    message = _message(
-        phase, snapshot, result, scheduled.message, machine_ready.message if machine_ready is not None else ""
-    )
+    machine_text = machine_ready.message if machine_ready is not None else ""
+    message = result.error or _message(phase, snapshot, scheduled.message, machine_text)
     reason = _reason(phase, snapshot, result)
     changes = [
         _ready_condition(phase, reason, machine_ready, message),
@@ -120,17 +115,17 @@ def build_schedule_status(snapshot: ScheduleSnapshot, result: BackendResult) -> 
 
 
 def _closes_at(schedule: ScheduleState) -> datetime | None:
-    return (
-        schedule.change.at if schedule.is_open and schedule.change is not None and not schedule.change.opens else None
-    )
+    if schedule.is_open and schedule.change is not None and not schedule.change.opens:
+        return schedule.change.at
+    return None
 
 
 def _phase(snapshot: ScheduleSnapshot, result: BackendResult) -> MachinePhase:
     if result.error:
         return MachinePhase.ERROR
-    if snapshot.rule.action is ScheduleAction.IDLE or (
-        snapshot.rule.action is ScheduleAction.STAY_RECLAIMED and not snapshot.schedule.is_open
-    ):
+    action = snapshot.rule.action
+    reclaimed_outside_window = action is ScheduleAction.STAY_RECLAIMED and not snapshot.schedule.is_open
+    if action is ScheduleAction.IDLE or reclaimed_outside_window:
         return MachinePhase.INACTIVE if snapshot.schedule.enabled else MachinePhase.DISABLED
     return snapshot.rule.phases[0]
 
@@ -148,60 +143,53 @@ def _reason(phase: MachinePhase, snapshot: ScheduleSnapshot, result: BackendResu
 def _scheduled_condition(snapshot: ScheduleSnapshot) -> Condition:
     """Return the Scheduled condition. Its message is shown in the `Next` printer column."""
     schedule = snapshot.schedule
-    fields: tuple[bool | None, MachineReason, str]
     if schedule.kill_switch:
-        fields = (False, MachineReason.KILL_SWITCH, "never, while spec.killSwitch is on")
-    elif not schedule.enabled and ANNOTATION_RECLAIM_DISABLED in snapshot.machine.metadata.annotations:
-        reclaim = snapshot.machine.status.reclaim
-        detail = f" ({reclaim.reason})" if reclaim is not None and reclaim.reason else ""
-        text = (
-            f"never: switched off by emergency reclaim{detail}. To follow it again: "
-            f"{reenable_command(snapshot.machine)}"
-        )
-        fields = (False, MachineReason.RECLAIM_DISABLED_SCHEDULE, text)
-    elif not schedule.enabled:
-        fields = (False, MachineReason.SCHEDULE_DISABLED, "never, while spec.schedule.enabled is false")
-    elif schedule.calendar is None:
-        fields = (None, MachineReason.INVALID_SPEC, "not known: the schedule cannot be read")
-    elif schedule.in_window:
-        fields = _scheduled_in_window(snapshot)
-    else:
-        fields = _scheduled_outside_window(schedule)
-    return new_condition(MachineCondition.SCHEDULED, *fields)
+        return _scheduled(False, MachineReason.KILL_SWITCH, "never, while spec.killSwitch is on")
+    if not schedule.enabled:
+        return _scheduled_while_disabled(snapshot)
+    if schedule.calendar is None:
+        return _scheduled(None, MachineReason.INVALID_SPEC, "not known: the schedule cannot be read")
+    if schedule.in_window:
+        return _scheduled_in_window(snapshot, schedule.calendar.zone)
+    return _scheduled_outside_window(schedule, schedule.calendar.zone)
 
 
-def _scheduled_outside_window(schedule: ScheduleState) -> tuple[bool, MachineReason, str]:
-    assert schedule.calendar is not None
-    text = (
-        f"opens {format_window_time(schedule.opens_at, schedule.calendar.zone)}"
-        if schedule.opens_at
-        else "no window is ahead"
-    )
+def _scheduled(status: bool | None, reason: MachineReason, text: str) -> Condition:  # noqa: FBT001 - condition status
+    return new_condition(MachineCondition.SCHEDULED, status, reason, text)
+
+
+def _scheduled_while_disabled(snapshot: ScheduleSnapshot) -> Condition:
+    machine = snapshot.machine
+    if ANNOTATION_RECLAIM_DISABLED not in machine.metadata.annotations:
+        return _scheduled(False, MachineReason.SCHEDULE_DISABLED, "never, while spec.schedule.enabled is false")
+    reclaim = machine.status.reclaim
+    detail = f" ({reclaim.reason})" if reclaim is not None and reclaim.reason else ""
+    text = f"never: switched off by emergency reclaim{detail}. To follow it again: {reenable_command(machine)}"
+    return _scheduled(False, MachineReason.RECLAIM_DISABLED_SCHEDULE, text)
+
+
+def _scheduled_outside_window(schedule: ScheduleState, zone: ZoneInfo) -> Condition:
+    text = f"opens {format_window_time(schedule.opens_at, zone)}" if schedule.opens_at else "no window is ahead"
     if schedule.exception is None:
-        return False, MachineReason.OUTSIDE_WINDOW, text
+        return _scheduled(False, MachineReason.OUTSIDE_WINDOW, text)
     detail = f" ({schedule.exception.reason})" if schedule.exception.reason else ""
-    return False, MachineReason.EXCEPTION_DAY, f"{text}, after a day off{detail}"
+    return _scheduled(False, MachineReason.EXCEPTION_DAY, f"{text}, after a day off{detail}")
 
 
-def _scheduled_in_window(snapshot: ScheduleSnapshot) -> tuple[bool, MachineReason, str]:
-    schedule, action, skip_until = snapshot.schedule, snapshot.rule.action, snapshot.timestamps.skip_until
-    assert schedule.calendar is not None
-    text = (
-        f"closes {format_window_time(schedule.change.at, schedule.calendar.zone)}"
-        if schedule.change is not None
-        else "open without an end"
-    )
+def _scheduled_in_window(snapshot: ScheduleSnapshot, zone: ZoneInfo) -> Condition:
+    schedule, action = snapshot.schedule, snapshot.rule.action
+    closing = schedule.change
+    text = f"closes {format_window_time(closing.at, zone)}" if closing is not None else "open without an end"
+    skip_until = snapshot.timestamps.skip_until
     if skip_until is not None and action is ScheduleAction.WAIT:
-        return (
-            False,
-            MachineReason.ENDED_BY_HAND,
-            f"again {format_window_time(skip_until, schedule.calendar.zone)}: its claim was ended",
-        )
+        text = f"again {format_window_time(skip_until, zone)}: its claim was ended"
+        return _scheduled(False, MachineReason.ENDED_BY_HAND, text)
     if action is ScheduleAction.STAY_RECLAIMED:
-        return False, MachineReason.HELD_BY_HAND, f"{text}; its owner has the machine"
+        return _scheduled(False, MachineReason.HELD_BY_HAND, f"{text}; its owner has the machine")
     if action is ScheduleAction.WAIT:
-        return True, MachineReason.WAITING_FOR_CLAIMS, text
-    return True, MachineReason.WINDOW_OPEN if schedule.override is None else MachineReason.OVERRIDDEN, text
+        return _scheduled(True, MachineReason.WAITING_FOR_CLAIMS, text)
+    reason = MachineReason.WINDOW_OPEN if schedule.override is None else MachineReason.OVERRIDDEN
+    return _scheduled(True, reason, text)
 
 
 def _spec_valid_condition(schedule: ScheduleState) -> Condition:
@@ -216,34 +204,29 @@ def _ready_condition(
 ) -> Condition:
     """Return the Ready condition, which is True if the phase is Active and the machine is ready."""
     is_ready = phase is MachinePhase.ACTIVE and machine_ready is not None and machine_ready.status == "True"
-    use_machine_reason = machine_ready is not None and phase in {MachinePhase.ACTIVE, MachinePhase.PENDING}
-    return new_condition(
-        MachineCondition.READY,
-        is_ready,
-        machine_ready.reason if machine_ready and use_machine_reason else reason,
-        message,
-    )
+    if machine_ready is not None and phase in {MachinePhase.ACTIVE, MachinePhase.PENDING}:
+        return new_condition(MachineCondition.READY, is_ready, machine_ready.reason, message)
+    return new_condition(MachineCondition.READY, is_ready, reason, message)
 
 
-def _message(
-    phase: MachinePhase, snapshot: ScheduleSnapshot, result: BackendResult, schedule_text: str, machine_text: str
-) -> str:
+def _message(phase: MachinePhase, snapshot: ScheduleSnapshot, schedule_text: str, machine_text: str) -> str:
     """Return a one-sentence explanation of the phase."""
     if phase is MachinePhase.DISABLED and is_manually_reclaimed(snapshot.machine):
         # Use the Inactive message, because the advice to enable the schedule would not return this machine.
         phase = MachinePhase.INACTIVE
-    if result.error or phase in _FIXED_MESSAGES:
-        return result.error or _FIXED_MESSAGES[phase]
-    schedule, grace_end = snapshot.schedule, snapshot.timestamps.grace_ends_at
+    if phase in _FIXED_MESSAGES:
+        return _FIXED_MESSAGES[phase]
     if phase is MachinePhase.ERROR:
-        return schedule.blocking_error or machine_text
+        return snapshot.schedule.blocking_error or machine_text
     if phase is MachinePhase.INACTIVE:
         return f"no machine is asked for: {schedule_text}"
     if phase is MachinePhase.SHUTTING_DOWN:
-        if snapshot.in_grace_period and grace_end is not None and schedule.calendar is not None:
-            return (
-                f"the machine leaves: work may end until {format_window_time(grace_end, schedule.calendar.zone)}; "
-                f"{machine_text}"
-            )
-        return f"the machine leaves: {machine_text}"
+        return _shutdown_message(snapshot, machine_text)
     return f"{machine_text}; {schedule_text}" if machine_text else schedule_text
+
+
+def _shutdown_message(snapshot: ScheduleSnapshot, machine_text: str) -> str:
+    calendar, grace_end = snapshot.schedule.calendar, snapshot.timestamps.grace_ends_at
+    if snapshot.in_grace_period and grace_end is not None and calendar is not None:
+        return f"the machine leaves: work may end until {format_window_time(grace_end, calendar.zone)}; {machine_text}"
+    return f"the machine leaves: {machine_text}"

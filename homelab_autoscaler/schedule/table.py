@@ -36,7 +36,7 @@ class ScheduleInput:
     """The inputs of the decision table. The rules refer to these attributes by name.
 
     Attributes:
-        reclaim: A Cluster API machine has an unfinished reclaim request.
+        reclaim_requested: A Cluster API machine has an unfinished reclaim request.
         deleting: The ScheduledMachine is being deleted.
         kill_switch: `spec.killSwitch` is true.
         unreadable: The schedule cannot be parsed, so it is unknown whether a window is open.
@@ -44,13 +44,13 @@ class ScheduleInput:
         in_window: A window is open, taking exceptions and overrides into account.
         on_demand: An open window only allows others to claim the machine.
         skipped: The machine's claim was deliberately ended during the current window.
-        held: The owner has reclaimed the machine.
+        reclaimed: The owner has reclaimed the machine.
         returning: The owner has just returned the machine.
-        child: The slot has an active claim, or a Cluster API object of the machine exists.
-        going: That claim or machine is being removed.
+        exists: The slot has an active claim, or a Cluster API object of the machine exists.
+        terminating: That claim or machine is being removed.
     """
 
-    reclaim: bool = False
+    reclaim_requested: bool = False
     deleting: bool = False
     kill_switch: bool = False
     unreadable: bool = False
@@ -58,10 +58,10 @@ class ScheduleInput:
     in_window: bool = False
     on_demand: bool = False
     skipped: bool = False
-    held: bool = False
+    reclaimed: bool = False
     returning: bool = False
-    child: bool = False
-    going: bool = False
+    exists: bool = False
+    terminating: bool = False
 
     @property
     def open(self) -> bool:
@@ -71,7 +71,7 @@ class ScheduleInput:
     @property
     def due(self) -> bool:
         """The schedule should request the machine: it is `open`, not on demand, not skipped and not reclaimed."""
-        return self.open and not self.on_demand and not self.skipped and (not self.held or self.returning)
+        return self.open and not self.on_demand and not self.skipped and (not self.reclaimed or self.returning)
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,13 +99,12 @@ class ScheduleRule:
         return all(getattr(inputs, name) is expected for name, expected in self.when.items())
 
 
-_P = MachinePhase
 SCHEDULE_RULES: Final[tuple[ScheduleRule, ...]] = (
     ScheduleRule(
         "1",
-        {"reclaim": True},
+        {"reclaim_requested": True},
         ScheduleAction.RECLAIM,
-        (_P.EMERGENCY_REMOVE,),
+        (MachinePhase.EMERGENCY_REMOVE,),
         "The machine's owner has requested a reclaim.",
         "delete the pods, disable the schedule and delete the Machine, regardless of schedule and kill switch",
     ),
@@ -113,7 +112,7 @@ SCHEDULE_RULES: Final[tuple[ScheduleRule, ...]] = (
         "2",
         {"deleting": True},
         ScheduleAction.REMOVE,
-        (_P.SHUTTING_DOWN,),
+        (MachinePhase.SHUTTING_DOWN,),
         "The ScheduledMachine is being deleted.",
         "delete the schedule's own claim, or drain and delete the Cluster API objects, then remove the finalizer",
     ),
@@ -121,7 +120,7 @@ SCHEDULE_RULES: Final[tuple[ScheduleRule, ...]] = (
         "3",
         {"kill_switch": True},
         ScheduleAction.KILL,
-        (_P.TERMINATED,),
+        (MachinePhase.TERMINATED,),
         "The kill switch is on.",
         "remove the machine without grace period or drain; for a slot, delete all claims",
     ),
@@ -129,63 +128,63 @@ SCHEDULE_RULES: Final[tuple[ScheduleRule, ...]] = (
         "4",
         {"unreadable": True, "enabled": True},
         ScheduleAction.REPORT_INVALID,
-        (_P.ERROR,),
+        (MachinePhase.ERROR,),
         "The schedule is invalid.",
         "nothing, until the schedule is corrected, disabled or deleted",
     ),
     ScheduleRule(
         "5",
-        {"open": False, "child": False},
+        {"open": False, "exists": False},
         ScheduleAction.IDLE,
-        (_P.INACTIVE, _P.DISABLED),
+        (MachinePhase.INACTIVE, MachinePhase.DISABLED),
         "No window is open, and the machine is not in the cluster.",
         "nothing",
     ),
     ScheduleRule(
         "6",
-        {"open": False, "child": True, "going": False},
+        {"open": False, "exists": True, "terminating": False},
         ScheduleAction.END,
-        (_P.SHUTTING_DOWN,),
+        (MachinePhase.SHUTTING_DOWN,),
         "The window has closed or the schedule was disabled, and the machine is still in the cluster.",
         "wait for the grace period, drain the node and remove the machine; remove it immediately if it is not ready",
     ),
     ScheduleRule(
         "6a",
-        {"held": True, "returning": False},
+        {"reclaimed": True, "returning": False},
         ScheduleAction.STAY_RECLAIMED,
-        (_P.EMERGENCY_REMOVE, _P.DISABLED, _P.INACTIVE),
+        (MachinePhase.EMERGENCY_REMOVE, MachinePhase.DISABLED, MachinePhase.INACTIVE),
         "The machine is reclaimed.",
         "nothing, until the machine is returned",
     ),
     ScheduleRule(
         "7",
-        {"due": True, "child": False},
+        {"due": True, "exists": False},
         ScheduleAction.CREATE,
-        (_P.PENDING, _P.ERROR),
+        (MachinePhase.PENDING, MachinePhase.ERROR),
         "A window is open, and the machine has not been requested yet.",
         "request the machine, or report why that is not possible",
     ),
     ScheduleRule(
         "7a",
-        {"open": True, "child": False},
+        {"open": True, "exists": False},
         ScheduleAction.WAIT,
-        (_P.INACTIVE,),
+        (MachinePhase.INACTIVE,),
         "A window is open, but the schedule does not request the machine.",
         "nothing; the autoscaler or a user may claim the machine",
     ),
     ScheduleRule(
         "8",
-        {"going": True},
+        {"terminating": True},
         ScheduleAction.FINISH_REMOVAL,
-        (_P.SHUTTING_DOWN,),
+        (MachinePhase.SHUTTING_DOWN,),
         "The machine is being removed.",
         "finish the removal, then request the machine again if a window is open",
     ),
     ScheduleRule(
         "9",
-        {"open": True, "child": True},
+        {"open": True, "exists": True},
         ScheduleAction.MAINTAIN,
-        (_P.ACTIVE,),
+        (MachinePhase.ACTIVE,),
         "A window is open, and the machine has been requested by the schedule or by another source.",
         "apply the node's taints and update the status",
     ),

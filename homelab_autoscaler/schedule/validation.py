@@ -77,6 +77,7 @@ RESERVED_TAINT_PREFIXES: Final = (
 TAINT_EFFECTS: Final = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 
 MAX_LABEL_LENGTH: Final = 63
+_MAX_DOMAIN_LENGTH: Final = 253
 MAX_PATTERN_BYTES: Final = 256
 """Maximum length of a process pattern in bytes."""
 MAX_COMM_BYTES: Final = 15
@@ -84,6 +85,7 @@ MAX_COMM_BYTES: Final = 15
 SHORT_PATTERN_LENGTH: Final = 3
 """Patterns with fewer characters cause a warning, because they are likely to match unrelated processes."""
 
+# The Kubernetes syntax of a label value and of a DNS subdomain.
 _LABEL_VALUE: Final = re.compile(r"([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?")
 _DOMAIN: Final = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
 _VALUE_HINT: Final = (
@@ -103,18 +105,16 @@ def validate_machine_fields(spec: ScheduledMachineSpec, name: str) -> list[Field
     return errors
 
 
-def machine_warnings(spec: ScheduledMachineSpec) -> list[str]:
-    """Return warnings for values that are valid but probably unintended."""
-    return pattern_warnings(spec.kill_if_commands or ())
-
-
 def pattern_warnings(patterns: Sequence[str]) -> list[str]:
     """Return warnings for `killIfCommands` patterns that are likely to match too much."""
-    return [
-        f'spec.killIfCommands[{index}]: "{pattern}" is short and may match what nobody meant: write more of it'
-        for index, pattern in enumerate(patterns)
-        if 0 < len(_split_prefix(pattern)[1]) < SHORT_PATTERN_LENGTH
-    ]
+    warnings = []
+    for index, pattern in enumerate(patterns):
+        _, text = _split_prefix(pattern)
+        if 0 < len(text) < SHORT_PATTERN_LENGTH:
+            warnings.append(
+                f'spec.killIfCommands[{index}]: "{pattern}" is short and may match what nobody meant: write more of it'
+            )
+    return warnings
 
 
 def is_label_value(text: str) -> bool:
@@ -125,11 +125,11 @@ def is_label_value(text: str) -> bool:
 def is_label_key(text: str) -> bool:
     """Return whether the text is a valid label or taint key."""
     domain, slash, name = text.rpartition("/")
-    return (
-        bool(name)
-        and is_label_value(name)
-        and (not slash or (len(domain) <= 253 and _DOMAIN.fullmatch(domain) is not None))
-    )
+    if not name or not is_label_value(name):
+        return False
+    if not slash:
+        return True
+    return len(domain) <= _MAX_DOMAIN_LENGTH and _DOMAIN.fullmatch(domain) is not None
 
 
 def validate_patterns(patterns: Sequence[str]) -> Iterator[FieldError]:

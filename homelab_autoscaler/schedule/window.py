@@ -13,8 +13,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, time, timedelta
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from homelab_autoscaler.zones import next_offset_change, to_utc_second
-from homelab_autoscaler.zones import utc_offset as offset
+from homelab_autoscaler.zones import next_offset_change, to_utc_second, utc_offset
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -81,24 +80,15 @@ class Calendar:
     exceptions: tuple[ClosedDays, ...] = field(default=(), hash=False)
     _without_carryover: _Week = field(init=False, repr=False, compare=False)
     _with_carryover: _Week = field(init=False, repr=False, compare=False)
-    _closed_days: tuple[MinuteRange, ...] = field(init=False, repr=False, compare=False)
+    _closed_days: tuple[tuple[int, int], ...] = field(init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
         same_day = [self._ranges_starting_on(weekday) for weekday in range(7)]
-        carryover = [
-            [
-                (0, window.end - MINUTES_PER_DAY)
-                for window in self.windows
-                if (weekday - 1) % 7 in window.days and window.end > MINUTES_PER_DAY
-            ]
-            for weekday in range(7)
-        ]
+        carryover = [self._ranges_carried_into(weekday) for weekday in range(7)]
         # Most days of a schedule are equal, so share their tuples to save memory.
         interned: dict[_Day, _Day] = {}
-        base, combined = (
-            _build_week(same_day, interned),
-            _build_week([same_day[day] + carryover[day] for day in range(7)], interned),
-        )
+        base = _build_week(same_day, interned)
+        combined = _build_week([same_day[day] + carryover[day] for day in range(7)], interned)
         object.__setattr__(self, "_without_carryover", base)
         object.__setattr__(self, "_with_carryover", base if combined == base else combined)
         closed = _merge_ranges([(entry.first, entry.last + 1) for entry in self.exceptions])
@@ -112,14 +102,25 @@ class Calendar:
             *((window.start, min(window.end, MINUTES_PER_DAY)) for window in windows),
         ]
 
+    def _ranges_carried_into(self, weekday: int) -> list[MinuteRange]:
+        """Return the carryover: the parts after midnight of windows that start on the previous day."""
+        previous_day = (weekday - 1) % 7
+        return [
+            (0, window.end - MINUTES_PER_DAY)
+            for window in self.windows
+            if previous_day in window.days and window.end > MINUTES_PER_DAY
+        ]
+
     def open_ranges(self, day: int) -> tuple[MinuteRange, ...]:
         """Return the open minutes of a local day, given as an ordinal. The ranges are sorted and do not touch."""
-        weekday = (day - 1) % 7
+        weekday = _weekday(day)
         if not self._closed_days:
             return self._with_carryover[weekday]
         if self._is_closed(day):
             return ()
-        return (self._without_carryover if self._is_closed(day - 1) else self._with_carryover)[weekday]
+        if self._is_closed(day - 1):
+            return self._without_carryover[weekday]
+        return self._with_carryover[weekday]
 
     def is_open_at(self, local_time: datetime) -> bool:
         """Return whether a window is open at the given local time."""
@@ -128,7 +129,7 @@ class Calendar:
     def exception_at(self, local_time: datetime) -> ScheduleException | None:
         """Return the exception that closes an otherwise open window at the given local time, or None."""
         day = local_time.toordinal()
-        if self.is_open_at(local_time) or not _contains(self._with_carryover[(day - 1) % 7], local_time):
+        if self.is_open_at(local_time) or not _contains(self._with_carryover[_weekday(day)], local_time):
             return None
         # Prefer this day's exception. The previous day's exception only closes windows that started on that day.
         return self.exception_on(day) or self.exception_on(day - 1)
@@ -138,8 +139,17 @@ class Calendar:
         return next((entry.source for entry in self.exceptions if entry.first <= day <= entry.last), None)
 
     def _is_closed(self, day: int) -> bool:
+        # Find the last range of closed days that starts on or before the day.
         index = bisect_right(self._closed_days, (day, _MAX_ORDINAL)) - 1
-        return index >= 0 and day < self._closed_days[index][1]
+        if index < 0:
+            return False
+        _, end = self._closed_days[index]
+        return day < end
+
+
+def _weekday(day: int) -> int:
+    """Return the weekday of a day ordinal. Monday is 0, and ordinal 1 is a Monday."""
+    return (day - 1) % 7
 
 
 def _build_week(days: Iterable[list[MinuteRange]], interned: dict[_Day, _Day]) -> _Week:
@@ -224,18 +234,20 @@ def _search_next_change(calendar: Calendar, now: datetime, limit: datetime) -> W
     """Search from one UTC offset change to the next. Between them, local time is UTC plus a fixed offset."""
     is_open = calendar.is_open_at(_to_local(calendar, now))
     while True:
-        utc_offset = offset(calendar.zone, now)
-        local_change = _next_local_change(calendar, _naive(now + utc_offset), _naive(limit + utc_offset), is_open)
-        until = limit if local_change is None else local_change.replace(tzinfo=UTC) - utc_offset
+        offset = utc_offset(calendar.zone, now)
+        local_change = _next_local_change(calendar, _naive(now + offset), _naive(limit + offset), is_open=is_open)
+        until = limit if local_change is None else local_change.replace(tzinfo=UTC) - offset
         offset_change = next_offset_change(calendar.zone, now, min(until, limit))
         if offset_change is None:
-            return WindowChange(until, not is_open) if local_change is not None and until <= limit else None
+            if local_change is None or until > limit:
+                return None
+            return WindowChange(until, opens=not is_open)
         if calendar.is_open_at(_to_local(calendar, offset_change)) is not is_open:
-            return WindowChange(offset_change, not is_open)
+            return WindowChange(offset_change, opens=not is_open)
         now = offset_change
 
 
-def _next_local_change(calendar: Calendar, local_time: datetime, limit: datetime, is_open: bool) -> datetime | None:  # noqa: FBT001 - not a flag
+def _next_local_change(calendar: Calendar, local_time: datetime, limit: datetime, *, is_open: bool) -> datetime | None:
     """Return the next local time at which the state changes, ignoring offset changes. None if after `limit`."""
     minute = local_time.hour * 60 + local_time.minute
     for day in range(local_time.toordinal(), limit.toordinal() + 1):

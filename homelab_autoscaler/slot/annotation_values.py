@@ -7,7 +7,6 @@ are far from the limits of `datetime`, and numbers are finite and bounded.
 from __future__ import annotations
 
 import json
-import math
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final, TypeGuard
@@ -50,19 +49,23 @@ def _is_short_text(value: object) -> TypeGuard[str]:
 
 def read_time(text: object) -> datetime | None:
     """Parse an ISO 8601 time that includes a time zone."""
+    if not _is_short_text(text):
+        return None
     try:
-        parsed = datetime.fromisoformat(text) if _is_short_text(text) else None
+        parsed = datetime.fromisoformat(text)
     except ValueError:
         return None
-    if parsed is None or parsed.tzinfo is None:
+    if parsed.tzinfo is None:
         return None
     return parsed if _MIN_TIME <= parsed <= _MAX_TIME else None
 
 
 def read_seconds(text: object) -> float | None:
     """Parse a number of seconds between zero and 30 days."""
+    if not _is_short_text(text):
+        return None
     try:
-        parsed = float(text) if _is_short_text(text) else math.nan
+        parsed = float(text)
     except ValueError:
         return None
     return parsed if 0 <= parsed <= _MAX_SECONDS else None
@@ -70,18 +73,19 @@ def read_seconds(text: object) -> float | None:
 
 def read_duration(text: object) -> timedelta | None:
     """Parse a duration such as `12m10s`, up to 30 days."""
+    if not isinstance(text, str):
+        return None
     try:
-        parsed = parse_duration(text) if isinstance(text, str) else None
+        parsed = parse_duration(text)
     except ValueError:
         return None
-    return parsed if parsed is not None and parsed.total_seconds() <= _MAX_SECONDS else None
+    return parsed if parsed.total_seconds() <= _MAX_SECONDS else None
 
 
 def read_count(value: object) -> int | None:
     """Parse a non-negative integer of up to nine digits, given as a string or a number."""
-    text = (
-        str(value) if isinstance(value, int) and not isinstance(value, bool) and abs(value) < 10**_MAX_DIGITS else value
-    )
-    if not isinstance(text, str) or not text.isascii() or not text.isdigit() or len(text) > _MAX_DIGITS:
+    if isinstance(value, int) and not isinstance(value, bool):
+        return int(value) if 0 <= value < 10**_MAX_DIGITS else None
+    if not isinstance(value, str) or len(value) > _MAX_DIGITS:
         return None
-    return int(text)
+    return int(value) if value.isascii() and value.isdigit() else None

@@ -66,9 +66,9 @@ class FreezeAnnotation:
         try:
             body = annotation_values.parse_json(text)
         except ValueError:
-            return cls(annotation_values.read_time(text))
+            return cls(until=annotation_values.read_time(text))  # The short form is only the end time.
         if not isinstance(body, dict):
-            return cls(None)
+            return cls(until=None)
         reason = body.get("reason")
         return cls(
             until=annotation_values.read_time(body.get("until")),
@@ -78,9 +78,13 @@ class FreezeAnnotation:
 
     def serialize(self) -> str:
         """Return the annotation value."""
-        body = {"until": format_time(self.until)} if self.until else {}
-        body |= {"since": format_time(self.since)} if self.since else {}
-        body |= {"reason": self.reason} if self.reason else {}
+        body = {}
+        if self.until:
+            body["until"] = format_time(self.until)
+        if self.since:
+            body["since"] = format_time(self.since)
+        if self.reason:
+            body["reason"] = self.reason
         return json.dumps(body, ensure_ascii=False)
 
     def is_active(self, now: datetime) -> bool:
@@ -152,16 +156,21 @@ class ClaimPause:
     def read(cls, claim: NodeClaim) -> ClaimPause | None:
         """Return the pause recorded on the claim, or None if it is absent or unreadable."""
         try:
-            body = annotation_values.parse_json(claim.metadata.annotations.get(names.ANNOTATION_STOOD_STILL, "{}"))
+            body = annotation_values.parse_json(claim.metadata.annotations.get(names.ANNOTATION_PAUSED_TIMERS, "{}"))
         except ValueError:
             return None
-        until = annotation_values.read_time(body.get("until")) if isinstance(body, dict) else None
-        return cls(until, annotation_values.read_duration(body.get("left"))) if until is not None else None
+        if not isinstance(body, dict):
+            return None
+        until = annotation_values.read_time(body.get("until"))
+        if until is None:
+            return None
+        return cls(until, remaining=annotation_values.read_duration(body.get("left")))
 
     def serialize(self) -> str:
         """Return the annotation value."""
         body = {"until": format_time(self.until)}
-        body |= {"left": format_duration(self.remaining)} if self.remaining is not None else {}
+        if self.remaining is not None:
+            body["left"] = format_duration(self.remaining)
         return json.dumps(body)
 
     @property
@@ -182,32 +191,46 @@ def updated_claim_pause(
         now: The current time.
     """
     recorded = ClaimPause.read(claim)
-    is_paused = recorded is not None and now < recorded.until
-    annotation = FreezeAnnotation.read(group)
+    if recorded is not None and now < recorded.until:
+        # The timers are already paused, so only the end of the pause can change.
+        until = now  # Without an active freeze, the freeze has ended early.
+        if active_freeze is not None:
+            until = active_freeze.until or recorded.until
+        until = until.replace(microsecond=0)
+        return None if until == recorded.until else ClaimPause(until, recorded.remaining)
     if active_freeze is not None:
-        began, until = active_freeze.since or now, active_freeze.until
-        if until is None:
-            until = recorded.until if is_paused and recorded is not None else now + MAX_FREEZE_DURATION
-    elif is_paused:
-        began, until = now, now  # The freeze ended early.
-    elif annotation is not None and annotation.until is not None and annotation.since is not None:
+        until = active_freeze.until or now + MAX_FREEZE_DURATION
+        return _new_pause(claim, recorded, began=active_freeze.since or now, until=until)
+    annotation = FreezeAnnotation.read(group)
+    if annotation is not None and annotation.until is not None and annotation.since is not None:
         # The freeze is over, but the operator may have been down for all of it.
-        began, until = annotation.since, annotation.until
-    else:
-        return None
+        return _new_pause(claim, recorded, began=annotation.since, until=annotation.until)
+    return None
+
+
+def _new_pause(claim: NodeClaim, previous: ClaimPause | None, *, began: datetime, until: datetime) -> ClaimPause | None:
+    """Return the pause for a freeze, or None if the claim's timers did not run at any time during that freeze."""
     until = until.replace(microsecond=0)
-    if is_paused and recorded is not None:
-        return None if recorded.until == until else ClaimPause(until, recorded.remaining)
-    candidates = (began, claim.metadata.creation_timestamp, recorded.until if recorded is not None else None)
-    paused_at = max(at for at in candidates if at is not None)
-    deadline = claim.spec.deadline_at if claim.in_boot_window else None
-    if paused_at >= until or (deadline is not None and deadline <= paused_at):
+    paused_at = max(began, claim.metadata.creation_timestamp or began)
+    if previous is not None:
+        paused_at = max(paused_at, previous.until)
+    if paused_at >= until:
         return None
-    return ClaimPause(until, deadline - paused_at if deadline is not None else None)
+    deadline = claim.spec.deadline_at if claim.in_boot_window else None
+    if deadline is None:
+        return ClaimPause(until)
+    if deadline <= paused_at:
+        return None
+    return ClaimPause(until, remaining=deadline - paused_at)
 
 
 def timer_start_after_freeze(since: datetime, claim: NodeClaim | None, group: Group | None, now: datetime) -> datetime:
     """Return the effective start of a timer that began at `since`. Timers restart when a freeze ends."""
-    pause, annotation = ClaimPause.read(claim) if claim is not None else None, FreezeAnnotation.read(group)
-    ends = (pause.until if pause is not None else None, annotation.until if annotation is not None else None)
-    return max([since, *(min(end, now) for end in ends if end is not None)])
+    start = since
+    pause = ClaimPause.read(claim) if claim is not None else None
+    if pause is not None:
+        start = max(start, min(pause.until, now))
+    annotation = FreezeAnnotation.read(group)
+    if annotation is not None and annotation.until is not None:
+        start = max(start, min(annotation.until, now))
+    return start

@@ -35,13 +35,13 @@ class JobIdentity:
     """The identity of a lifecycle Job.
 
     Attributes:
-        kind: `startup`, `shutdown` or `reclaim`.
+        job_type: `startup`, `shutdown` or `reclaim`.
         slot: The name of the slot, which is in the Job's namespace.
         requester_uid: The UID of the claim that requested the operation, or of the slot if there was no claim.
         from_env: The requester was read from the immutable environment, not from an owner reference.
     """
 
-    kind: str
+    job_type: str
     slot: str
     requester_uid: str
     from_env: bool
@@ -49,17 +49,18 @@ class JobIdentity:
 
 def identify_job(job: Job) -> JobIdentity | None:
     """Return the Job's identity, or None if it is not a lifecycle Job."""
-    env, labels = _environment(job), job.metadata.labels
-    kind = env.get(ENV_OPERATION) or labels.get(names.LABEL_JOB_TYPE, "")
+    env = _environment(job)
+    labels = job.metadata.labels
+    operation = env.get(ENV_OPERATION) or labels.get(names.LABEL_JOB_TYPE, "")
     owners = (owner.name for owner in job.metadata.owner_references if owner.kind == "Node")
     slot = env.get(ENV_SLOT) or next(owners, "") or labels.get(names.LABEL_NODE, "")
-    if kind not in LIFECYCLE_JOB_TYPES or not slot:
+    if operation not in LIFECYCLE_JOB_TYPES or not slot:
         return None
     requester_uid = env.get(ENV_CLAIM_UID) or env.get(ENV_SLOT_UID, "")
     if requester_uid:
-        return JobIdentity(kind, slot, requester_uid, from_env=True)
+        return JobIdentity(operation, slot, requester_uid, from_env=True)
     controller = job.metadata.controller_owner()
-    return JobIdentity(kind, slot, controller.uid if controller else "", from_env=False)
+    return JobIdentity(operation, slot, controller.uid if controller else "", from_env=False)
 
 
 def _environment(job: Job) -> Mapping[str, str]:
@@ -80,7 +81,7 @@ def _environment(job: Job) -> Mapping[str, str]:
 def job_type(job: Job) -> str:
     """Return `startup`, `shutdown` or `reclaim`, or "" if it is not a lifecycle Job."""
     job_id = identify_job(job)
-    return job_id.kind if job_id else ""
+    return job_id.job_type if job_id else ""
 
 
 def job_slot_name(job: Job) -> str:

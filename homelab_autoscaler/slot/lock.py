@@ -15,7 +15,7 @@ import math
 from dataclasses import dataclass
 from datetime import timedelta
 from enum import StrEnum
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
@@ -38,6 +38,13 @@ class LockKind(StrEnum):
 
     SCALE_UP = "scale-up"
     SCALE_DOWN = "scale-down"
+
+
+class LockHolder(NamedTuple):
+    """The process that holds a lock. `lease_transitions` is -1 if the lock's owner value does not include it."""
+
+    identity: str
+    lease_transitions: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,11 +70,11 @@ class SlotLock:
     unreadable: tuple[str, ...] = ()
 
     @property
-    def holder(self) -> tuple[str, int]:
-        """The holder's identity and its Lease's `leaseTransitions`, which is -1 if `owner` does not include it."""
+    def holder(self) -> LockHolder:
+        """The two parts of `owner`, which is `<identity>/<leaseTransitions>`."""
         identity, _, text = self.owner.rpartition("/")
         transitions = annotation_values.read_count(text)
-        return identity, -1 if transitions is None else transitions
+        return LockHolder(identity, -1 if transitions is None else transitions)
 
     def needs_first_seen(self, now: datetime) -> bool:
         """Return whether the lock is unreadable or dated in the future, so that `first_seen_at` is needed."""
@@ -82,12 +89,14 @@ class SlotLock:
             max_timeout: The upper limit in seconds for the lock's own timeout. A lock dated in the future counts from
                 when it was first seen, so that a wrong clock cannot block a machine for a year.
         """
-        first_seen = self.first_seen_at if self.first_seen_at is not None and self.first_seen_at <= now else now
+        first_seen = min(self.first_seen_at or now, now)
+        default_expiry = first_seen + timedelta(seconds=default_timeout)
         if self.taken_at is None or self.timeout is None:
-            return first_seen + timedelta(seconds=default_timeout)
+            return default_expiry
         in_future = self.taken_at > first_seen + _CLOCK_TOLERANCE
-        expiry = (first_seen if in_future else self.taken_at) + timedelta(seconds=min(self.timeout, max_timeout))
-        return max(expiry, first_seen + timedelta(seconds=default_timeout)) if self.unreadable else expiry
+        start = first_seen if in_future else self.taken_at
+        expiry = start + timedelta(seconds=min(self.timeout, max_timeout))
+        return max(expiry, default_expiry) if self.unreadable else expiry
 
     def describe(self) -> str:
         """Return a description of the lock's holder and any unreadable annotations, for messages."""
@@ -106,12 +115,13 @@ def read_lock(slot: Node) -> SlotLock | None:
     owner = slot_annotations.get(names.ANNOTATION_LOCK_OWNER, "").strip()
     taken_at = annotation_values.read_time(slot_annotations.get(names.ANNOTATION_LOCK_TIMESTAMP))
     timeout = _read_timeout(slot_annotations.get(names.ANNOTATION_LOCK_TIMEOUT))
-    checks = (
-        (names.ANNOTATION_LOCK, not kind.strip()),
-        (names.ANNOTATION_LOCK_OWNER, not owner),
-        (names.ANNOTATION_LOCK_TIMESTAMP, taken_at is None),
-        (names.ANNOTATION_LOCK_TIMEOUT, timeout is None),
-    )
+    is_invalid = {
+        names.ANNOTATION_LOCK: not kind.strip(),
+        names.ANNOTATION_LOCK_OWNER: not owner,
+        names.ANNOTATION_LOCK_TIMESTAMP: taken_at is None,
+        names.ANNOTATION_LOCK_TIMEOUT: timeout is None,
+    }
+    invalid_keys = [key for key, invalid in is_invalid.items() if invalid]
     uid, _, holder = slot_annotations.get(names.ANNOTATION_LOCK_LEASE, "").partition("/")
     return SlotLock(
         kind=kind,
@@ -122,7 +132,7 @@ def read_lock(slot: Node) -> SlotLock | None:
         first_seen_at=_read_first_seen(
             slot_annotations.get(names.ANNOTATION_LOCK_SEEN, ""), lock_fingerprint(kind, owner, taken_at)
         ),
-        unreadable=tuple(_describe_annotation(key, slot_annotations.get(key)) for key, invalid in checks if invalid),
+        unreadable=tuple(_describe_annotation(key, slot_annotations.get(key)) for key in invalid_keys),
     )
 
 
@@ -153,14 +163,16 @@ def _read_first_seen(text: str, current_fingerprint: str) -> datetime | None:
 
 def _read_timeout(text: str | None) -> float | None:
     """Parse any positive, finite number of seconds. An excessive timeout is capped later, not ignored."""
+    if text is None:
+        return None
     try:
-        seconds = float(text) if text is not None else math.nan
+        seconds = float(text)
     except ValueError:
         return None
     return seconds if math.isfinite(seconds) and seconds > 0 else None
 
 
 def _describe_annotation(key: str, value: str | None) -> str:
-    return (
-        f'{key} "{sanitize_message(value, _MAX_QUOTED_LENGTH)}"' if value is not None else f"{key}, which is missing,"
-    )
+    if value is None:
+        return f"{key}, which is missing,"
+    return f'{key} "{sanitize_message(value, _MAX_QUOTED_LENGTH)}"'

@@ -1,8 +1,8 @@
 """Track whether a machine that the operator may have powered on still has to be shut down.
 
-A missing heartbeat does not prove that a machine is off, because it may still be booting. A committed claim therefore
-has a *pending shutdown* until a later shutdown Job succeeds, or until its machine loses its heartbeat after having been
-ready.
+A missing heartbeat does not prove that a machine is off, because it may still be booting. A claim is *committed* from
+just before its power-on command, when it gets the operator's finalizer. It then has a *pending shutdown* until a later
+shutdown Job succeeds, or until its machine loses its heartbeat after having been ready.
 
 Users can delete claims, finalizers and Jobs, so the slot also records the pending shutdown in an annotation. It is set
 in the patch that takes the lock, before any power command can be sent, and completed in the patch that releases the
@@ -57,7 +57,7 @@ class PendingShutdown:
     @classmethod
     def read(cls, slot: Node) -> PendingShutdown | None:
         """Read the annotation, or return None if it is absent. An unreadable value counts as pending."""
-        text = slot.metadata.annotations.get(names.ANNOTATION_POWER_DEBT)
+        text = slot.metadata.annotations.get(names.ANNOTATION_PENDING_SHUTDOWN)
         if text is None:
             return None
         try:
@@ -68,12 +68,12 @@ class PendingShutdown:
             return cls()
         committed_at = annotation_values.read_time(body.get("since"))
         completed_at = annotation_values.read_time(body.get("paidAt"))
+        if committed_at is None or (completed_at is not None and completed_at < committed_at):
+            completed_at = None  # Only a shutdown that followed the commit counts.
         return cls(
             claim_uid=_read_uid(body.get("claim")),
             committed_at=committed_at,
-            completed_at=completed_at
-            if committed_at is not None and completed_at is not None and completed_at >= committed_at
-            else None,
+            completed_at=completed_at,
             carried_over=body.get("earlier") is True,
             cancelled=body.get("void") is True and committed_at is not None,
         )
@@ -106,27 +106,19 @@ class PendingShutdown:
     def is_completed_by(self, job: Job) -> bool:
         """Return whether the Job is a successful shutdown created in a later second than the commit."""
         created = job.metadata.creation_timestamp
-        is_successful_shutdown = job_type(job) == names.JOB_TYPE_SHUTDOWN and job.succeeded
-        return (
-            is_successful_shutdown
-            and self.committed_at is not None
-            and created is not None
-            and created > self.committed_at
-        )
+        if job_type(job) != names.JOB_TYPE_SHUTDOWN or not job.succeeded:
+            return False
+        return self.committed_at is not None and created is not None and created > self.committed_at
 
 
 def record_for_commit(slot: Node, claim_uid: str, now: datetime) -> PendingShutdown | None:
     """Return the record to write before powering on for a claim, or None if the slot already has it."""
     record = PendingShutdown.read(slot)
-    if (
-        record is not None
-        and record.claim_uid == claim_uid
-        and record.is_pending
-        and record.committed_at
-        and record.committed_at <= now
-    ):
+    if record is None or not record.is_pending:
+        return PendingShutdown(claim_uid, now)
+    if record.claim_uid == claim_uid and record.committed_at is not None and record.committed_at <= now:
         return None
-    return PendingShutdown(claim_uid, now, carried_over=record is not None and record.is_pending)
+    return PendingShutdown(claim_uid, now, carried_over=True)
 
 
 def find_orphaned_shutdown(slot: Node, claims: Iterable[NodeClaim], jobs: Iterable[Job]) -> PendingShutdown | None:
@@ -184,3 +176,59 @@ def needs_shutdown(
         return False
     was_ready = claim.phase is ClaimPhase.READY or claim.status.reason is Reason.MACHINE_GONE
     return not (heartbeat_lost and was_ready)
+
+
+def pending_annotation(slot: Node, claim_uid: str, now: datetime) -> dict[str, str | None]:
+    """Return the annotation that records a pending shutdown for the claim, or {} if it is already set."""
+    record = record_for_commit(slot, claim_uid, now)
+    return {names.ANNOTATION_PENDING_SHUTDOWN: record.serialize()} if record else {}
+
+
+def completed_annotation(slot: Node, at: datetime) -> dict[str, str | None]:
+    """Return the annotation that records a successful shutdown, so that the result outlives the Job."""
+    return {
+        names.ANNOTATION_PENDING_SHUTDOWN: (PendingShutdown.read(slot) or PendingShutdown())
+        .as_completed(at)
+        .serialize()
+    }
+
+
+def is_completed_by(slot: Node, job: Job) -> bool:
+    """Return whether the Job is a successful shutdown created after the pending shutdown was recorded."""
+    record = PendingShutdown.read(slot)
+    return record is not None and record.is_completed_by(job)
+
+
+def cancelled_annotation(slot: Node, claim_uid: str) -> dict[str, str | None]:
+    """Return the annotation that cancels the pending shutdown because no startup Job ran.
+
+    The result is {} if no shutdown is pending for this claim.
+    """
+    record = PendingShutdown.read(slot)
+    if record is None or record.claim_uid != claim_uid or not record.is_pending:
+        return {}
+    return {names.ANNOTATION_PENDING_SHUTDOWN: record.as_cancelled().serialize()}
+
+
+def removed_annotation(slot: Node) -> dict[str, str | None]:
+    """Return the change that removes the annotation, for a reclaimed or abandoned machine."""
+    return (
+        {names.ANNOTATION_PENDING_SHUTDOWN: None}
+        if names.ANNOTATION_PENDING_SHUTDOWN in slot.metadata.annotations
+        else {}
+    )
+
+
+def with_finalizer(slot: Node) -> list[str] | None:
+    """Return the slot's finalizers including the operator's, or None if there is nothing to change.
+
+    Kubernetes does not allow adding a finalizer to an object that is being deleted.
+    """
+    if slot.deleting or names.FINALIZER_SLOT in slot.metadata.finalizers:
+        return None
+    return [*slot.metadata.finalizers, names.FINALIZER_SLOT]
+
+
+def without_finalizer(slot: Node) -> list[str]:
+    """Return the slot's finalizers without the operator's."""
+    return [finalizer for finalizer in slot.metadata.finalizers if finalizer != names.FINALIZER_SLOT]

@@ -78,8 +78,14 @@ class HandledReclaimRequest:
 
     def serialize(self) -> str:
         """Return the value of the slot's `last-reclaim` annotation."""
-        body = {"nodeUid": self.node_uid, "requestedAt": self.requested_at, "reclaimUid": self.reclaim_uid}
-        return json.dumps({**body, **({"lent": True} if self.taken_by_schedule else {})}, separators=(",", ":"))
+        body: dict[str, object] = {
+            "nodeUid": self.node_uid,
+            "requestedAt": self.requested_at,
+            "reclaimUid": self.reclaim_uid,
+        }
+        if self.taken_by_schedule:
+            body["lent"] = True
+        return json.dumps(body, separators=(",", ":"))
 
 
 def read_reclaim_request(node: CoreNode | None) -> ReclaimRequest | None:
@@ -126,11 +132,9 @@ def pending_reclaim_request(
 ) -> ReclaimRequest | None:
     """Return the node's reclaim request if the slot is reclaimable and has not handled it yet, or None."""
     request = read_reclaim_request(node)
-    return (
-        request
-        if request is not None and is_reclaimable(slot, machines) and not is_already_handled(request, slot)
-        else None
-    )
+    if request is None or not is_reclaimable(slot, machines) or is_already_handled(request, slot):
+        return None
+    return request
 
 
 def return_grace_end(slot: Node) -> datetime | None:

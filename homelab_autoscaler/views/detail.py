@@ -12,7 +12,7 @@ from homelab_api.core import Job, Pod
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.lifecycle.jobs.pods import redact_command_line
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
-from homelab_autoscaler.lifecycle.node.identity import MachineIdentifier
+from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, recorded_node_name, responsible_claim
 from homelab_autoscaler.lifecycle.snapshot_readers import read_heartbeat
 from homelab_autoscaler.phase import find_owning_claim
@@ -66,18 +66,24 @@ class MachineDetailReader:
 
     def read(self, machine: MachineObjects, snapshot: PoolSnapshot) -> MachineDetail:
         """Return the details of a machine from this snapshot."""
-        windows, now = SlotSchedules(self._schedule_cache), machine.at
-        schedule_text, closure = windows.describe(machine.schedules, now), windows.closed_reason(machine.schedules, now)
+        now = machine.at
+        windows = SlotSchedules(self._schedule_cache)
+        schedule_text = windows.describe(machine.schedules, now)
+        closure = windows.closed_reason(machine.schedules, now)
         newest_first = sorted(machine.jobs, key=lambda job: job.metadata.creation_timestamp or now, reverse=True)
         with time_limit(self._clock, _REQUEST_TIME_LIMIT):
             slot_snapshot = self._slot_snapshot(machine, snapshot) if machine.has_read(*DECISION_KINDS) else None
             jobs = tuple(self._job_report(job, machine) for job in newest_first)
+        report = machine_report(machine, machine_energy(machine), self._schedule_cache, self._settings)
+        explanation = None
+        commands: tuple[str, ...] = ()
+        if slot_snapshot:
+            explanation = tuple(explain_slot(slot_snapshot, self._settings, schedule_text, closure))
+            commands = tuple(line + self._flags for line in suggested_commands(slot_snapshot, closure))
         return MachineDetail(
-            machine=machine_report(machine, machine_energy(machine), self._schedule_cache, self._settings),
-            facts=tuple(explain_slot(slot_snapshot, self._settings, schedule_text, closure)) if slot_snapshot else None,
-            commands=tuple(line + self._flags for line in suggested_commands(slot_snapshot, closure))
-            if slot_snapshot
-            else (),
+            machine=report,
+            facts=explanation,
+            commands=commands,
             transitions=phase_transitions(machine.slot),
             boots=recent_boots(machine.slot),
             jobs=jobs if machine.has_read(Job) else None,
@@ -85,11 +91,10 @@ class MachineDetailReader:
         )
 
     def _slot_snapshot(self, machine: MachineObjects, snapshot: PoolSnapshot) -> SlotSnapshot:
-        claim, identities = (
-            responsible_claim(find_owning_claim(machine.claims)),
-            MachineIdentifier.from_lists(snapshot.slots, snapshot.nodes),
-        )
-        node, heartbeat = identities.get_node(recorded_node_name(claim, machine.slot)), Heartbeat.UNKNOWN
+        claim = responsible_claim(find_owning_claim(machine.claims))
+        identities = IdentityChecker.from_lists(snapshot.slots, snapshot.nodes)
+        node = identities.get_node(recorded_node_name(claim, machine.slot))
+        heartbeat = Heartbeat.UNKNOWN
         with contextlib.suppress(ApiError, DeadlineExceededError):
             heartbeat = read_heartbeat(self._heartbeat, claim, node)
         return SlotSnapshot(
@@ -107,7 +112,8 @@ class MachineDetailReader:
         )
 
     def _job_report(self, job: Job, machine: MachineObjects) -> JobReport:
-        message, failed = "", job.condition("Failed")
+        message = ""
+        failed = job.condition("Failed")
         if job.finished:
             with contextlib.suppress(ApiError, DeadlineExceededError):
                 message = self._termination_message(job.namespace, job.uid)
@@ -125,10 +131,8 @@ class MachineDetailReader:
             for container in (*pod.status.container_statuses, *pod.status.init_container_statuses):
                 if container.terminated is not None:
                     code, message = container.terminated
-                    return (
-                        sanitize_message(redact_command_line(message).strip().partition("\n")[0], _MAX_MESSAGE_LENGTH)
-                        or f"exit code {code}"
-                    )
+                    first_line = redact_command_line(message).strip().partition("\n")[0]
+                    return sanitize_message(first_line, _MAX_MESSAGE_LENGTH) or f"exit code {code}"
         return ""
 
 

@@ -1,6 +1,7 @@
 """Computes uptime, energy, cost and savings for machines, pools and claims.
 
 Each figure is the stored record plus the time since that record was last written. Unknown values are None, never 0.
+That unrecorded time is the "open interval". A "tally" holds the seconds and joules of a period.
 Cost uses the pool's current price. See docs/design/energy.md.
 """
 
@@ -94,13 +95,16 @@ def slot_energy(
     slot: Node, group: Group | None, now: datetime, periods: Iterable[EnergyPeriod] = EnergyPeriod
 ) -> EnergyUsage:
     """Return the energy use of one machine. `group` is its pool."""
-    tariff, packed = pool_tariff(group), slot.status.energy
+    tariff = pool_tariff(group)
+    stored = slot.status.energy
     zone = zone_or_utc(tariff.time_zone)
-    if packed is None:
+    if stored is None:
         return EnergyUsage(dict.fromkeys(periods, Figures()), str(zone))
-    record, days, today = packed.without_days(), packed.days(), now.astimezone(zone).date()
+    record = stored.without_days()
+    days = stored.days()
+    today = now.astimezone(zone).date()
     open_interval = EnergyInterval.from_open(slot, record.open, epoch_seconds(now), manager_absences(group))
-    has_estimate = estimated_watts(slot, EnergyState.ON)[0] is not None
+    has_estimate = estimated_watts(slot, EnergyState.ON).used is not None
     figures = {}
     for period in periods:
         first_day = today - timedelta(days=period - 1)
@@ -130,9 +134,9 @@ def sum_energy(machines: Sequence[EnergyUsage], periods: Iterable[EnergyPeriod] 
 
 def claim_figures(claim: NodeClaim, slot: Node | None, group: Group | None, now: datetime) -> Figures:
     """Return a claim's energy use so far, or its final use if it has ended. Claims have no savings."""
-    return _usage_figures(
-        claim_energy(claim, slot, manager_absences(group), now) if slot and claim.active else claim.status.energy, group
-    )
+    if slot and claim.active:
+        return _usage_figures(claim_energy(claim, slot, manager_absences(group), now), group)
+    return _usage_figures(claim.status.energy, group)
 
 
 def last_claim_figures(last_claim: LastClaim, group: Group | None) -> Figures:
@@ -163,7 +167,9 @@ def _confirmed_interval(slot: Node, record: EnergyRecord, now: datetime) -> Ener
 
 def _watts_now(slot: Node, record: EnergyRecord) -> int | None:
     state = record.open.state
-    return None if state is EnergyState.OFF and possibly_on_since(slot) else estimated_watts(slot, state)[0]
+    if state is EnergyState.OFF and possibly_on_since(slot):
+        return None
+    return estimated_watts(slot, state).used
 
 
 def _tally_figures(tally: EnergyTotals, tariff: Tariff, *, has_estimate: bool) -> Figures:
@@ -188,8 +194,15 @@ def _tally_figures(tally: EnergyTotals, tariff: Tariff, *, has_estimate: bool) -
 def _usage_figures(usage: ClaimEnergy | None, group: Group | None) -> Figures:
     if usage is None:
         return Figures()
-    kwh, tariff = None if usage.joules is None else usage.joules / JOULES_PER_KWH, pool_tariff(group)
-    return Figures(usage.on_seconds / 3600, None, kwh, usage.source, _cost(kwh, tariff), currency=tariff.currency)
+    kwh = None if usage.joules is None else usage.joules / JOULES_PER_KWH
+    tariff = pool_tariff(group)
+    return Figures(
+        on_hours=usage.on_seconds / 3600,
+        kwh=kwh,
+        source=usage.source,
+        cost=_cost(kwh, tariff),
+        currency=tariff.currency,
+    )
 
 
 def _cost(kwh: float | None, tariff: Tariff) -> float | None:
@@ -198,9 +211,11 @@ def _cost(kwh: float | None, tariff: Tariff) -> float | None:
 
 def _sum_figures(parts: Sequence[Figures]) -> Figures:
     known = [part for part in parts if part.kwh is not None]
+    # Machines that used no energy determine the source only if no machine used any.
     sources = {part.source for part in known if part.kwh} or {part.source for part in known}
     currencies = {part.currency for part in known}
     currency = currencies.pop() if len(currencies) == 1 else None
+    has_unknown_use = any(part.partial or (part.kwh is None and part.on_hours != 0) for part in parts)
     return Figures(
         on_hours=_sum_known(part.on_hours for part in parts),
         unknown_hours=_sum_known(part.unknown_hours for part in parts),
@@ -210,7 +225,7 @@ def _sum_figures(parts: Sequence[Figures]) -> Figures:
         saved_kwh=_sum_known(part.saved_kwh for part in parts),
         saved_cost=_sum_known(part.saved_cost for part in parts) if currency else None,
         currency=currency,
-        partial=bool(known) and any(part.partial or (part.kwh is None and part.on_hours != 0) for part in parts),
+        partial=bool(known) and has_unknown_use,
     )
 
 
@@ -258,10 +273,12 @@ class EnergySummary:
     ) -> EnergySummary:
         """Build the summary for these slots. Pools and claims of other slots are ignored."""
         pools = {group.name: group for group in groups}
-        claims_by_slot, usage_by_pool = defaultdict(list), defaultdict(list)
+        claims_by_slot = defaultdict(list)
         for claim in claims:
             claims_by_slot[claim.slot_name].append(claim)
-        machines, rows = {}, []
+        usage_by_pool = defaultdict(list)
+        machines = {}
+        rows = []
         for slot in sorted(slots, key=lambda slot: (slot.group, slot.name)):
             group = pools.get(slot.group)
             machines[slot.name] = slot_energy(slot, group, now, periods)
@@ -274,12 +291,14 @@ class EnergySummary:
                 if epoch_seconds(row.ended or now) >= cutoff
             ]
         pool_totals = {name: sum_energy(usage, periods) for name, usage in usage_by_pool.items() if name}
-        warnings = [
-            f'pool {name}: spec.energy.timeZone "{configured_zone}" is no time zone, so days are those of UTC: write a '
-            "name like Europe/Berlin"
-            for name, usage in pool_totals.items()
-            if (configured_zone := pool_tariff(pools.get(name)).time_zone) != usage.time_zone
-        ]
+        warnings = []
+        for name, usage in pool_totals.items():
+            configured_zone = pool_tariff(pools.get(name)).time_zone
+            if configured_zone != usage.time_zone:  # An unknown time zone was replaced with UTC.
+                warnings.append(
+                    f'pool {name}: spec.energy.timeZone "{configured_zone}" is no time zone, so days are those of UTC: '
+                    "write a name like Europe/Berlin"
+                )
         return cls(now, machines, pool_totals, rows, warnings)
 
 

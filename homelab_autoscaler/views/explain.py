@@ -9,10 +9,9 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.conditions import sanitize_message
+from homelab_api.conditions import Severity, sanitize_message
 from homelab_api.fivespot.v1alpha1 import MachineCondition
 from homelab_api.meta import format_duration, format_time
-from homelab_api.polarity import Severity
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeReclaim, ReclaimCondition, SlotCondition
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.controllers.slot import conditions as slot_checks
@@ -55,6 +54,8 @@ _USER_ACTIONS: Final = {
 }
 """The suggested user action for each rule of the decision table."""
 
+_COMMAND_IN_TEXT: Final = re.compile(r"homelab-autoscaler \w+ [\w.-]+(?: --force)?")
+"""Matches `homelab-autoscaler VERB SLOT`, with an optional `--force`, in a suggested action."""
 _GUARD_CONDITIONS: Final = (SlotCondition.WAITING, SlotCondition.LOCKED, SlotCondition.PROTECTED)
 
 
@@ -72,51 +73,59 @@ def explain_slot(
     inputs = snapshot.decision_input()
     matched_rule = matching_rule(inputs)
     operation = next_event(inputs)
-    lines = (
-        ("slot", f"{snapshot.slot.name} in pool {snapshot.slot.group or '(none)'}, node {snapshot.node_name}"),
-        ("held", f"yes: {sanitize_message(snapshot.reclaim.spec.reason) or 'reclaimed'}" if snapshot.reclaim else "no"),
-        ("claim", _describe_claim(snapshot)),
-        *((("frozen", snapshot.freeze.message),) if snapshot.freeze else ()),
-        *((("hours", schedule_text),) if schedule_text else ()),
-        ("power", f"{wording.power_from_snapshot(snapshot)}: {wording.describe_power(snapshot)}"),
-        ("usable", "yes" if snapshot.unusable_reason is None else f"no: {snapshot.unusable_reason}"),
-        (f"row {matched_rule.number}", matched_rule.title),
-        ("reports", matched_rule.slot_phase),
-        ("runs", matched_rule.action),
-        (
-            "fires now",
-            _describe_next_operation(snapshot, operation, settings)
-            if operation
-            else f"nothing{_delay_reason(snapshot, matched_rule.operation is not None)}",
-        ),
-        *(("owed", text) for text in _describe_pending_shutdown(snapshot)),
-        *(
-            ("job", f"{job.name} ({job_type(job)}): {job_state(job, snapshot.slot, snapshot.reclaim)}")
-            for job in snapshot.jobs
-        ),
-        *(("condition", f"{entry.type}: {entry.message or entry.reason}") for entry in _abnormal_conditions(snapshot)),
-    )
-    return [
-        *(Line(*line) for line in lines),
-        *_deadline_lines(snapshot, settings),
-        Line("you can", _suggested_action(snapshot, matched_rule.name, closure)),
+    lines = _input_lines(snapshot, schedule_text)
+    lines += [
+        Line(f"row {matched_rule.number}", matched_rule.title),
+        Line("reports", matched_rule.slot_phase),
+        Line("runs", matched_rule.action),
     ]
+    if operation:
+        lines.append(Line("fires now", _describe_next_operation(snapshot, operation, settings)))
+    elif matched_rule.operation is not None:
+        lines.append(Line("fires now", f"nothing: {_delay_reason(snapshot)}"))
+    else:
+        lines.append(Line("fires now", "nothing"))
+    lines += [Line("owed", text) for text in _describe_pending_shutdown(snapshot)]
+    for job in snapshot.jobs:
+        state = job_state(job, snapshot.slot, snapshot.reclaim)
+        lines.append(Line("job", f"{job.name} ({job_type(job)}): {state}"))
+    for condition in _abnormal_conditions(snapshot):
+        detail = condition.message or condition.reason
+        lines.append(Line("condition", f"{condition.type}: {detail}"))
+    lines += _deadline_lines(snapshot, settings)
+    lines.append(Line("you can", _suggested_action(snapshot, matched_rule.name, closure)))
+    return lines
+
+
+def _input_lines(snapshot: SlotSnapshot, schedule_text: str) -> list[Line]:
+    """Return the lines that describe the input of the decision table."""
+    reclaimed = "no"
+    if snapshot.reclaim:
+        reclaimed = f"yes: {sanitize_message(snapshot.reclaim.spec.reason) or 'reclaimed'}"
+    lines = [
+        Line("slot", f"{snapshot.slot.name} in pool {snapshot.slot.group or '(none)'}, node {snapshot.node_name}"),
+        Line("held", reclaimed),
+        Line("claim", _describe_claim(snapshot)),
+    ]
+    if snapshot.freeze:
+        lines.append(Line("frozen", snapshot.freeze.message))
+    if schedule_text:
+        lines.append(Line("hours", schedule_text))
+    lines.append(Line("power", f"{wording.power_from_snapshot(snapshot)}: {wording.describe_power(snapshot)}"))
+    usable = "yes" if snapshot.unusable_reason is None else f"no: {snapshot.unusable_reason}"
+    lines.append(Line("usable", usable))
+    return lines
 
 
 def suggested_commands(snapshot: SlotSnapshot, closure: ClosedSchedule | None) -> tuple[str, ...]:
     """Return shell commands for the slot: those in the suggested action, and others that apply now."""
     slot = snapshot.slot
-    suggested = re.findall(
-        r"homelab-autoscaler \w+ [\w.-]+(?: --force)?",
-        _suggested_action(snapshot, matching_rule(snapshot.decision_input()).name, closure),
-    )
-    verbs = (
-        ("explain",)
-        if snapshot.is_reclaimed or slot.deleting or not snapshot.has_machine_owner
-        else ("reclaim", "explain")
-    )
-    lines = (*suggested, *(f"homelab-autoscaler {verb} {slot.name}" for verb in verbs))
-    return tuple(f"{line} -n {slot.namespace}" for line in lines)
+    rule = matching_rule(snapshot.decision_input())
+    commands = _COMMAND_IN_TEXT.findall(_suggested_action(snapshot, rule.name, closure))
+    if snapshot.has_machine_owner and not snapshot.is_reclaimed and not slot.deleting:
+        commands.append(f"homelab-autoscaler reclaim {slot.name}")
+    commands.append(f"homelab-autoscaler explain {slot.name}")
+    return tuple(f"{command} -n {slot.namespace}" for command in commands)
 
 
 def _suggested_action(snapshot: SlotSnapshot, rule_name: RuleName, closure: ClosedSchedule | None) -> str:
@@ -124,7 +133,8 @@ def _suggested_action(snapshot: SlotSnapshot, rule_name: RuleName, closure: Clos
     if snapshot.slot.deleting:
         abandon_hint = f'annotate the slot with {names.ANNOTATION_ABANDON}="{snapshot.slot.uid}"'
         return f"wait: it goes when its machine is off; to let it go with the machine as it is, {abandon_hint}"
-    text, claim_command = _USER_ACTIONS[rule_name], "homelab-autoscaler claim {slot}"
+    text = _USER_ACTIONS[rule_name]
+    claim_command = "homelab-autoscaler claim {slot}"
     if closure is not None and text.startswith(claim_command):
         forced_command = f"{claim_command} --force"
         text = "switch the schedule's killSwitch off" if closure.killed else text.replace(claim_command, forced_command)
@@ -163,13 +173,11 @@ def _describe_next_operation(snapshot: SlotSnapshot, operation: Operation, setti
     return f"nothing: {operation} is blocked: {message}" if message else str(operation)
 
 
-def _delay_reason(snapshot: SlotSnapshot, rule_has_operation: bool) -> str:  # noqa: FBT001 - private, with a single caller
-    """Return a suffix that says why the rule's operation is not triggered, or "" if the rule has none."""
-    if not rule_has_operation:
-        return ""
+def _delay_reason(snapshot: SlotSnapshot) -> str:
+    """Return why the operation of the matching rule is not triggered."""
     if snapshot.extra_claims:
-        return ": more than one live claim names the slot; the older ones end first"
-    return ": an operation of the slot is not over yet"
+        return "more than one live claim names the slot; the older ones end first"
+    return "an operation of the slot is not over yet"
 
 
 def job_state(job: Job, slot: Node, reclaim: NodeReclaim | None) -> str:
@@ -223,19 +231,17 @@ def _deadline_lines(snapshot: SlotSnapshot, settings: Settings) -> list[Line]:
 
 def _drain_deadline_line(snapshot: SlotSnapshot) -> Line | None:
     """Return a line with the deadline of the running drain and the field that sets it, or None."""
-    rules, since = effective_drain_spec(snapshot), current_drain_start(snapshot)
-    if (
-        rules is None
-        or since is None
-        or not snapshot.needs_drain
-        or next_event(snapshot.decision_input()) is not Operation.SHUTDOWN_NODE
-    ):
+    drain_spec = effective_drain_spec(snapshot)
+    started_at = current_drain_start(snapshot)
+    if drain_spec is None or started_at is None or not snapshot.needs_drain:
         return None
-    until = since + rules.timeout
+    if next_event(snapshot.decision_input()) is not Operation.SHUTDOWN_NODE:
+        return None
+    until = started_at + drain_spec.timeout
     if until <= snapshot.now:
         return None
     limit_source = "drain.timeout of the pool" if claim_drain_timeout(snapshot) is None else "drainTimeout of the claim"
-    limit = f"{limit_source}, {format_duration(rules.timeout)}"
+    limit = f"{limit_source}, {format_duration(drain_spec.timeout)}"
     return Line("until", f"the drain ends, whatever is left on the node ({limit})", until)
 
 
@@ -248,7 +254,9 @@ def explain_capi_machine(machine: ScheduledMachine) -> list[Line]:
 
 
 def _capi_lines(machine: ScheduledMachine) -> Iterator[tuple[str, str]]:
-    status, reclaim_status = machine.status, machine.status.reclaim
+    """Yield the title and the text of each line."""
+    status = machine.status
+    reclaim_status = status.reclaim
     node = f"node {status.node_ref.name}" if status.node_ref else "no node"
     yield "machine", f"{machine.name} of Cluster API, in cluster {machine.spec.cluster_name}, {node}"
     if status.phase is None:
@@ -261,7 +269,8 @@ def _capi_lines(machine: ScheduledMachine) -> Iterator[tuple[str, str]]:
         since = (
             f"since {format_time(reclaim_status.handled_at)}" if reclaim_status.handled_at else "it is being cleared"
         )
-        yield "held", f"{'by hand' if reclaim_status.by_hand else 'yes'}, {since}: {reclaim_status.reason}"
+        how = "by hand" if reclaim_status.by_hand else "yes"
+        yield "held", f"{how}, {since}: {reclaim_status.reason}"
     yield "reports", f"{status.phase}: {status.message}"
     for entry in status.conditions:
         if entry.type == MachineCondition.SCHEDULED:

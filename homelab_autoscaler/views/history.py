@@ -24,7 +24,9 @@ def phase_timeline(slot: Node, now: datetime, limits: HistoryLimits) -> tuple[Sp
     the first entry has lasted since the start of the retention window. If it is full, the time before the first entry
     is unknown.
     """
-    status, entries = slot.status, slot.status.recent_transitions
+    status = slot.status
+    entries = status.recent_transitions
+    # Each item is (start time, phase, reason).
     starts = [(entry.at, entry.to, reason) for entry, reason in zip(entries, _transition_reasons(slot), strict=True)]
     if not entries and status.phase and status.last_transition_time:
         starts = [(status.last_transition_time, status.phase, "")]
@@ -64,15 +66,17 @@ def _transition_reasons(slot: Node) -> Iterator[str]:
 
 def recent_boots(slot: Node) -> tuple[Boot, ...]:
     """Return the boots that the slot counted and still has transitions for, newest first."""
-    entries, activation_times = slot.status.recent_transitions, set(slot.status.recent_activations)
+    entries = slot.status.recent_transitions
+    activation_times = set(slot.status.recent_activations)
     result = []
     for entry, following in zip_longest(entries, entries[1:]):
         if entry.at not in activation_times or entry.from_phase is SlotPhase.BOOTING:
             continue
-        if entry.to is SlotPhase.READY:
-            result.append(Boot(entry.at, None, True))
-        elif entry.to is SlotPhase.BOOTING and following is None:
-            result.append(Boot(entry.at, None, None))
+        if entry.to is SlotPhase.READY:  # The operator did not observe the start of this boot.
+            result.append(Boot(entry.at, seconds=None, ready=True))
+        elif entry.to is SlotPhase.BOOTING and following is None:  # The boot is still running.
+            result.append(Boot(entry.at, seconds=None, ready=None))
         elif entry.to is SlotPhase.BOOTING:
-            result.append(Boot(entry.at, (following.at - entry.at).total_seconds(), following.to is SlotPhase.READY))
+            seconds = (following.at - entry.at).total_seconds()
+            result.append(Boot(entry.at, seconds=seconds, ready=following.to is SlotPhase.READY))
     return tuple(reversed(result))

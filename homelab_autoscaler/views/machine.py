@@ -83,11 +83,10 @@ def group_by_slot(snapshot: PoolSnapshot) -> list[MachineObjects]:
     groups = {(group.namespace, group.name): group for group in snapshot.groups}
     reclaims = {f"{reclaim.namespace}/{reclaim.name}": reclaim for reclaim in snapshot.reclaims}
     nodes = {node.name: node for node in snapshot.nodes}
-    claims, jobs = _index_by(snapshot.claims, slot_of_claim), _index_by(snapshot.jobs, slot_of_job)
-    schedules, slots_by_node = (
-        _index_by(snapshot.schedules, slot_of_scheduled_machine),
-        _index_by(snapshot.slots, node_name_of_slot),
-    )
+    claims = _index_by(snapshot.claims, slot_of_claim)
+    jobs = _index_by(snapshot.jobs, slot_of_job)
+    schedules = _index_by(snapshot.schedules, slot_of_scheduled_machine)
+    slots_by_node = _index_by(snapshot.slots, node_name_of_slot)
     pod_counts = Counter(pod.spec.node_name for pod in snapshot.pods if _is_workload_pod(pod))
     result = []
     for slot in sorted(snapshot.slots, key=lambda slot: (slot.namespace, slot.group, slot.name)):
@@ -123,6 +122,7 @@ def find_machine(snapshot: PoolSnapshot, namespace: str, name: str) -> MachineOb
     if slot is None:
         return None
     node_name = slot.spec.kubernetes_node_name
+    # Keep the other slots of the same node, so that `duplicate_slots` is correct.
     narrowed = replace(
         snapshot, slots=tuple(other for other in snapshot.slots if other.spec.kubernetes_node_name == node_name)
     )

@@ -11,7 +11,7 @@ from homelab_api.v2alpha1 import Group, GroupCondition, NodeClaim, NodeReclaim, 
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.views.energy import EnergyUsage, sum_energy
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
-from homelab_autoscaler.views.models import Counts, GroupReport, MachineReport, PoolReport, ReclaimReport
+from homelab_autoscaler.views.models import Counts, GroupReport, MachineReport, PoolReport, ReclaimReport, Refusal
 from homelab_autoscaler.views.reports import (
     DECISION_KINDS,
     blocking_conditions,
@@ -49,21 +49,16 @@ class PoolReporter:
     def report(self, snapshot: PoolSnapshot) -> PoolReport:
         """Return the report for everything in the snapshot, sorted by namespace and name."""
         self._cache = {machine.key: self._get_or_build(machine) for machine in group_by_slot(snapshot)}
-        entries, unread = list(self._cache.values()), snapshot.unread
+        entries = list(self._cache.values())
+        unread = snapshot.unread
         schedules = sorted(snapshot.schedules, key=lambda entry: (entry.namespace, entry.name))
-        blockers = (
-            *(
-                blocker
-                for group in snapshot.groups
-                for blocker in blocking_conditions(group, GroupCondition, group.status.conditions)
-            ),
-            *(blocker for entry in entries for blocker in entry.report.refusals),
-            *(
-                blocker
-                for entry in schedules
-                for blocker in blocking_conditions(entry, MachineCondition, entry.status.conditions)
-            ),
-        )
+        blockers: list[Refusal] = []
+        for group in snapshot.groups:
+            blockers += blocking_conditions(group, GroupCondition, group.status.conditions)
+        for entry in entries:
+            blockers += entry.report.refusals
+        for schedule in schedules:
+            blockers += blocking_conditions(schedule, MachineCondition, schedule.status.conditions)
         schedule_reports = tuple(schedule_report(entry, self._schedule_cache, snapshot.at) for entry in schedules)
         reclaim_reports = tuple(sorted(_reclaim_reports(snapshot), key=lambda entry: (entry.namespace, entry.name)))
         return PoolReport(
@@ -71,14 +66,15 @@ class PoolReporter:
             energy=energy_report(sum_energy([entry.energy for entry in entries])),
             groups=tuple(_group_reports(entries, snapshot)),
             machines=tuple(entry.report for entry in entries),
-            refusals=blockers,
+            refusals=tuple(blockers),
             refusing=len(blockers) if unread.isdisjoint({Group, NodeClaim, ScheduledMachine}) else None,
             reclaims=None if NodeReclaim in unread else reclaim_reports,
             schedules=None if ScheduledMachine in unread else schedule_reports,
         )
 
     def _get_or_build(self, machine: MachineObjects) -> _CachedReport:
-        previous, version = self._cache.pop(machine.key, None), machine.version
+        previous = self._cache.pop(machine.key, None)
+        version = machine.version
         if previous is not None and previous.version == version:
             return previous
         time.sleep(0)  # Release the GIL. Otherwise a controller thread would wait 5 ms for it after each API request.
@@ -97,7 +93,8 @@ def _group_reports(entries: Sequence[_CachedReport], snapshot: PoolSnapshot) -> 
 
 
 def _count_machines(entries: Sequence[_CachedReport], snapshot: PoolSnapshot) -> Counts:
-    reports, unread = [entry.report for entry in entries], snapshot.unread
+    reports = [entry.report for entry in entries]
+    unread = snapshot.unread
     return Counts(
         machines=len(reports),
         on=None if CoreNode in unread else sum(report.on is True for report in reports),
@@ -111,7 +108,8 @@ def _count_machines(entries: Sequence[_CachedReport], snapshot: PoolSnapshot) ->
 
 def _reclaim_reports(snapshot: PoolSnapshot) -> Iterator[ReclaimReport]:
     for reclaim in snapshot.reclaims:
-        spec, since = reclaim.spec, reclaim.spec.requested_at or reclaim.metadata.creation_timestamp
+        spec = reclaim.spec
+        since = spec.requested_at or reclaim.metadata.creation_timestamp
         yield ReclaimReport(
             reclaim.namespace, reclaim.name, reclaim.slot_name, reclaim.status.phase, spec.source, spec.reason, since
         )
@@ -121,5 +119,11 @@ def _reclaim_reports(snapshot: PoolSnapshot) -> Iterator[ReclaimReport]:
             phase = ReclaimPhase.HELD if reclaim_status.handled_at else ReclaimPhase.EJECTING
             source = ReclaimSource.MANUAL if reclaim_status.by_hand else ReclaimSource.AGENT
             yield ReclaimReport(
-                machine.namespace, machine.name, None, phase, source, reclaim_status.reason, reclaim_status.handled_at
+                namespace=machine.namespace,
+                name=machine.name,
+                slot=None,
+                phase=phase,
+                source=source,
+                reason=reclaim_status.reason,
+                since=reclaim_status.handled_at,
             )

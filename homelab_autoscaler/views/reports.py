@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from homelab_api.conditions import Severity
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
-from homelab_api.polarity import Severity
 from homelab_api.v2alpha1 import Group, GroupCondition, NodeClaim, NodeReclaim, SlotCondition, SlotPhase
 from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
     from datetime import datetime
 
+    from homelab_api.conditions import ConditionType
     from homelab_api.meta import Condition, KubeObject
-    from homelab_api.polarity import ConditionType
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.views.machine import MachineObjects
@@ -38,11 +38,13 @@ def machine_report(
     machine: MachineObjects, energy: EnergyUsage, schedule_cache: ScheduleStateCache, settings: Settings
 ) -> MachineReport:
     """Build the report for a slot."""
-    slot, claim, windows = machine.slot, machine.claim, SlotSchedules(schedule_cache)
-    summary, schedule = summarize_slot(machine, windows), effective_schedule(machine.schedules)
-    blockers = blocking_conditions(
-        slot, SlotCondition, [*(claim.status.conditions if claim else ()), *slot.status.conditions]
-    )
+    slot = machine.slot
+    claim = machine.claim
+    windows = SlotSchedules(schedule_cache)
+    summary = summarize_slot(machine, windows)
+    schedule = effective_schedule(machine.schedules)
+    claim_conditions = claim.status.conditions if claim else ()
+    blockers = blocking_conditions(slot, SlotCondition, [*claim_conditions, *slot.status.conditions])
     blocker_types = {entry.condition for entry in blockers}
     return MachineReport(
         namespace=slot.namespace,
@@ -52,7 +54,7 @@ def machine_report(
         since=summary.since,
         power=None if summary.power in {"", wording.KnownPower.UNKNOWN} else summary.power,
         why=summary.reason,
-        on=_is_on(machine, uncertain=not blocker_types.isdisjoint(_UNCERTAIN_POWER_CONDITIONS)),
+        on=_is_on(machine, uncertain=bool(blocker_types & _UNCERTAIN_POWER_CONDITIONS)),
         wanted=(claim is not None and claim.wants_machine) if machine.has_read(NodeClaim) else None,
         free=SlotCondition.INVALID_SLOT not in blocker_types and _is_available(machine, windows, settings),
         exhausted=is_exhausted(slot.status.last_claim, machine.at, settings),
@@ -68,16 +70,17 @@ def _is_on(machine: MachineObjects, *, uncertain: bool) -> bool | None:
     """Return whether the machine is on, or None if that is unknown."""
     if wording.kubelet_reports_status(machine.node) or machine.slot.spec.unsupported_reason:
         return True
-    return (
-        False if machine.has_read(CoreNode) and machine.slot.status.phase is SlotPhase.OFF and not uncertain else None
-    )
+    if machine.has_read(CoreNode) and machine.slot.status.phase is SlotPhase.OFF and not uncertain:
+        return False
+    return None
 
 
 def _is_available(machine: MachineObjects, windows: SlotSchedules, settings: Settings) -> bool | None:
     """Return whether the slot could be claimed now, or None if a required kind was not read."""
     if not machine.has_read(*DECISION_KINDS):
         return None
-    reclaimed, now = machine.reclaim is not None, machine.at
+    reclaimed = machine.reclaim is not None
+    now = machine.at
     slot_state = AvailabilityInput(
         machine.slot, machine.claims, machine.jobs, machine.node, reclaimed, machine.duplicate_slots
     )

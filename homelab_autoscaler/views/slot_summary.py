@@ -99,11 +99,7 @@ def _phase_reason(machine: MachineObjects, windows: SlotSchedules) -> str:  # no
         case SlotPhase.BOOTING:
             return _describe_unfinished_job(machine) or _booting_reason(machine)
         case SlotPhase.READY:
-            return (
-                _describe_request(machine)
-                if machine.pod_count is None
-                else f"{_describe_request(machine)}, {_format_pod_count(machine.pod_count)}"
-            )
+            return _ready_reason(machine)
         case SlotPhase.DRAINING:
             return _describe_unfinished_job(machine) or _draining_reason(machine)
         case SlotPhase.RECLAIMED:
@@ -111,7 +107,8 @@ def _phase_reason(machine: MachineObjects, windows: SlotSchedules) -> str:  # no
 
 
 def _blocking_reason(slot: Node, claim: NodeClaim | None) -> str:
-    conditions = SlotCondition.abnormal([*slot.status.conditions, *(claim.status.conditions if claim else ())])
+    claim_conditions = claim.status.conditions if claim else ()
+    conditions = SlotCondition.abnormal([*slot.status.conditions, *claim_conditions])
     for condition_type in _BLOCKING_CONDITIONS:
         condition = next((entry for entry in conditions if entry.type == condition_type), None)
         if condition is not None:
@@ -133,14 +130,16 @@ def _off_reason(machine: MachineObjects, windows: SlotSchedules) -> str:
     if last_claim is None:
         # The slot's status records a finished claim only after a short delay.
         return "never used" if all(claim.wants_machine for claim in machine.claims) else "its claim is over"
-    return f"last claim {last_claim.phase}{f' ({last_claim.reason})' if last_claim.reason else ''}"
+    reason_suffix = f" ({last_claim.reason})" if last_claim.reason else ""
+    return f"last claim {last_claim.phase}{reason_suffix}"
 
 
 def _describe_unfinished_job(machine: MachineObjects) -> str:
     job = next((job for job in machine.jobs if not job.finished), None)
     if job is None:
         return ""
-    return f"{job_type(job)} Job {'waits for its release' if job.suspended else 'runs'}"
+    state = "waits for its release" if job.suspended else "runs"
+    return f"{job_type(job)} Job {state}"
 
 
 def _booting_reason(machine: MachineObjects) -> str:
@@ -148,6 +147,12 @@ def _booting_reason(machine: MachineObjects) -> str:
         return "whether its node is usable was not read"
     taints = machine.group.spec.node_readiness_taints if machine.group else ()
     return unusable_reason(machine.node, taints) or "the node is usable; the claim is about to be ready"
+
+
+def _ready_reason(machine: MachineObjects) -> str:
+    if machine.pod_count is None:
+        return _describe_request(machine)
+    return f"{_describe_request(machine)}, {_format_pod_count(machine.pod_count)}"
 
 
 def _draining_reason(machine: MachineObjects) -> str:
@@ -159,19 +164,18 @@ def _draining_reason(machine: MachineObjects) -> str:
 
 
 def _describe_request(machine: MachineObjects) -> str:
-    return (
-        f"asked for by {_describe_requester(machine.claim)}"
-        if machine.has_read(NodeClaim)
-        else "who asked for it was not read"
-    )
+    if not machine.has_read(NodeClaim):
+        return "who asked for it was not read"
+    return f"asked for by {_describe_requester(machine.claim)}"
 
 
 def _describe_requester(claim: NodeClaim | None) -> str:
     if claim is None:
         return "nobody any more"
-    description, expires_at = source_of(claim).description, claim.spec.expires_at
+    description = source_of(claim).description
+    expires_at = claim.spec.expires_at
     return f"{description} until {expires_at:%a %d %b %H:%M} UTC" if expires_at else description
 
 
 def _format_pod_count(count: int) -> str:
-    return f"{count} pod{'' if count == 1 else 's'}"
+    return "1 pod" if count == 1 else f"{count} pods"

@@ -10,7 +10,7 @@ import hashlib
 import re
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import structlog
 from aiohttp import web
@@ -26,15 +26,17 @@ if TYPE_CHECKING:
 _log = structlog.get_logger("homelab_autoscaler.web")
 
 DASHBOARD: Final = "/dashboard"
-_API: Final = "/api/v1/"
-_SUMMARY: Final = "/api/v1/summary"
+_API_PREFIX: Final = "/api/v1/"
+_SUMMARY_PATH: Final = "/api/v1/summary"
 REVIEW_CACHE_SECONDS: Final = 10.0
 """Seconds for which the result of a review is cached, including a denial."""
 _REVIEW_CACHE_SIZE: Final = 512
 _REVIEW_LOCK_TIMEOUT: Final = 5.0
 """Seconds that a request waits for other reviews to finish."""
 _LOOPBACK_HOST: Final = re.compile(r"(localhost|127\.0\.0\.1|\[::1\])(:[0-9]{1,5})?", re.IGNORECASE)
-_BEARER: Final = re.compile(r"bearer +([!-+\--~]+) *", re.IGNORECASE)
+_BEARER: Final = re.compile(r"bearer +(?P<token>[!-+\--~]+) *", re.IGNORECASE)
+"""A token is printable ASCII without spaces or commas."""
+_MAX_QUOTED_PATH_LENGTH: Final = 200
 
 Rejection = Callable[[], web.HTTPException]
 """Creates the error response. An aiohttp response can be sent only once, so the cache holds this factory."""
@@ -53,6 +55,13 @@ _REVIEW_FAILED: Final = partial(
 )
 
 
+class _CachedReview(NamedTuple):
+    """The result of a review. `rejection` is None if access was allowed."""
+
+    rejection: Rejection | None
+    expires_at: float
+
+
 class UnsafeAddressError(ValueError):
     """The web UI cannot be served safely at this address. The message gives the fix."""
 
@@ -64,7 +73,7 @@ async def is_authorized(request: web.Request) -> bool:
 
 async def check_host(request: web.Request) -> Rejection | None:
     """Reject the request with 421 unless its Host header is a loopback name. This prevents DNS rebinding."""
-    if _LOOPBACK_HOST.fullmatch(",".join(request.headers.getall("Host", ()))):
+    if _LOOPBACK_HOST.fullmatch(_single_header(request, "Host")):
         return None
     return partial(web.HTTPMisdirectedRequest, text="this page answers to localhost, 127.0.0.1 and [::1] alone\n")
 
@@ -80,7 +89,7 @@ class TokenAccess:
         self._client = client
         self._clock = clock
         self._review_lock = asyncio.Lock()
-        self._cache: LruTable[tuple[float, Rejection | None]] = LruTable(_REVIEW_CACHE_SIZE)
+        self._cache: LruTable[_CachedReview] = LruTable(_REVIEW_CACHE_SIZE)
 
     def check_permissions(self) -> None:
         """Check that the operator may create both kinds of review.
@@ -90,6 +99,7 @@ class TokenAccess:
             ApiError: The API server did not respond.
         """
         try:
+            # The results do not matter, only whether the API server accepts the requests.
             self._authenticate("nobody")
             self._may_get({"username": "system:anonymous"}, DASHBOARD)
         except ForbiddenError as error:
@@ -100,33 +110,39 @@ class TokenAccess:
 
     async def check(self, request: web.Request) -> Rejection | None:
         """Return None to allow the request. Reject it with 401 or 403, or with 503 if the review fails."""
-        bearer = _BEARER.fullmatch(",".join(request.headers.getall("Authorization", ())))
+        bearer = _BEARER.fullmatch(_single_header(request, "Authorization"))
         if bearer is None:
             return _UNAUTHENTICATED
         paths = _required_paths(request.path)
-        key = hashlib.sha256(repr((bearer[1], paths)).encode()).digest()
-        if entry := self._cached(key):
-            return entry[1]
+        token = bearer["token"]
+        key = hashlib.sha256(repr((token, paths)).encode()).digest()
+        cached = self._cached(key)
+        if cached is not None:
+            return cached.rejection
         try:
             async with asyncio.timeout(_REVIEW_LOCK_TIMEOUT):
                 await self._review_lock.acquire()
         except TimeoutError:
             return _REVIEW_FAILED
         # The review keeps the lock even if the client disconnects. Otherwise a client could start many at once.
-        review = asyncio.create_task(self._review_and_cache(key, bearer[1], paths))
+        review = asyncio.create_task(self._review_and_cache(key, token, paths))
         review.add_done_callback(lambda _: self._review_lock.release())
         return await asyncio.shield(review)
 
     async def _review_and_cache(self, key: bytes, token: str, paths: tuple[str, ...]) -> Rejection | None:
-        entry = self._cached(key)
-        if entry is None:
-            entry = self._clock.monotonic() + REVIEW_CACHE_SECONDS, await asyncio.to_thread(self._review, token, paths)
-            self._cache.put(key, entry)
-        return entry[1]
+        cached = self._cached(key)  # Another request may have added the result while this one waited for the lock.
+        if cached is not None:
+            return cached.rejection
+        expires_at = self._clock.monotonic() + REVIEW_CACHE_SECONDS
+        rejection = await asyncio.to_thread(self._review, token, paths)
+        self._cache.put(key, _CachedReview(rejection, expires_at))
+        return rejection
 
-    def _cached(self, key: bytes) -> tuple[float, Rejection | None] | None:
-        entry = self._cache.get(key)
-        return entry if entry and self._clock.monotonic() < entry[0] else None
+    def _cached(self, key: bytes) -> _CachedReview | None:
+        cached = self._cache.get(key)
+        if cached is None or self._clock.monotonic() >= cached.expires_at:
+            return None
+        return cached
 
     def _review(self, token: str, paths: tuple[str, ...]) -> Rejection | None:
         try:
@@ -135,7 +151,7 @@ class TokenAccess:
                 return _UNAUTHENTICATED
             for path in paths:
                 if not self._may_get(user, path):
-                    text = f'"{user.get("username")}" may not get the nonResourceURL {path[:200]}'
+                    text = f'"{user.get("username")}" may not get the nonResourceURL {path[:_MAX_QUOTED_PATH_LENGTH]}'
                     return partial(
                         web.HTTPForbidden, text=f"{text}: bind the ClusterRole homelab-autoscaler-page-reader\n"
                     )
@@ -158,8 +174,18 @@ class TokenAccess:
         return self._client.create_json(SubjectAccessReview, {"spec": spec}, None).status.allowed
 
 
+def _single_header(request: web.Request, name: str) -> str:
+    """Return the value of a header, or "" if the header is missing or repeated."""
+    values = request.headers.getall(name, [])
+    return values[0] if len(values) == 1 else ""
+
+
 def _required_paths(path: str) -> tuple[str, ...]:
-    # Every authenticated user may get `/api/*` (system:discovery), so responses with names need `/dashboard` too.
-    if path.rstrip("/") == _SUMMARY:
-        return (_SUMMARY,)
-    return (DASHBOARD, path) if path.startswith(_API) else (DASHBOARD,)
+    """Return the nonResourceURLs that a user must be allowed to get in order to read `path`.
+
+    Every authenticated user may get `/api/*` (system:discovery). That is enough for the summary, which contains no
+    object names. Everything else also requires `/dashboard`.
+    """
+    if path.rstrip("/") == _SUMMARY_PATH:
+        return (_SUMMARY_PATH,)
+    return (DASHBOARD, path) if path.startswith(_API_PREFIX) else (DASHBOARD,)

@@ -54,18 +54,18 @@ class RecentEvents:
         self._slots: LruTable[deque[RecentEvent]] = LruTable(_MAX_SLOTS)
         self._latest: deque[RecentEvent] = deque(maxlen=MAX_EVENTS)
 
-    def record(self, obj: KubeObject, observation: RecordedEvent) -> None:
-        """Store an event. If it repeats the previous event, it replaces that event.
+    def record(self, obj: KubeObject, recorded: RecordedEvent) -> None:
+        """Store an event. An event that repeats the previous one replaces it.
 
         An event about a claim, a reclaim or a schedule is also stored for the slot that the object refers to.
         """
         slot = related_slot_name(obj)
-        at = observation.at.astimezone(UTC).replace(microsecond=0)
+        at = recorded.at.astimezone(UTC).replace(microsecond=0)
         event = RecentEvent(
             at,
-            observation.type,
-            observation.reason,
-            observation.message,
+            recorded.type,
+            recorded.reason,
+            recorded.message,
             obj.resource.kind,
             obj.namespace,
             obj.name,
@@ -89,6 +89,7 @@ class RecentEvents:
 
 
 def _append(events: deque[RecentEvent], event: RecentEvent) -> None:
+    """Append an event, and drop the previous one if the two differ only in their time."""
     if events and replace(events[-1], at=event.at) == event:
         events.pop()
     events.append(event)

@@ -1,9 +1,14 @@
-"""The Jinja environment, with filters for numbers and times. All values are escaped."""
+"""The Jinja environment, and the functions that templates use to show numbers, times and timelines.
+
+All values are escaped. A timeline is an SVG bar of a machine's phases. Time runs from left to right and ends now.
+"""
 
 from __future__ import annotations
 
+from dataclasses import replace
+from datetime import timedelta
 from functools import cache
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 from urllib.parse import quote
 
 from aiohttp import web
@@ -11,13 +16,24 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
 from homelab_api.meta import format_time
-from homelab_autoscaler.web import timeline
+from homelab_autoscaler.views.history import DAY
 from homelab_autoscaler.web.access import DASHBOARD
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
     from datetime import datetime
 
+    from homelab_autoscaler.views.models import Span
+
 _UNKNOWN: Final = Markup('<span class="unknown">unknown</span>')
+_TIMELINE_WIDTH: Final = 1440
+"""In SVG units. One unit is one minute of a timeline that shows a day."""
+_MIN_SPAN_WIDTH: Final = 6
+"""Keeps a one-minute boot visible."""
+_RECENT_PERIOD: Final = timedelta(minutes=10)
+"""The period that the enlarged timeline shows."""
+_DRAWING_ORDER: Final = ("off", "reclaimed", "ready", "pending", "draining", "booting")
+"""Short phases are drawn wider than they are, so they go on top."""
 
 
 def render(template: str, macro: str, *values: object) -> Markup:
@@ -42,7 +58,17 @@ def _environment() -> Environment:
         lstrip_blocks=True,
         auto_reload=False,
     )
-    environment.globals.update(bands=timeline, home=DASHBOARD, address=_machine_url)
+    environment.globals.update(
+        DAY=DAY,
+        RECENT_PERIOD=_RECENT_PERIOD,
+        TIMELINE_WIDTH=_TIMELINE_WIDTH,
+        home=DASHBOARD,
+        machine_url=_machine_url,
+        timeline_paths=timeline_paths,
+        recent_spans=_recent_spans,
+        widest_first=_widest_first,
+        describe_timeline=_describe_timeline,
+    )
     environment.filters.update(number=_format_number, time=_time_element, stamp=format_time)
     return environment
 
@@ -61,5 +87,59 @@ def _time_element(at: datetime | None, style: str = "relative") -> Markup:
     """Return a <time> element in UTC. page.js converts it to the given style: "relative" or local "clock" time."""
     if at is None:
         return _UNKNOWN
-    stamp = format_time(at)
-    return Markup('<time class="%s" datetime="%s">%s %s UTC</time>') % (style, stamp, stamp[:10], stamp[11:16])
+    timestamp = format_time(at)
+    date, _, time_of_day = timestamp.partition("T")
+    hour_and_minute = time_of_day[: len("HH:MM")]
+    return Markup('<time class="%s" datetime="%s">%s %s UTC</time>') % (style, timestamp, date, hour_and_minute)
+
+
+class _Extent(NamedTuple):
+    """The position of a span on the timeline, in SVG units."""
+
+    left: int
+    width: int
+
+
+def _extent(span: Span, now: datetime, period: timedelta) -> _Extent:
+    def position(at: datetime) -> int:
+        distance_from_now = int(_TIMELINE_WIDTH * ((now - at) / period))
+        return _TIMELINE_WIDTH - max(0, distance_from_now)
+
+    left = min(max(0, position(span.start)), _TIMELINE_WIDTH - _MIN_SPAN_WIDTH)
+    right = position(span.end or now)
+    return _Extent(left, max(_MIN_SPAN_WIDTH, right - left))
+
+
+def timeline_paths(spans: Iterable[Span], now: datetime, period: timedelta = DAY) -> list[tuple[str, str]]:
+    """Return one (phase, SVG path) pair per phase, in drawing order. Each span is a rectangle of height 1."""
+    path_by_phase = dict.fromkeys(_DRAWING_ORDER, "")
+    for span in spans:
+        left, width = _extent(span, now, period)
+        path_by_phase[span.phase] += f"M{left} 0h{width}v1H{left}z"
+    return [(phase, path) for phase, path in path_by_phase.items() if path]
+
+
+def _recent_spans(spans: Iterable[Span], now: datetime) -> list[Span]:
+    """Return the spans clipped to the period of the enlarged timeline."""
+    cutoff = now - _RECENT_PERIOD
+    return [replace(span, start=max(span.start, cutoff)) for span in spans if span.end is None or span.end > cutoff]
+
+
+def _widest_first(spans: Iterable[Span], now: datetime, period: timedelta) -> list[tuple[Span, _Extent]]:
+    """Return each span with its extent, widest first, so that narrow spans are on top and can be hovered over."""
+    placed = [(span, _extent(span, now, period)) for span in spans]
+    return sorted(placed, key=lambda pair: -pair[1].width)
+
+
+def _describe_timeline(spans: Iterable[Span], now: datetime) -> str:
+    """Return the total time in each phase, as text for screen readers."""
+    minutes_by_phase: dict[str, float] = {}
+    for span in spans:
+        seconds = max(0, ((span.end or now) - span.start).total_seconds())
+        minutes_by_phase[span.phase] = minutes_by_phase.get(span.phase, 0) + seconds / 60
+    descriptions = [f"{phase} {_format_minutes(minutes)}" for phase, minutes in minutes_by_phase.items()]
+    return ", ".join(descriptions) or "nothing is remembered"
+
+
+def _format_minutes(minutes: float) -> str:
+    return f"{minutes / 60:.1f} h" if minutes >= 60 else f"{minutes:.0f} min"

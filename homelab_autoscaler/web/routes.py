@@ -18,12 +18,12 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from homelab_autoscaler.web.api import JsonApi
-    from homelab_autoscaler.web.machine_page import MachinePages
-    from homelab_autoscaler.web.overview import LiveOverview
+    from homelab_autoscaler.web.pages import LiveOverview, MachinePages
     from homelab_autoscaler.web.source import DataSource
 
-_STATIC: Final = {"page.css": "text/css", "page.js": "text/javascript", "icon.svg": "image/svg+xml"}
-_SLASH: Final = "{slash:/?}"
+_STATIC_CONTENT_TYPES: Final = {"page.css": "text/css", "page.js": "text/javascript", "icon.svg": "image/svg+xml"}
+_OPTIONAL_SLASH: Final = "{slash:/?}"
+"""The aiohttp route pattern for an optional trailing slash."""
 
 
 class _Views(NamedTuple):
@@ -33,7 +33,7 @@ class _Views(NamedTuple):
 
 
 class WebUI:
-    """The web UI and the JSON API. Pass `routes` to a `ScriptedServer`.
+    """The web UI and the JSON API. Pass `routes` to a `WebServer`.
 
     Args:
         source: Provides the data to show.
@@ -47,7 +47,7 @@ class WebUI:
         self._views: _Views | None = None
         self.routes = [
             web.get("/", _redirect_to_dashboard),
-            web.get(f"{DASHBOARD}/stream{_SLASH}", self._stream, allow_head=False),
+            web.get(f"{DASHBOARD}/stream{_OPTIONAL_SLASH}", self._stream, allow_head=False),
             web.get(f"{DASHBOARD}/static/{{name}}", _static_file),
             self._route(DASHBOARD, lambda views, _: views.overview.page()),
             self._route(
@@ -70,7 +70,7 @@ class WebUI:
         async def handle(request: web.Request) -> web.Response:
             return await asyncio.to_thread(lambda: render(self._load_views(), request.match_info))
 
-        return web.get(path + _SLASH, handle)
+        return web.get(path + _OPTIONAL_SLASH, handle)
 
     async def _stream(self, request: web.Request) -> web.StreamResponse:
         views = await asyncio.to_thread(self._load_views)
@@ -81,13 +81,15 @@ class WebUI:
             if self._views is None:
                 from homelab_autoscaler.views.detail import MachineDetailReader
                 from homelab_autoscaler.web.api import JsonApi
-                from homelab_autoscaler.web.machine_page import MachinePages
-                from homelab_autoscaler.web.overview import LiveOverview
+                from homelab_autoscaler.web.pages import LiveOverview, MachinePages
 
-                source, readings = self._source, ScheduleStateCache()
-                details = MachineDetailReader(source.client, source.clock, source.settings, readings, self._flags)
+                source = self._source
+                schedule_cache = ScheduleStateCache()
+                details = MachineDetailReader(source.client, source.clock, source.settings, schedule_cache, self._flags)
                 self._views = _Views(
-                    LiveOverview(source, readings), MachinePages(source, details), JsonApi(source, details, readings)
+                    LiveOverview(source, schedule_cache),
+                    MachinePages(source, details),
+                    JsonApi(source, details, schedule_cache),
                 )
             return self._views
 
@@ -98,7 +100,7 @@ async def _redirect_to_dashboard(_: web.Request) -> web.Response:
 
 async def _static_file(request: web.Request) -> web.Response:
     name = request.match_info["name"]
-    if name not in _STATIC:
+    if name not in _STATIC_CONTENT_TYPES:
         raise web.HTTPNotFound
     body = (files(__package__) / "static" / name).read_bytes()
-    return web.Response(body=body, content_type=_STATIC[name], charset="utf-8")
+    return web.Response(body=body, content_type=_STATIC_CONTENT_TYPES[name], charset="utf-8")

@@ -35,6 +35,7 @@ SECURITY_HEADERS: Final = {
 }
 MAX_CONNECTIONS: Final = 128
 """Enough for all event streams and three times as many page loads."""
+_ETAG_LENGTH: Final = 24
 _LOOPBACK: Final = ("localhost", "127.0.0.1", "::1")
 
 
@@ -52,30 +53,30 @@ class WebServer(HttpServer):
     Args:
         address: `host:port`. Use `localhost:PORT` for both loopback addresses.
         routes: Handle the requests that pass the access check.
-        protection: None on loopback, where only the Host header is checked.
+        remote_access: None on loopback, where only the Host header is checked.
 
     Raises:
-        UnsafeAddressError: The address is not a loopback address and `protection` is None.
+        UnsafeAddressError: The address is not a loopback address and `remote_access` is None.
         ValueError: The address is invalid.
         OSError: The address is in use.
     """
 
     name = "page"
 
-    def __init__(self, address: str, routes: Sequence[web.RouteDef], protection: RemoteAccess | None = None) -> None:
-        if protection is None and not _is_loopback(address):
+    def __init__(self, address: str, routes: Sequence[web.RouteDef], remote_access: RemoteAccess | None = None) -> None:
+        if remote_access is None and not _is_loopback(address):
             raise UnsafeAddressError(f'at "{address}" others could read the page unasked: write localhost:PORT')
         app = web.Application(middlewares=[_authorize, compress, _etag])
-        app[ACCESS_CHECK] = protection.access.check if protection else check_host
+        app[ACCESS_CHECK] = remote_access.access.check if remote_access else check_host
         app.on_response_prepare.append(_set_security_headers)
         app.add_routes(routes)
-        self._protection = protection
-        tls = protection.certificates.context if protection else None
+        self._remote_access = remote_access
+        tls = remote_access.certificates.context if remote_access else None
         super().__init__(self.name, address, app, tls=tls, max_connections=MAX_CONNECTIONS)
 
     def expiry(self) -> dict[str, datetime]:
         """Return the expiry time of each certificate in use, by role. The result is empty on loopback."""
-        return self._protection.certificates.expiry() if self._protection else {}
+        return self._remote_access.certificates.expiry() if self._remote_access else {}
 
 
 def serve_web_ui(
@@ -96,7 +97,7 @@ def serve_web_ui(
         UnsafeAddressError: The address is not a loopback address and the operator may not review tokens.
         ApiError: The API server did not respond, or denied access to the certificate's Secret.
     """
-    protection = None
+    remote_access = None
     if not _is_loopback(address):
         access = TokenAccess(manager.client, manager.clock)
         access.check_permissions()
@@ -106,8 +107,8 @@ def serve_web_ui(
         certificates = ManagedCertificates(manager.client, manager.clock, options, manager.metrics)
         certificates.ensure()
         manager.add(certificates, needs_leader=False)
-        protection = RemoteAccess(certificates, access)
-    server = WebServer(address, routes, protection)
+        remote_access = RemoteAccess(certificates, access)
+    server = WebServer(address, routes, remote_access)
     manager.add(server, needs_leader=False)
     return server
 
@@ -131,7 +132,7 @@ async def _authorize(request: web.Request, handler: Handler) -> web.StreamRespon
 async def _etag(request: web.Request, handler: Handler) -> web.StreamResponse:
     response = await handler(request)
     if isinstance(response, web.Response) and response.status == HTTPStatus.OK and isinstance(response.body, bytes):
-        tag = hashlib.sha256(response.body).hexdigest()[:24]
+        tag = hashlib.sha256(response.body).hexdigest()[:_ETAG_LENGTH]
         if any(known.value in {tag, "*"} for known in request.if_none_match or ()):
             response = web.Response(status=HTTPStatus.NOT_MODIFIED, headers={"Vary": "Accept-Encoding"})
         response.headers["ETag"] = f'W/"{tag}"'  # Weak, because it is the same with and without gzip.

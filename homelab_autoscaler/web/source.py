@@ -71,13 +71,14 @@ class DataSource:
 
     def data_status(self) -> DataStatus:
         """Return how complete and how current the data is."""
-        now, failed = self.clock.monotonic(), self._failed_at
-        stale = (
-            informer.kind
+        now = self.clock.monotonic()
+        # A kind is stale if its informer has received nothing from the API server since the failure.
+        stale = tuple(
+            informer.kind.resource.group_resource
             for informer in self.cache.informers()
-            if informer.kind in failed and now - failed[informer.kind] < informer.silence
+            if informer.kind in self._failed_at and now - self._failed_at[informer.kind] < informer.silence
         )
-        return DataStatus(self.is_leader(), self.left_out, tuple(kind.resource.group_resource for kind in stale))
+        return DataStatus(self.is_leader(), self.left_out, stale)
 
     def notify_listeners(self) -> None:
         """Notify the listeners of a change that no informer reports."""

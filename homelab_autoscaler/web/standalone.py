@@ -32,7 +32,8 @@ def standalone_source(client: Client, namespace: str, clock: Clock, settings: Se
     Raises:
         ApiError: The API server did not respond, or the user may not list slots.
     """
-    cache, left_out = Cache(client.transport, clock), []
+    cache = Cache(client.transport, clock)
+    left_out = []
     transforms: dict[type[KubeObject], Transform] = {CoreNode: trim_node, Job: trim_job, Pod: _trimmed_pod}
     kinds: tuple[type[KubeObject], ...] = (*SNAPSHOT_KINDS, CoreEvent)
     for kind in kinds:
@@ -69,31 +70,41 @@ class _ListedEvents:
         return list(islice(self._newest_first(), MAX_EVENTS))
 
     def of_slot(self, namespace: str, name: str) -> list[RecentEvent]:
-        return list(
-            islice(
-                (event for event in self._newest_first() if (event.namespace, event.slot) == (namespace, name)),
-                MAX_EVENTS,
-            )
-        )
+        events = (event for event in self._newest_first() if event.namespace == namespace and event.slot == name)
+        return list(islice(events, MAX_EVENTS))
 
     def _newest_first(self) -> Iterator[RecentEvent]:
-        slots, events = self._slots_by_object(), []
+        slots = self._slots_by_object()
+        events = []
         for event in self._cache.lister(CoreEvent).list():
-            involved, last_observed = event.involved_object, event.series.last_observed_time if event.series else None
+            involved = event.involved_object
+            api_group = involved.api_version.partition("/")[0]
+            last_observed = event.series.last_observed_time if event.series else None
             at = last_observed or event.last_timestamp or event.event_time or event.metadata.creation_timestamp
-            if at is not None and involved.api_version.partition("/")[0] in _API_GROUPS:
-                subject = (involved.kind, event.namespace, involved.name, slots.get((involved.kind, involved.name)))
-                events.append(RecentEvent(at, event.type, event.reason, event.message, *subject))
-        return reversed(sorted(events, key=lambda recent: recent.at))  # noqa: C413 - of events in the same second, the later one comes first
+            if at is None or api_group not in _API_GROUPS:
+                continue
+            slot = slots.get((involved.kind, involved.name))
+            events.append(
+                RecentEvent(
+                    at, event.type, event.reason, event.message, involved.kind, event.namespace, involved.name, slot
+                )
+            )
+        # Unlike `reverse=True`, this also reverses the order of events within the same second.
+        events.sort(key=lambda recent: recent.at)
+        return reversed(events)
 
     def _slots_by_object(self) -> dict[tuple[str, str], str]:
         """Map (kind, name) to the slot that the object belongs to, including claims that were deleted."""
-        snapshot, claim = snapshot_from_cache(self._cache, self._clock.now()), NodeClaim.resource.kind
-        return {
-            **{(kind.resource.kind, slot.name): slot.name for slot in snapshot.slots for kind in (Node, NodeReclaim)},
-            **{(claim, row.claim): slot.name for slot in snapshot.slots for row in slot.status.recent_transitions},
-            **{(claim, obj.name): obj.slot_name for obj in snapshot.claims},
-            **{
-                (obj.resource.kind, obj.name): obj.spec.slot_ref.name for obj in snapshot.schedules if obj.spec.slot_ref
-            },
-        }
+        snapshot = snapshot_from_cache(self._cache, self._clock.now())
+        slots: dict[tuple[str, str], str] = {}
+        for slot in snapshot.slots:
+            slots[Node.resource.kind, slot.name] = slot.name
+            slots[NodeReclaim.resource.kind, slot.name] = slot.name
+            for transition in slot.status.recent_transitions:
+                slots[NodeClaim.resource.kind, transition.claim] = slot.name
+        for claim in snapshot.claims:
+            slots[NodeClaim.resource.kind, claim.name] = claim.slot_name
+        for schedule in snapshot.schedules:
+            if schedule.spec.slot_ref:
+                slots[ScheduledMachine.resource.kind, schedule.name] = schedule.spec.slot_ref.name
+        return slots

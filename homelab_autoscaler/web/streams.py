@@ -23,6 +23,7 @@ QUEUE_EVENTS: Final = 64
 QUEUE_BYTES: Final = 1 << 20
 """A client has fallen behind when its queue reaches this size or `QUEUE_EVENTS` events."""
 _KEEPALIVE: Final = b":\n\n"
+"""An empty comment, which clients ignore."""
 _KEEPALIVE_INTERVAL: Final = 25.0
 """Seconds. Proxies often close a connection that is idle for 30 or 60 seconds."""
 
@@ -41,7 +42,7 @@ class EventStreams:
     """The open event streams of one server.
 
     Args:
-        on_change: Called after a client has connected or disconnected, if that changed `listening`.
+        on_change: Called after a client has connected or disconnected, if that changed `has_clients`.
     """
 
     def __init__(self, on_change: Callable[[], None] = lambda: None) -> None:
@@ -50,7 +51,7 @@ class EventStreams:
         self._queues: dict[EventQueue, asyncio.AbstractEventLoop] = {}
 
     @property
-    def listening(self) -> bool:
+    def has_clients(self) -> bool:
         """Whether any client is connected."""
         return bool(self._queues)
 
@@ -100,7 +101,8 @@ class EventQueue:
         if self._overflowed:
             return
         if len(self._events) >= QUEUE_EVENTS or sum(map(len, self._events)) >= QUEUE_BYTES:
-            self._events, self._overflowed = deque([RELOAD]), True
+            self._events = deque([RELOAD])
+            self._overflowed = True
         else:
             self._events.append(events)
         self._added.set()

@@ -54,7 +54,11 @@ class ClaimValidator:
         if request.operation != "CREATE" or request.subresource:
             return allow()
         claim = request.decode(NodeClaim)
-        causes = [*self._validate_slot(claim), *self._validate_call(claim, request.user), *self._validate_expiry(claim)]
+        causes = [
+            *self._validate_slot(claim),
+            *self._validate_source(claim, request.user),
+            *self._validate_expiry(claim),
+        ]
         if not causes and request.user != self._manager_user:
             causes += self._validate_schedule(claim)
         warnings = [] if claim.spec.deadline_at else [NO_DEADLINE_WARNING]
@@ -86,15 +90,19 @@ class ClaimValidator:
     def _validate_schedule(self, claim: NodeClaim) -> Iterable[FieldCause]:
         """Reject a claim outside the schedule's windows, unless it has the outside-window annotation."""
         closed = self._closed_reason(claim.namespace, claim.slot_name)
-        forced = claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true"
-        if closed is None or (forced and not closed.killed):
+        if closed is None:
             return
-        hint = "" if closed.killed else f'. To have it now, annotate the claim with {ANNOTATION_OUTSIDE_WINDOW}="true"'
+        hint = ""
+        if not closed.killed:  # The annotation cannot override the kill switch, the schedule's emergency stop.
+            if claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true":
+                return
+            hint = f'. To have it now, annotate the claim with {ANNOTATION_OUTSIDE_WINDOW}="true"'
         text = f'Forbidden: slot "{claim.slot_name}" is not to be had: {closed.message}{hint}'
         yield FieldCause("spec.slotRef", text, "FieldValueForbidden")
 
     def _validate_expiry(self, claim: NodeClaim) -> Iterable[FieldCause]:
-        expires_at, now = claim.spec.expires_at, self._now().replace(microsecond=0)
+        expires_at = claim.spec.expires_at
+        now = self._now().replace(microsecond=0)
         if expires_at is not None and expires_at <= now:
             text = (
                 f'Invalid value: "{format_time(expires_at)}": that is over, it is {format_time(now)} now: name an '
@@ -102,7 +110,7 @@ class ClaimValidator:
             )
             yield FieldCause("spec.expiresAt", text, "FieldValueInvalid")
 
-    def _validate_call(self, claim: NodeClaim, user: str) -> Iterable[FieldCause]:
+    def _validate_source(self, claim: NodeClaim, user: str) -> Iterable[FieldCause]:
         if source_of(claim).manager_only and user != self._manager_user:
             yield FieldCause(
                 "spec.call",

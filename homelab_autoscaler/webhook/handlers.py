@@ -7,14 +7,19 @@ result is final.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SCHEDULED_SLOT, slot_of_scheduled_machine
+from homelab_autoscaler.lifecycle.snapshot_readers import (
+    INDEX_GROUP,
+    INDEX_NODE_NAME,
+    INDEX_SCHEDULED_SLOT,
+    INDEX_SLOT,
+    slot_of_scheduled_machine,
+)
 from homelab_autoscaler.runtime import NotFoundError
 from homelab_autoscaler.runtime.webhook import NotReadyError, allow
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -25,12 +30,13 @@ from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValida
 from homelab_autoscaler.webhook.slots import GroupValidator, SlotValidator
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Iterable
 
     from homelab_autoscaler.pod_policy import PodPolicy
     from homelab_autoscaler.runtime import Client, Manager
     from homelab_autoscaler.runtime.cache import Cache
     from homelab_autoscaler.runtime.webhook import AdmissionHandler, AdmissionRequest, Decision
+    from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
 
 T = TypeVar("T", bound=KubeObject)
 
@@ -40,116 +46,112 @@ PATH_CLAIMS: Final = "/validate-nodeclaims"
 PATH_SLOTS: Final = "/validate-nodes"
 PATH_GROUPS: Final = "/validate-groups"
 PATH_RECLAIMS: Final = "/validate-nodereclaims"
-PATH_MACHINES: Final = "/validate-scheduledmachines"
+PATH_SCHEDULED_MACHINES: Final = "/validate-scheduledmachines"
 
 
 def build_handlers(
-    manager: Manager,
-    policy: PodPolicy,
-    manager_user: str,
-    watch_namespace: str | None = None,
-    *,
-    by_slot: str,
-    by_node: str,
-    by_group: str,
+    manager: Manager, policy: PodPolicy, manager_user: str, watch_namespace: str | None = None
 ) -> dict[str, AdmissionHandler]:
     """Return the admission handlers by URL path, for the runtime's WebhookServer.
 
     Args:
-        manager: Its cache must have informers for slots, Groups, claims and ScheduledMachines.
+        manager: Its cache must have informers for slots, Groups, claims and ScheduledMachines, with their indexes.
         policy: Restricts what the pods of a slot may refer to.
         manager_user: The manager's user name on the API server.
         watch_namespace: The only namespace that the manager watches, or None for all.
-        by_slot: Name of the claim index keyed by `<namespace>/<slot>`.
-        by_node: Name of the slot index keyed by Kubernetes node name.
-        by_group: Name of the slot index keyed by `<namespace>/<group>`.
     """
-    slots, groups, claims = manager.cache.lister(Node), manager.cache.lister(Group), manager.cache.lister(NodeClaim)
-    machines = manager.cache.lister(ScheduledMachine)
-    cached = _Lookups(
-        get_slot=lambda namespace, name: slots.get(name, namespace),
-        get_group=lambda namespace, name: groups.get(name, namespace),
-        claims_of_slot=lambda namespace, name: claims.by_index(by_slot, f"{namespace}/{name}"),
-        slots_of_node=lambda node: slots.by_index(by_node, node),
-        slots_of_group=lambda namespace, name: slots.by_index(by_group, f"{namespace}/{name}"),
-        schedules_of_slot=lambda namespace, name: machines.by_index(INDEX_SCHEDULED_SLOT, f"{namespace}/{name}"),
-    )
-    client = manager.client
-    uncached = _Lookups(
-        get_slot=lambda namespace, name: _get_or_none(client, Node, namespace, name),
-        get_group=lambda namespace, name: _get_or_none(client, Group, namespace, name),
-        claims_of_slot=lambda namespace, name: list_claims_for_slots(client, namespace, {name}),
-        slots_of_node=lambda node: (
-            slot for slot in client.list(Node, watch_namespace).items if slot.spec.kubernetes_node_name == node
-        ),
-        slots_of_group=lambda namespace, name: (
-            slot for slot in client.list(Node, namespace).items if slot.group == name
-        ),
-        schedules_of_slot=lambda namespace, name: (
-            machine
-            for machine in client.list(ScheduledMachine, namespace).items
-            if f"{namespace}/{name}" in slot_of_scheduled_machine(machine)
-        ),
-    )
-
+    cached = _CachedReader(manager.cache)
+    uncached = _UncachedReader(manager.client, watch_namespace)
     schedules = SlotSchedules(ScheduleStateCache())
 
-    def is_reclaimed(namespace: str, name: str) -> bool:
-        # Only needed when a slot's node name changes, which is rare enough for an uncached read.
-        return _get_or_none(client, NodeReclaim, namespace, name) is not None
+    def build_validators(reader: _CachedReader | _UncachedReader) -> dict[str, AdmissionHandler]:
+        def closed_reason(namespace: str, slot_name: str) -> ClosedSchedule | None:
+            return schedules.closed_reason(reader.schedules_of_slot(namespace, slot_name), manager.clock.now())
 
-    def validators(lookups: _Lookups) -> dict[str, AdmissionHandler]:
         return {
             PATH_CLAIMS: ClaimValidator(
-                lookups.get_slot,
-                lookups.claims_of_slot,
-                lambda namespace, name: schedules.closed_reason(
-                    lookups.schedules_of_slot(namespace, name), manager.clock.now()
-                ),
-                manager_user,
-                manager.clock.now,
+                reader.get_slot, reader.claims_of_slot, closed_reason, manager_user, manager.clock.now
             ),
+            # `is_reclaimed` is only needed when a slot's node name changes, which is rare enough for an uncached read.
             PATH_SLOTS: SlotValidator(
-                lookups.get_group, lookups.slots_of_node, lookups.claims_of_slot, policy, is_reclaimed
+                reader.get_group, reader.slots_of_node, reader.claims_of_slot, policy, uncached.is_reclaimed
             ),
-            PATH_GROUPS: GroupValidator(lookups.slots_of_group),
-            PATH_RECLAIMS: ReclaimValidator(client, lookups.get_slot, manager_user),
-            PATH_MACHINES: ScheduledMachineValidator(lookups.get_slot, lookups.schedules_of_slot, manager_user),
+            PATH_GROUPS: GroupValidator(reader.slots_of_group),
+            PATH_RECLAIMS: ReclaimValidator(manager.client, reader.get_slot, manager_user),
+            PATH_SCHEDULED_MACHINES: ScheduledMachineValidator(reader.get_slot, reader.schedules_of_slot, manager_user),
         }
 
-    uncached_validators = validators(uncached)
+    uncached_validators = build_validators(uncached)
     return {
-        path: _ConfirmingHandler(validator, uncached_validators[path], manager.cache, watch_namespace)
-        for path, validator in validators(cached).items()
+        path: _ConfirmingHandler(cached_validator, uncached_validators[path], manager.cache, watch_namespace)
+        for path, cached_validator in build_validators(cached).items()
     }
 
 
-@dataclass(frozen=True, slots=True)
-class _Lookups:
-    """The lookup functions that the validators use, either all cached or all uncached.
+class _CachedReader:
+    """Reads the objects that the validators need from the manager's cache."""
 
-    Attributes:
-        get_slot: Returns a slot by namespace and name, or None.
-        get_group: Returns a Group by namespace and name, or None.
-        claims_of_slot: Returns the claims of a slot, given its namespace and name.
-        slots_of_node: Returns the slots that refer to a Kubernetes node name.
-        slots_of_group: Returns the slots of a Group, given its namespace and name.
-        schedules_of_slot: Returns the ScheduledMachines of a slot, given its namespace and name.
-    """
+    def __init__(self, cache: Cache) -> None:
+        self._slots = cache.lister(Node)
+        self._groups = cache.lister(Group)
+        self._claims = cache.lister(NodeClaim)
+        self._schedules = cache.lister(ScheduledMachine)
 
-    get_slot: Callable[[str, str], Node | None]
-    get_group: Callable[[str, str], Group | None]
-    claims_of_slot: Callable[[str, str], Iterable[NodeClaim]]
-    slots_of_node: Callable[[str], Iterable[Node]]
-    slots_of_group: Callable[[str, str], Iterable[Node]]
-    schedules_of_slot: Callable[[str, str], Iterable[ScheduledMachine]]
+    def get_slot(self, namespace: str, name: str) -> Node | None:
+        return self._slots.get(name, namespace)
+
+    def get_group(self, namespace: str, name: str) -> Group | None:
+        return self._groups.get(name, namespace)
+
+    def claims_of_slot(self, namespace: str, slot_name: str) -> Iterable[NodeClaim]:
+        return self._claims.by_index(INDEX_SLOT, f"{namespace}/{slot_name}")
+
+    def slots_of_node(self, node_name: str) -> Iterable[Node]:
+        return self._slots.by_index(INDEX_NODE_NAME, node_name)
+
+    def slots_of_group(self, namespace: str, group_name: str) -> Iterable[Node]:
+        return self._slots.by_index(INDEX_GROUP, f"{namespace}/{group_name}")
+
+    def schedules_of_slot(self, namespace: str, slot_name: str) -> Iterable[ScheduledMachine]:
+        return self._schedules.by_index(INDEX_SCHEDULED_SLOT, f"{namespace}/{slot_name}")
 
 
-def _get_or_none(client: Client, kind: type[T], namespace: str, name: str) -> T | None:
-    try:
-        return client.get(kind, name, namespace)
-    except NotFoundError:
-        return None
+class _UncachedReader:
+    """Reads the same objects as `_CachedReader`, but from the API server."""
+
+    def __init__(self, client: Client, watch_namespace: str | None) -> None:
+        self._client = client
+        self._watch_namespace = watch_namespace
+
+    def get_slot(self, namespace: str, name: str) -> Node | None:
+        return self._get_or_none(Node, namespace, name)
+
+    def get_group(self, namespace: str, name: str) -> Group | None:
+        return self._get_or_none(Group, namespace, name)
+
+    def is_reclaimed(self, namespace: str, slot_name: str) -> bool:
+        return self._get_or_none(NodeReclaim, namespace, slot_name) is not None
+
+    def claims_of_slot(self, namespace: str, slot_name: str) -> Iterable[NodeClaim]:
+        return list_claims_for_slots(self._client, namespace, {slot_name})
+
+    def slots_of_node(self, node_name: str) -> Iterable[Node]:
+        slots = self._client.list(Node, self._watch_namespace).items
+        return [slot for slot in slots if slot.spec.kubernetes_node_name == node_name]
+
+    def slots_of_group(self, namespace: str, group_name: str) -> Iterable[Node]:
+        return [slot for slot in self._client.list(Node, namespace).items if slot.group == group_name]
+
+    def schedules_of_slot(self, namespace: str, slot_name: str) -> Iterable[ScheduledMachine]:
+        schedules = self._client.list(ScheduledMachine, namespace).items
+        slot_key = f"{namespace}/{slot_name}"
+        return [schedule for schedule in schedules if slot_key in slot_of_scheduled_machine(schedule)]
+
+    def _get_or_none(self, kind: type[T], namespace: str, name: str) -> T | None:
+        try:
+            return self._client.get(kind, name, namespace)
+        except NotFoundError:
+            return None
 
 
 class _ConfirmingHandler:

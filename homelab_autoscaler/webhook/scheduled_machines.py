@@ -45,25 +45,25 @@ class ScheduledMachineValidator:
         """Validate an admission request."""
         if request.operation not in {"CREATE", "UPDATE"} or request.subresource or request.user == self._manager_user:
             return allow()
-        machine = request.decode(ScheduledMachine)
-        if machine.deleting:
+        schedule = request.decode(ScheduledMachine)
+        if schedule.deleting:
             return allow()
         old = request.decode_old(ScheduledMachine) if request.operation == "UPDATE" else None
         old_errors = validate_spec(old.spec, old.name) if old else ()
         causes = [
             FieldCause(error.field, f"Invalid value: {error.message}", "FieldValueInvalid")
-            for error in _new_errors(validate_spec(machine.spec, machine.name), old_errors)
+            for error in _new_errors(validate_spec(schedule.spec, schedule.name), old_errors)
         ]
-        all_warnings = [*spec_warnings(machine.spec), *self._slot_warnings(machine)]
-        return reject(causes, all_warnings) if causes else allow(*all_warnings)
+        warnings = [*spec_warnings(schedule.spec), *self._slot_warnings(schedule)]
+        return reject(causes, warnings) if causes else allow(*warnings)
 
-    def _slot_warnings(self, machine: ScheduledMachine) -> Iterable[str]:
-        if machine.spec.slot_ref is None:
+    def _slot_warnings(self, schedule: ScheduledMachine) -> Iterable[str]:
+        if schedule.spec.slot_ref is None:
             return
-        name = machine.spec.slot_ref.name
-        if self._get_slot(machine.namespace, name) is None:
-            yield f'spec.slotRef.name: slot "{name}" is not in namespace "{machine.namespace}" yet: it is waited for'
-        others = [other for other in self._schedules_of_slot(machine.namespace, name) if other.name != machine.name]
+        name = schedule.spec.slot_ref.name
+        if self._get_slot(schedule.namespace, name) is None:
+            yield f'spec.slotRef.name: slot "{name}" is not in namespace "{schedule.namespace}" yet: it is waited for'
+        others = [other for other in self._schedules_of_slot(schedule.namespace, name) if other.name != schedule.name]
         effective = effective_schedule(others)
         if effective is not None:
             yield (f'spec.slotRef.name: slot "{name}" follows "{effective.name}" already: the older one has it')
@@ -80,4 +80,5 @@ def _new_errors(errors: Iterable[FieldError], old_errors: Iterable[FieldError]) 
 
 
 def _error_key(error: FieldError) -> tuple[str, str, str]:
-    return re.sub(r"\[\d+\]", "[]", error.field), error.value, error.problem
+    field_without_indexes = re.sub(r"\[\d+\]", "[]", error.field)
+    return field_without_indexes, error.value, error.problem

@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.pod_policy import PodPolicy
 
+_NODE_NAME_PATH = "spec.kubernetesNodeName"
+
 
 class SlotValidator:
     """Checks a slot's node name, taints, pod specs and process patterns.
@@ -64,42 +66,30 @@ class SlotValidator:
 
     def _validate_node_name(self, slot: Node, old: Node | None) -> Iterable[FieldCause]:
         name = slot.spec.kubernetes_node_name
-        path = "spec.kubernetesNodeName"
-        if old is not None and old.spec.kubernetes_node_name == name:
-            return
         if old is not None:
-            active_claim = next(
-                (claim for claim in self._claims_of_slot(slot.namespace, slot.name) if claim.active), None
-            )
-            if active_claim is not None:
-                yield FieldCause(
-                    path,
-                    f'Forbidden: cannot change while NodeClaim "{active_claim.name}" is live: end the claim first',
-                    "FieldValueForbidden",
-                )
-            elif self._is_reclaimed(
-                slot.namespace, slot.name
-            ):  # The reclaim would otherwise eject the pods from the new node.
-                text = (
-                    f"Forbidden: cannot change while its owner has the machine: `homelab-autoscaler return {slot.name}`"
-                )
-                yield FieldCause(path, text, "FieldValueForbidden")
-        other = next(
-            (
-                candidate
-                for candidate in self._slots_of_node(name)
-                if (candidate.namespace, candidate.name) != (slot.namespace, slot.name)
-            ),
-            None,
-        )
-        if other is not None:
-            yield FieldCause(
-                path,
-                f'Duplicate value: "{name}" belongs to slot {other.namespace}/{other.name}: one slot per node',
-                "FieldValueDuplicate",
-            )
+            if old.spec.kubernetes_node_name == name:
+                return
+            yield from self._validate_node_name_change(slot)
+        for other in self._slots_of_node(name):
+            if (other.namespace, other.name) != (slot.namespace, slot.name):
+                text = f'Duplicate value: "{name}" belongs to slot {other.namespace}/{other.name}: one slot per node'
+                yield FieldCause(_NODE_NAME_PATH, text, "FieldValueDuplicate")
+                return
+
+    def _validate_node_name_change(self, slot: Node) -> Iterable[FieldCause]:
+        """Reject a new node name while the slot has an active claim or is reclaimed."""
+        for claim in self._claims_of_slot(slot.namespace, slot.name):
+            if claim.active:
+                text = f'Forbidden: cannot change while NodeClaim "{claim.name}" is live: end the claim first'
+                yield FieldCause(_NODE_NAME_PATH, text, "FieldValueForbidden")
+                return
+        # The reclaim would otherwise eject the pods from the new node.
+        if self._is_reclaimed(slot.namespace, slot.name):
+            text = f"Forbidden: cannot change while its owner has the machine: `homelab-autoscaler return {slot.name}`"
+            yield FieldCause(_NODE_NAME_PATH, text, "FieldValueForbidden")
 
     def _validate_taints(self, slot: Node, old: Node | None) -> Iterable[FieldCause]:
+        """Reject taints in the slot's spec that conflict with its Group, unless they conflicted before the update."""
         group = self._get_group(slot.namespace, slot.group) if slot.group else None
         if group is None:
             return

@@ -278,7 +278,7 @@ class HttpClient(ApiClient):
         Raises:
             ConnectionLostError: No response arrived within a minute, or the connection broke.
         """
-        data = None if body is None else body if isinstance(body, bytes) else orjson.dumps(body)
+        data = body if body is None or isinstance(body, bytes) else orjson.dumps(body)
         request_headers = {"Accept": accept, "User-Agent": "kube-sandbox/1", **(headers or {})}
         if data is not None:
             request_headers["Content-Type"] = content_type

@@ -35,6 +35,8 @@ More simulated kubelets would saturate the control plane's CPU.
 """
 IDLE_SECONDS = 30.0
 PROVIDER_ROUNDS = 400
+ALL_GROUPS_METHODS = ("NodeGroups", "Refresh")
+"""These methods cover every group, so their cost depends on the number of groups."""
 BEHAVIOUR = {"boot_seconds": 1.0, "firmware_delay": 0.05, "stop_seconds": 0.2, "announce_shutdown": True}
 SERVICE = f"/{pb.DESCRIPTOR.services_by_name['CloudProvider'].full_name}/"
 GRPC_SERVICE = "homelab-autoscaler-grpc"
@@ -49,8 +51,8 @@ def main() -> None:
             results[size] = FleetBenchmark(size, Path(name), children).measure()
         report_size(size, results[size])
     if {100, 1000} <= results.keys():
-        ratio = results[1000]["call"] / results[100]["call"]
-        report("provider call, p95 with 20 groups / p95 with 2 groups", ratio, RATIO_BAR)
+        ratio = results[1000]["group_call"] / results[100]["group_call"]
+        report("provider call for one group, p95 with 20 groups / p95 with 2 groups", ratio, RATIO_BAR)
     if set(SIZES) <= results.keys():
         small, medium, large = (results[size]["memory"] for size in SIZES)
         line = medium + max(0, medium - small) / (1000 - 100) * (10_000 - 1000)
@@ -110,8 +112,9 @@ class FleetBenchmark(ObservedCluster):
         return {
             "unsuspend": percentile([times.unsuspended - times.created for times in startups], 95) * 1000,
             "ready": percentile([times.ready - times.usable for times in startups], 95) * 1000,
-            "refresh": calls.pop("Refresh"),
-            "call": max(calls.values()),
+            "refresh": calls["Refresh"],
+            "call": max(ms for method, ms in calls.items() if method != "Refresh"),
+            "group_call": max(ms for method, ms in calls.items() if method not in ALL_GROUPS_METHODS),
             "idle_cpu": idle_cpu,
             "idle_writes": idle_writes,
             "memory": self.status("VmHWM") / 1024,
@@ -129,13 +132,13 @@ class FleetBenchmark(ObservedCluster):
             for n in range(self.size)
         ]
         self.start_control_plane(machines)
-        for number_ in range(self.groups):
+        for index in range(self.groups):
             body = pool.group(self.size, 1.0)
-            body["metadata"]["name"] = group(number_)
+            body["metadata"]["name"] = group(index)
             body["spec"]["adoptRunningMachines"] = True
             self.client.create_json(Group, body, pool.NAMESPACE)
-        for number_ in range(self.size):
-            self.client.create_json(Node, build_slot(slot(number_), group(number_ % self.groups)), pool.NAMESPACE)
+        for index in range(self.size):
+            self.client.create_json(Node, build_slot(slot(index), group(index % self.groups)), pool.NAMESPACE)
 
     def _settled(self) -> bool:
         phases = [str(found.status.phase) for found in self.client.list(Node, pool.NAMESPACE).items]
@@ -161,9 +164,8 @@ class FleetBenchmark(ObservedCluster):
                 "NodeGroupNodes": pb.NodeGroupNodesRequest(id=id_),
                 "NodeGroupTemplateNodeInfo": pb.NodeGroupTemplateNodeInfoRequest(id=id_),
                 "NodeGroups": pb.NodeGroupsRequest(),
+                "Refresh": pb.RefreshRequest(),
             }
-            if turn % 10 == 0:
-                requests["Refresh"] = pb.RefreshRequest()
             for method, request in requests.items():
                 seconds.setdefault(method, []).append(timed(caller, method, request))
         return seconds
@@ -187,7 +189,7 @@ class FleetBenchmark(ObservedCluster):
 
     def _group_with_capacity(self, turn: int) -> str:
         """Return a group that has a powered-off machine. Some groups may have none."""
-        off = [number_ for number_ in range(self.size) if number_ % self.every]
+        off = [index for index in range(self.size) if index % self.every]
         return group(off[turn] % self.groups)
 
     def _collect_timings(self, name: str, created: float, revision: int) -> StartupTimings:
@@ -220,14 +222,14 @@ def timed(caller: grpc.Channel, method: str, request: object) -> float:
     return time.perf_counter() - begun
 
 
-def slot(number_: int) -> str:
+def slot(index: int) -> str:
     """Return a slot name that is not a prefix of another slot name."""
-    return f"w{number_:04}"
+    return f"w{index:04}"
 
 
-def group(number_: int) -> str:
+def group(index: int) -> str:
     """Return the name of a pool."""
-    return f"rack{number_}"
+    return f"rack{index}"
 
 
 if __name__ == "__main__":

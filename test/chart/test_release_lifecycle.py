@@ -18,13 +18,12 @@ from homelab_api.core import ConfigMap, Pod, Secret
 from homelab_api.core.apps import Deployment
 from homelab_api.revision import SCHEMA_REVISION
 from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.install.autoscaler import AUTOSCALER
-from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
+from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE
 
 pytestmark = [pytest.mark.chart, pytest.mark.timeout(500)]
 
 WAIT = {"wait": "hookOnly", "timeout": 200}
-COLD = "example.com/cold"
+STARTUP_TAINT = "example.com/cold"
 
 
 @pytest.fixture
@@ -88,6 +87,7 @@ def test_a_release_powers_machines_rolls_back_and_blocks_unsafe_uninstall(helm, 
     values["clusterAutoscaler"]["nodeSelector"] = {"runs": "nowhere"}
     pool = world.pool()
     with helm.Config(kubeconfig_path=world.kubeconfig, namespace=OPERATOR_NAMESPACE, qps=200) as releases:
+        # Install. An upgrade that would delete the CRDs is rejected.
         release = releases.install(CHART, MANAGER, values | {"crds": {"keep": False}}, create_namespace=True, **WAIT)
         assert "adoptRunningMachines: true" in release["notes"].splitlines()[0]
         (label,) = documented_commands("chart.md", "kubectl")
@@ -97,33 +97,38 @@ def test_a_release_powers_machines_rolls_back_and_blocks_unsafe_uninstall(helm, 
         with pytest.raises(helm.HelmError, match="would delete the CRDs"):
             releases.upgrade(CHART, MANAGER, without_crds, **WAIT)
 
+        # A pending pod powers a machine on, an upgrade keeps the CA bundle, and deleting the slot powers it off.
         world.create_prerequisites()
         template = {"capacity": {"cpu": "4", "memory": "8Gi"}, "labels": {"work": "here"}}
-        pool.create_group(template=template, nodeReadinessTaints=[{"key": COLD, "effect": "NoSchedule"}])
-        machine = world.machine(pool, announce_shutdown=True)
+        pool.create_group(template=template, nodeReadinessTaints=[{"key": STARTUP_TAINT, "effect": "NoSchedule"}])
+        machine = world.add_machine(pool, announce_shutdown=True)
         with world.manager(*(flag for flag in container(world).args[1:] if "-address=" not in flag)):
             work = {"nodeSelector": {"work": "here"}, "containers": [{"name": "c", "image": "i", "command": ["true"]}]}
             body = {"metadata": {"name": "work"}, "spec": {**work, "restartPolicy": "Never"}}
             world.client.create_json(Pod, body, "default")
             with autoscaler(world, tmp_path):
                 pool.until("a machine is on for it", lambda: "ready" in [claim.phase for claim in pool.claims()])
-            pool.until("the pool names the flag", lambda: f"--startup-taint={COLD}" in unknown_taints(world))
+            pool.until("the pool names the flag", lambda: f"--startup-taint={STARTUP_TAINT}" in unknown_taints(world))
             pool.until("the webhook has its CA bundle", lambda: ca_bundle(world))
             bundle = ca_bundle(world)
-            values["clusterAutoscaler"]["startupTaints"] = [COLD]
+            values["clusterAutoscaler"]["startupTaints"] = [STARTUP_TAINT]
             releases.upgrade(CHART, MANAGER, values, **WAIT)
             assert ca_bundle(world) == bundle
             pool.until("the taint warning is cleared", lambda: not unknown_taints(world))
             pool.delete_slot(machine)
             pool.until("the slot is deleted", lambda: pool.slot_or_none(machine) is None)
             pool.until(
-                "its pool is free", lambda: not world.client.get(Group, "pool", POOLS_NAMESPACE).metadata.finalizers
+                "the Group has no finalizer",
+                lambda: not world.client.get(Group, "pool", POOLS_NAMESPACE).metadata.finalizers,
             )
             assert world.commands(machine) == ["on", "off"]
         assert "forbidden" not in world.log().lower()
 
+        # A downgrade must leave the CRDs alone, so that slots keep their newer fields.
         world.kubectl("apply", "-n", POOLS_NAMESPACE, "-k", str(ROOT / "config/samples"))
-        power, before, older = pool.slot("rack-1").spec.power, object_uids(world), older_chart(tmp_path)
+        power = pool.slot("rack-1").spec.power
+        before = object_uids(world)
+        older = older_chart(tmp_path)
         with pytest.raises(helm.HelmError, match=r"add --set crds\.enabled=false"):
             releases.upgrade(older, MANAGER, values, **WAIT)
         with pytest.raises(helm.HelmError, match=f"nobody would switch the machine of slot {POOLS_NAMESPACE}/rack-"):
@@ -133,6 +138,7 @@ def test_a_release_powers_machines_rolls_back_and_blocks_unsafe_uninstall(helm, 
         world.kubectl("annotate", "-n", POOLS_NAMESPACE, "slot", "rack-1", "written=anew")
         assert pool.slot("rack-1").spec.power == power is not None
 
+        # Uninstalling fails while slots exist, and succeeds after they are deleted.
         with pytest.raises(helm.HelmError, match="uninstall-check"):
             releases.uninstall(MANAGER, **WAIT)
         log_text = (tmp_path / "homelab-autoscaler.log").read_text()
@@ -148,6 +154,7 @@ def test_a_release_powers_machines_rolls_back_and_blocks_unsafe_uninstall(helm, 
         pool.until("all is gone", lambda: "homelab" not in world.kubectl("get", kinds, "-A", "-o", "name").stdout)
         assert world.client.get(Secret, "bmc", POOLS_NAMESPACE)
 
+        # A new install with all options finds the existing pool.
         options = (
             "agent",
             "allNamespaces",

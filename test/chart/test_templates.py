@@ -12,25 +12,26 @@ from installed.helm import CHART
 
 from homelab_api.names import LABEL_MANAGER
 from homelab_autoscaler.cli.commands.version import package_version
-from homelab_autoscaler.install.autoscaler import AUTOSCALER
-from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
+from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE
 
 pytestmark = pytest.mark.chart
 
 CONFIG = ROOT / "config"
-ROWS = re.findall(r"^\|.*\| (`.*`) \| `(.*)` \|$", (DOCS / "chart.md").read_text(), re.MULTILINE)
+DOCS_TABLE_ROWS = re.findall(r"^\|.*\| (`.*`) \| `(.*)` \|$", (DOCS / "chart.md").read_text(), re.MULTILINE)
 OPTIONS = {
     folder: [path if "=" in path else f"{path}=true" for path in re.findall("`(.*?)`", values)]
-    for values, folder in ROWS
+    for values, folder in DOCS_TABLE_ROWS
 }
 """Maps each folder of config/ to the equivalent Helm values in docs/chart.md."""
-EVERYTHING = [value for values in OPTIONS.values() for value in values]
-PARTS = [
-    entry[3:] for entry in yaml.load((CONFIG / "default/kustomization.yaml").read_text(), yaml.CSafeLoader)["resources"]
+ALL_OPTION_VALUES = [value for values in OPTIONS.values() for value in values]
+DEFAULT_FOLDERS = [
+    entry.removeprefix("../")
+    for entry in yaml.load((CONFIG / "default/kustomization.yaml").read_text(), yaml.CSafeLoader)["resources"]
 ]
 
 
 def objects(*texts):
+    """Parse YAML texts into a dict keyed by (kind, namespace, name)."""
     bodies = [body for text in texts for body in yaml.load_all(text, yaml.CSafeLoader) if body]
     found = {(body["kind"], body["metadata"].get("namespace"), body["metadata"]["name"]): body for body in bodies}
     assert len(found) == len(bodies)
@@ -60,7 +61,7 @@ def without_helm_metadata(body):
 
 def test_every_kustomize_option_has_a_helm_value():
     folders = {path.parent.relative_to(CONFIG).as_posix() for path in CONFIG.rglob("kustomization.yaml")}
-    assert folders - {"default", "samples", *PARTS} == set(OPTIONS)
+    assert folders - {"default", "samples", *DEFAULT_FOLDERS} == set(OPTIONS)
 
 
 @pytest.mark.parametrize("option", ["none", "all", *OPTIONS])
@@ -69,31 +70,33 @@ def test_chart_output_matches_kustomize_output(render, tmp_path, option):
     with_crds = option not in OPTIONS
     config = os.path.relpath(CONFIG, tmp_path)
     agents = [name for name in folders if name.startswith("agent")]
-    base = ["default"] if with_crds else [name for name in PARTS if name != "crd"]
+    base = ["default"] if with_crds else [name for name in DEFAULT_FOLDERS if name != "crd"]
     overlay = {
         "resources": [f"{config}/{name}" for name in (*base, *agents)],
         "components": [f"{config}/{name}" for name in folders if name not in agents],
         "images": [{"name": MANAGER, "newTag": package_version()}] if agents else [],
     }
     (tmp_path / "kustomization.yaml").write_text(json.dumps(overlay))
-    wanted = objects(kubectl("kustomize", str(tmp_path)).stdout)
-    del wanted["Namespace", None, OPERATOR_NAMESPACE]
+    expected = objects(kubectl("kustomize", str(tmp_path)).stdout)
+    del expected["Namespace", None, OPERATOR_NAMESPACE]
 
     values = [value for folder in folders for value in OPTIONS[folder]]
-    made = objects(*render(*values, f"crds.enabled={with_crds}", "uninstall.force=true"))
-    assert made.keys() == wanted.keys()
-    for key, body in made.items():
-        assert without_helm_metadata(body) == wanted[key]
+    manifests = objects(*render(*values, f"crds.enabled={with_crds}", "uninstall.force=true"))
+    assert manifests.keys() == expected.keys()
+    for key, body in manifests.items():
+        assert without_helm_metadata(body) == expected[key]
 
 
 def test_helm_lint_passes(helm):
-    for values in ({}, helm.parse_set_string(",".join([*EVERYTHING, "clusterAutoscaler.kubernetesMinor=33"]))):
+    """Lint reports nothing above INFO (severity 1), and no template uses `.Capabilities` or sets `caBundle`."""
+    for values in ({}, helm.parse_set_string(",".join([*ALL_OPTION_VALUES, "clusterAutoscaler.kubernetesMinor=33"]))):
         report = helm.lint(CHART, values, strict=True, kube_version="v1.30.0")
         assert [message for message in report["messages"] if message["severity"] > 1] == []
     assert not [path for path in CHART.rglob("*.*") if re.search(r"\.Capabilities|caBundle", path.read_text())]
 
 
 def leaves(schema, defaults, path=""):
+    """Yield the dotted path, schema and default of each Helm value."""
     for key in schema["properties"].keys() & defaults.keys():
         part = schema["properties"][key]
         if "required" in part:
@@ -120,10 +123,10 @@ def non_default_value(path, schema):
 
 def test_every_value_changes_the_output_and_renders_valid_yaml(render):
     schema = json.loads((CHART / "values.schema.json").read_text())
-    base = [*EVERYTHING, "highAvailability.enabled=false", "crds.enabled=true"]
+    base = [*ALL_OPTION_VALUES, "highAvailability.enabled=false", "crds.enabled=true"]
     before = render(*base)
     for path, part, default in leaves(schema, yaml.load((CHART / "values.yaml").read_text(), yaml.CSafeLoader)):
-        if f"{path}=true" in EVERYTHING or path == "crds.enabled":
+        if f"{path}=true" in ALL_OPTION_VALUES or path == "crds.enabled":
             continue
         change = f"={not default}" if isinstance(default, bool) else non_default_value(path, part)
         changed = [new for old, new in zip(before, render(*base, path + change), strict=True) if new != old]
@@ -133,45 +136,52 @@ def test_every_value_changes_the_output_and_renders_valid_yaml(render):
 
 def test_name_and_namespace_overrides_apply_to_all_objects(render):
     names = ["nameOverride=power", "fullnameOverride=switch", "serviceAccount.name=robot", "pools.namespace=cellar"]
-    rendered = render(*EVERYTHING, *names, "allNamespaces.prepare={attic}", "commonLabels.team=a", namespace="ops")
-    text, made = "".join(rendered), objects(*rendered)
+    rendered = render(
+        *ALL_OPTION_VALUES, *names, "allNamespaces.prepare={attic}", "commonLabels.team=a", namespace="ops"
+    )
+    text, manifests = "".join(rendered), objects(*rendered)
     assert OPERATOR_NAMESPACE not in text
     assert POOLS_NAMESPACE not in text
     assert set(re.findall(r"system:serviceaccount:ops:([\w-]+)", text)) == {"robot"}
-    pod = made["Deployment", "ops", "switch"]["spec"]["template"]
+    pod = manifests["Deployment", "ops", "switch"]["spec"]["template"]
     assert pod["spec"]["serviceAccountName"] == "robot"
     assert LABEL_MANAGER in pod["metadata"]["labels"]
-    (apart,) = pod["spec"]["affinity"]["podAntiAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"]
-    assert apart["podAffinityTerm"]["labelSelector"]["matchLabels"].items() <= pod["metadata"]["labels"].items()
-    for (kind, namespace, _), body in made.items():
+    (anti_affinity,) = pod["spec"]["affinity"]["podAntiAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"]
+    assert anti_affinity["podAffinityTerm"]["labelSelector"]["matchLabels"].items() <= pod["metadata"]["labels"].items()
+    for (kind, namespace, _), body in manifests.items():
         assert body["metadata"]["labels"]["team"] == "a"
         if kind.endswith("RoleBinding"):
-            assert (body["roleRef"]["kind"], namespace, body["roleRef"]["name"]) in made
-            assert all((entry["kind"], entry["namespace"], entry["name"]) in made for entry in body["subjects"])
+            assert (body["roleRef"]["kind"], namespace, body["roleRef"]["name"]) in manifests
+            assert all((entry["kind"], entry["namespace"], entry["name"]) in manifests for entry in body["subjects"])
         if kind == "Service":
             assert body["spec"]["selector"].items() & pod["metadata"]["labels"].items()
     assert (
-        made["ValidatingAdmissionPolicyBinding", None, f"{MANAGER}-wake-image"]["spec"]["paramRef"]["name"] == "switch"
+        manifests["ValidatingAdmissionPolicyBinding", None, f"{MANAGER}-wake-image"]["spec"]["paramRef"]["name"]
+        == "switch"
     )
-    assert ("ValidatingWebhookConfiguration", None, MANAGER) in made
+    assert ("ValidatingWebhookConfiguration", None, MANAGER) in manifests
     # No admission policy protects an extra namespace, so it stays restricted even with Wake-on-LAN.
-    assert made["Namespace", None, "attic"]["metadata"]["labels"]["pod-security.kubernetes.io/enforce"] == "restricted"
-    assert ("ServiceAccount", "attic", f"{MANAGER}-job") in made
+    assert (
+        manifests["Namespace", None, "attic"]["metadata"]["labels"]["pod-security.kubernetes.io/enforce"]
+        == "restricted"
+    )
+    assert ("ServiceAccount", "attic", f"{MANAGER}-job") in manifests
 
 
 def test_admission_policies_for_privileged_namespace_survive_uninstall(render):
-    guards = [body for key, body in objects(*render("wakeOnLan.enabled=true")).items() if "AdmissionPolicy" in key[0]]
-    assert {body["metadata"].get("annotations", {}).get("helm.sh/resource-policy") for body in guards} == {"keep"}
+    policies = [body for key, body in objects(*render("wakeOnLan.enabled=true")).items() if "AdmissionPolicy" in key[0]]
+    assert {body["metadata"].get("annotations", {}).get("helm.sh/resource-policy") for body in policies} == {"keep"}
 
 
 def test_duplicate_label_is_rendered_once(render):
+    """An object's own label replaces the common label with the same key, in both objects that have one."""
     own = [f"{kind}.additionalLabels.release=own" for kind in ("serviceMonitor", "prometheusRule")]
-    documents = "".join(render(*EVERYTHING, *own, "commonLabels.release=common", "affinity=null")).split("\n---")
+    documents = "".join(render(*ALL_OPTION_VALUES, *own, "commonLabels.release=common", "affinity=null")).split("\n---")
     assert ["release: common" in text for text in documents if "release: own" in text] == [False, False]
 
 
 @pytest.mark.parametrize(
-    ("minor", "tag", "later"),
+    ("minor", "tag", "version_specific_resources"),
     [
         ("31", "v1.31.0", set()),
         ("1.32", "v1.32.1", {"volumeattachments"}),
@@ -179,17 +189,16 @@ def test_duplicate_label_is_rendered_once(render):
         ("36", "v1.36.0", {"volumeattachments", "resourceslices"}),
     ],
 )
-def test_autoscaler_image_and_rbac_match_kubernetes_version(render, minor, tag, later):
-    made = objects(*render("clusterAutoscaler.enabled=true", f"clusterAutoscaler.kubernetesMinor={minor}"))
-    assert made["Deployment", OPERATOR_NAMESPACE, AUTOSCALER]["spec"]["template"]["spec"]["containers"][0][
-        "image"
-    ].endswith(f":{tag}")
-    granted = {name for rule in made["ClusterRole", None, AUTOSCALER]["rules"] for name in rule["resources"]}
-    assert granted & {"volumeattachments", "resourceslices"} == later
+def test_autoscaler_image_and_rbac_match_kubernetes_version(render, minor, tag, version_specific_resources):
+    manifests = objects(*render("clusterAutoscaler.enabled=true", f"clusterAutoscaler.kubernetesMinor={minor}"))
+    pod = manifests["Deployment", OPERATOR_NAMESPACE, AUTOSCALER]["spec"]["template"]["spec"]
+    assert pod["containers"][0]["image"].endswith(f":{tag}")
+    granted = {name for rule in manifests["ClusterRole", None, AUTOSCALER]["rules"] for name in rule["resources"]}
+    assert granted & {"volumeattachments", "resourceslices"} == version_specific_resources
 
 
 @pytest.mark.parametrize(
-    ("values", "says"),
+    ("values", "expected_error"),
     [
         ("replicas=2", "'replicas' not allowed"),
         ("agent.enable=true", "'enable' not allowed"),
@@ -207,6 +216,6 @@ def test_autoscaler_image_and_rbac_match_kubernetes_version(render, minor, tag, 
         ("allNamespaces.prepare={attic}", "set allNamespaces.enabled"),
     ],
 )
-def test_invalid_values_are_rejected_with_specific_error(helm, render, values, says):
-    with pytest.raises(helm.HelmError, match=says):
+def test_invalid_values_are_rejected_with_specific_error(helm, render, values, expected_error):
+    with pytest.raises(helm.HelmError, match=expected_error):
         render(values)

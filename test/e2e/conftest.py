@@ -44,19 +44,19 @@ class LocalCluster:
         self.place = {}
 
     def start_control_plane(self, machines=3):
-        declared = self.directory / "machines.yaml"
-        declared.write_text(json.dumps(pool.machines(map(pool.slot_name, range(1, machines + 1)))))
+        machines_file = self.directory / "machines.yaml"
+        machines_file.write_text(json.dumps(pool.machines(map(pool.slot_name, range(1, machines + 1)))))
         self.children.start(
             "control plane",
-            ["sandbox", f"--data-dir={self.directory}", f"--machines={declared}", f"--time-factor={TIME_FACTOR}"],
+            ["sandbox", f"--data-dir={self.directory}", f"--machines={machines_file}", f"--time-factor={TIME_FACTOR}"],
         )
         ready = self.directory / "sandbox.json"
 
-        def the_control_plane_is_ready():
+        def control_plane_is_ready():
             self.children.check()
             return ready.exists()
 
-        eventually(the_control_plane_is_ready)
+        eventually(control_plane_is_ready)
         self.place = json.loads(ready.read_text())
 
     def manager_arguments(self, *more):
@@ -76,7 +76,7 @@ class LocalCluster:
         ]
 
     def start_manager(self, *more):
-        return self.children.start("manager", self.manager_arguments(*more), revive=True)
+        return self.children.start("manager", self.manager_arguments(*more), restart_on_exit=True)
 
     def kill_manager(self):
         self.children.named("manager").process.kill()
@@ -159,8 +159,8 @@ class LocalCluster:
 
 def kubectl():
     """Return the path of kubectl, preferring the one in the virtual environment."""
-    beside = Path(sys.executable).with_name("kubectl")
-    found = str(beside) if beside.exists() else shutil.which("kubectl")
+    in_venv = Path(sys.executable).with_name("kubectl")
+    found = str(in_venv) if in_venv.exists() else shutil.which("kubectl")
     assert found, "these tests need kubectl: it comes with the locked development dependencies"
     return found
 
@@ -170,22 +170,22 @@ def lab(tmp_path_factory):
     """A control plane, an operator and three slots that are off. Shared per module, so tests must clean up."""
     directory = tmp_path_factory.mktemp("stand")
     with ChildProcesses(directory) as children:
-        built = LocalCluster(directory, children)
-        built.start_control_plane()
-        built.declare_pool()
-        built.start_manager()
+        cluster = LocalCluster(directory, children)
+        cluster.start_control_plane()
+        cluster.declare_pool()
+        cluster.start_manager()
         for number in (1, 2, 3):
-            built.until_phase(pool.slot_name(number), "off")
-        yield built
+            cluster.until_phase(pool.slot_name(number), "off")
+        yield cluster
 
 
 @pytest.fixture
 def bare_sandbox(tmp_path):
     """A control plane without the CRDs or an operator."""
     with ChildProcesses(tmp_path) as children:
-        built = LocalCluster(tmp_path, children)
-        built.start_control_plane(machines=1)
-        yield built
+        cluster = LocalCluster(tmp_path, children)
+        cluster.start_control_plane(machines=1)
+        yield cluster
 
 
 @pytest.fixture(scope="session")

@@ -38,22 +38,22 @@ def create_slot(lab, wait_until):
     """A function that creates slots, which are deleted after the test."""
     made = []
 
-    def declare(entry):
+    def create(entry):
         lab.apply(entry)
         made.append(entry["metadata"]["name"])
 
-    yield declare
+    yield create
     for name in made:
         lab.kubectl("delete", "slot", name, "--wait=false")
     wait_until(lambda: not [item for item in lab.get("slots") if item["metadata"]["name"] in made])
 
 
 def test_invalid_quantity_is_rejected(lab):
-    refused = lab.kubectl("apply", "-f", "-", check=False, stdin=_yaml(slot("odd", capacity={"cpu": "16 cores"})))
+    rejected = lab.kubectl("apply", "-f", "-", check=False, stdin=_yaml(slot("odd", capacity={"cpu": "16 cores"})))
 
-    assert refused.returncode == 1
-    assert "spec.capacity" in refused.stderr
-    assert "16 cores" in refused.stderr
+    assert rejected.returncode == 1
+    assert "spec.capacity" in rejected.stderr
+    assert "16 cores" in rejected.stderr
     assert lab.get("slot", "odd") is None
 
 
@@ -62,11 +62,11 @@ def test_duration_without_unit_is_rejected(lab):
     group["metadata"]["name"] = "odd"
     group["spec"]["maxNodeProvisionTime"] = "10"
 
-    refused = lab.kubectl("apply", "-f", "-", check=False, stdin=_yaml(group))
+    rejected = lab.kubectl("apply", "-f", "-", check=False, stdin=_yaml(group))
 
-    assert refused.returncode == 1
-    assert "spec.maxNodeProvisionTime" in refused.stderr
-    assert '"10"' in refused.stderr
+    assert rejected.returncode == 1
+    assert "spec.maxNodeProvisionTime" in rejected.stderr
+    assert '"10"' in rejected.stderr
     assert lab.get("group.infra.homecluster.dev", "odd") is None
 
 
@@ -97,11 +97,11 @@ def test_claim_for_missing_slot_fails_and_can_be_deleted(lab, wait_until):
     }
     lab.apply(claim)
 
-    def the_claim_has_failed():
+    def failed_claim():
         found = lab.get("nodeclaim", "lost")
         return found if found["status"].get("phase") == "failed" else None
 
-    failed = wait_until(the_claim_has_failed)
+    failed = wait_until(failed_claim)
     assert "nobody" in failed["status"]["message"]
     lab.kubectl("delete", "nodeclaim", "lost", "--timeout=30s")
 
@@ -125,13 +125,13 @@ def test_failed_startup_job_fails_claim_and_slot_returns_to_off(lab, create_slot
     lab.until_phase(name, "off")
     lab.cli("claim", name)
 
-    def the_digest_names_the_reason():
-        digest = lab.get("slot", name)["status"].get("lastClaim") or {}
-        return digest.get("reason") == reason
+    def last_claim_has_reason():
+        last_claim = lab.get("slot", name)["status"].get("lastClaim") or {}
+        return last_claim.get("reason") == reason
 
-    wait_until(the_digest_names_the_reason)
-    ended = lab.get("slot", name)["status"]["lastClaim"]["name"]
-    assert "ClaimFailed" in {event["reason"] for event in events_of(lab, ended)}
+    wait_until(last_claim_has_reason)
+    claim_name = lab.get("slot", name)["status"]["lastClaim"]["name"]
+    assert "ClaimFailed" in {event["reason"] for event in events_of(lab, claim_name)}
     lab.until_phase(name, "off")
     for claim in lab.get("nodeclaims"):
         if claim["spec"]["slotRef"]["name"] == name:

@@ -24,9 +24,9 @@ def test_claim_outside_window_requires_force_and_respects_kill_switch(bare_sandb
     lab.apply(office)
 
     closed = f'it is outside the hours of schedule "office": it opens {opens:%a} {opens.day} {opens:%b} 09:00 UTC'
-    refused = lab.cli("claim", "rack-1", check=False)
-    assert refused.returncode == 1
-    assert f"the machine is not to be had: {closed}; --force claims it all the same" in refused.stderr
+    rejected = lab.cli("claim", "rack-1", check=False)
+    assert rejected.returncode == 1
+    assert f"the machine is not to be had: {closed}; --force claims it all the same" in rejected.stderr
     explained = " ".join(lab.cli("explain", "rack-1").stdout.split())
     assert f"hours {closed}" in explained
     assert "you can homelab-autoscaler claim rack-1 --force" in explained

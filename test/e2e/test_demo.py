@@ -121,15 +121,15 @@ def test_reclaim_demo_reclaims_and_returns_workstation_without_power_off(tmp_pat
             schedule = client.get(ScheduledMachine, "workstation", namespace)
             reclaims = client.list(NodeReclaim, namespace).items
             pods = [pod for pod in client.list(Pod, namespace).items if pod.metadata.labels.get("app")]
-    handover = reclaim_step_times(map(json.loads, Path(endpoints["writes"]).read_text().splitlines()))
+    step_times = reclaim_step_times(map(json.loads, Path(endpoints["writes"]).read_text().splitlines()))
 
     assert [(entry["machine"], entry["command"]) for entry in commands] == [("workstation", "on")]
-    assert list(handover) == list(ReclaimStep)
+    assert list(step_times) == list(ReclaimStep)
     assert (
-        handover[ReclaimStep.REQUESTED]
-        < handover[ReclaimStep.RECLAIMED]
-        < handover[ReclaimStep.CORDONED]
-        < handover[ReclaimStep.PODS_DELETED]
+        step_times[ReclaimStep.REQUESTED]
+        < step_times[ReclaimStep.RECLAIMED]
+        < step_times[ReclaimStep.CORDONED]
+        < step_times[ReclaimStep.PODS_DELETED]
     )
     assert not node.spec.unschedulable
     assert not [taint for taint in node.spec.taints if taint.key.startswith(names.GROUP)]
@@ -178,9 +178,9 @@ def test_interrupted_demo_leaves_no_process(tmp_path):
     demo.send_signal(signal.SIGINT)
     demo.communicate(timeout=60)
 
-    assert demo.returncode == 130
-    left = subprocess.run(["pgrep", "-f", str(directory)], capture_output=True, text=True, check=False)
-    assert left.stdout == ""
+    assert demo.returncode == 128 + signal.SIGINT
+    leftover_processes = subprocess.run(["pgrep", "-f", str(directory)], capture_output=True, text=True, check=False)
+    assert leftover_processes.stdout == ""
 
 
 def test_non_empty_data_directory_is_rejected_and_unchanged(tmp_path):

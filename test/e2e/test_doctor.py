@@ -33,9 +33,9 @@ def test_doctor_exits_2_when_kubeconfig_is_missing(lab):
 
 def test_rehearse_requires_confirmation_then_power_cycles_machine(lab, wait_until):
     before = lab.commands("rack-3")
-    refused = lab.cli("rehearse", "rack-3", check=False)
-    assert refused.returncode == 1
-    assert "--at-the-machine" in refused.stderr
+    rejected = lab.cli("rehearse", "rack-3", check=False)
+    assert rejected.returncode == 1
+    assert "--at-the-machine" in rejected.stderr
     output = lab.cli("rehearse", "rack-3", "--at-the-machine").stdout
     steps = [line.split("  ")[-1] for line in output.splitlines() if " s  " in line]
     assert set(steps[:2]) == {"the startup Job ended", "its kubelet registered"}, "neither waits for the other"
@@ -56,7 +56,8 @@ def test_documented_power_commands_work_and_do_not_leak_password(lab):
     ):
         done = lab.cli(*shlex.split(line)[1:], check=False)
         # `doctor` exits with 1 because the webhook is not installed.
-        assert (done.returncode, done.stderr) == (int(" doctor" in line), ""), line
+        expected_code = 1 if " doctor" in line else 0
+        assert (done.returncode, done.stderr) == (expected_code, ""), line
         outputs.append(done.stdout)
     assert lab.commands("rack-2") == ["on", "off"]
     objects = lab.kubectl("get", "slots,groups,nodeclaims,jobs,pods,events", "-A", "-o", "json").stdout

@@ -63,22 +63,24 @@ def test_status_and_explain_show_state_and_reason(lab, claimed):
 
 @pytest.mark.slow
 def test_claiming_a_claimed_slot_is_rejected_and_names_existing_claim(lab, claimed):
-    refused = lab.cli("claim", "rack-1", check=False)
+    rejected = lab.cli("claim", "rack-1", check=False)
 
-    assert refused.returncode == 1
-    assert f'slot "rack-1" already has the live claim "{claimed}" in phase "ready"' in refused.stderr
+    assert rejected.returncode == 1
+    assert f'slot "rack-1" already has the live claim "{claimed}" in phase "ready"' in rejected.stderr
 
 
 @pytest.mark.slow
 def test_claiming_again_with_duration_sets_and_shows_expiry(lab, claimed):
-    moved = lab.cli("claim", "rack-1", "--for", "2h").stdout
-    assert f'nodeclaim "{claimed}" goes on; it ends ' in moved
-    assert "in 2 h" in moved
-    ends = lab.get("nodeclaim", claimed)["spec"]["expiresAt"]
-    assert ends in lab.kubectl("get", "nodeclaims").stdout
-    assert f"asked for by hand until {datetime.fromisoformat(ends):%a}" in " ".join(lab.cli("status").stdout.split())
-    refused = lab.cli("claim", "rack-1", "--for", "2h", "--until", "18:00", check=False)
-    assert (refused.returncode, "give one of them" in refused.stderr) == (2, True)
+    output = lab.cli("claim", "rack-1", "--for", "2h").stdout
+    assert f'nodeclaim "{claimed}" goes on; it ends ' in output
+    assert "in 2 h" in output
+    expires_at = lab.get("nodeclaim", claimed)["spec"]["expiresAt"]
+    assert expires_at in lab.kubectl("get", "nodeclaims").stdout
+    status = " ".join(lab.cli("status").stdout.split())
+    assert f"asked for by hand until {datetime.fromisoformat(expires_at):%a}" in status
+    rejected = lab.cli("claim", "rack-1", "--for", "2h", "--until", "18:00", check=False)
+    assert rejected.returncode == 2
+    assert "give one of them" in rejected.stderr
 
 
 @pytest.mark.slow

@@ -11,8 +11,8 @@ def test_power_status_queries_device_without_changing_power(bare_sandbox, wait_u
     lab.start_manager()
     lab.until_phase("rack-1", "off")
     wait_until(lambda: lab.cli("power", "status").stdout.startswith("rack-1: NotAsked"))
-    asked = lab.cli("power", "status", "rack-1").stdout
-    assert asked == "rack-1: off: redfish: the machine is off, as its device says\n"
+    output = lab.cli("power", "status", "rack-1").stdout
+    assert output == "rack-1: off: redfish: the machine is off, as its device says\n"
     assert lab.commands("rack-1") == []
 
     lab.cli("claim", "rack-1")

@@ -27,8 +27,8 @@ def test_machine_stays_reclaimed_until_returned(bare_sandbox):
     lab.apply(schedule("office", slotRef={"name": "rack-1"}))
     lab.until_phase("rack-1", "ready")
 
-    taken = lab.cli("reclaim", "sm/office", "--reason", "rendering")
-    assert taken.stdout.startswith('nodereclaim "rack-1" created: ')
+    reclaimed = lab.cli("reclaim", "sm/office", "--reason", "rendering")
+    assert reclaimed.stdout.startswith('nodereclaim "rack-1" created: ')
     lab.until_phase("rack-1", "reclaimed")
     again = lab.cli("reclaim", "rack-1", check=False)
     assert again.returncode == 1
@@ -43,15 +43,15 @@ def test_machine_stays_reclaimed_until_returned(bare_sandbox):
     assert 'the machine rejoins; schedule "office" is followed again' in returned.stdout
     lab.until_phase("rack-1", "ready")
     assert lab.commands("rack-1") == ["on"]
-    nothing = lab.cli("return", "rack-1", check=False)
-    assert 'the machine of slot "rack-1" is not with its owner' in nothing.stderr
+    second_return = lab.cli("return", "rack-1", check=False)
+    assert 'the machine of slot "rack-1" is not with its owner' in second_return.stderr
     lab.assert_healthy()
 
 
 def test_cluster_api_machine_is_reclaimed_through_node_annotation(bare_sandbox):
     lab = bare_sandbox
     lab.declare_pool(machines=1)
-    parts = {
+    cluster_api_spec = {
         "clusterName": "lab",
         "bootstrapSpec": {"apiVersion": "bootstrap.cluster.x-k8s.io/v1beta1", "kind": "KubeadmConfig", "spec": {}},
         "infrastructureSpec": {
@@ -60,24 +60,26 @@ def test_cluster_api_machine_is_reclaimed_through_node_annotation(bare_sandbox):
             "spec": {},
         },
     }
-    lab.apply(schedule("web", **parts))
-    away = lab.cli("reclaim", "sm/web", check=False)
-    assert away.returncode == 1
-    assert 'the machine of scheduledmachine "web" is not in the cluster' in away.stderr
+    lab.apply(schedule("web", **cluster_api_spec))
+    without_node = lab.cli("reclaim", "sm/web", check=False)
+    assert without_node.returncode == 1
+    assert 'the machine of scheduledmachine "web" is not in the cluster' in without_node.stderr
 
     lab.apply({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "web-1"}})
     uid = lab.get("node", "web-1")["metadata"]["uid"]
-    seen = {"status": {"nodeRef": {"apiVersion": "v1", "kind": "Node", "name": "web-1", "uid": uid}}}
-    lab.kubectl("patch", "scheduledmachine", "web", "--subresource=status", "--type=merge", "-p", json.dumps(seen))
+    node_ref_patch = {"status": {"nodeRef": {"apiVersion": "v1", "kind": "Node", "name": "web-1", "uid": uid}}}
+    lab.kubectl(
+        "patch", "scheduledmachine", "web", "--subresource=status", "--type=merge", "-p", json.dumps(node_ref_patch)
+    )
     assert 'node "web-1" asked for' in lab.cli("reclaim", "sm/web", "-r", "a visit").stdout
     annotations = lab.get("node", "web-1")["metadata"]["annotations"]
     assert annotations["5spot.finos.org/reclaim-requested"] == "true"
     assert annotations["5spot.finos.org/reclaim-reason"] == "a visit"
 
-    untouched = lab.cli("return", "sm/web", check=False)
-    assert "was not switched off for its machine's owner" in untouched.stderr
-    off = {"metadata": {"annotations": {RECLAIM_DISABLED: "x"}}, "spec": {"schedule": {"enabled": False}}}
-    lab.kubectl("patch", "scheduledmachine", "web", "--type=merge", "-p", json.dumps(off))
+    not_reclaimed = lab.cli("return", "sm/web", check=False)
+    assert "was not switched off for its machine's owner" in not_reclaimed.stderr
+    disable_patch = {"metadata": {"annotations": {RECLAIM_DISABLED: "x"}}, "spec": {"schedule": {"enabled": False}}}
+    lab.kubectl("patch", "scheduledmachine", "web", "--type=merge", "-p", json.dumps(disable_patch))
     assert 'scheduledmachine "web" is followed again' in lab.cli("return", "sm/web").stdout
     web = lab.get("scheduledmachine", "web")
     assert web["spec"]["schedule"]["enabled"] is True

@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
 OVERRIDE = "5spot.finos.org/override"
 
 
-def machine(name, slot, **schedule):
+def scheduled_machine(name, slot, **schedule):
     return {
         "apiVersion": "5spot.finos.org/v1alpha1",
         "kind": "ScheduledMachine",
@@ -28,50 +28,53 @@ def override_annotation(lab, name):
 
 def test_schedule_shows_timeline_and_sets_and_clears_override(bare_sandbox):
     lab = bare_sandbox
-    too_early = lab.cli("schedule", "office", check=False)
-    assert too_early.returncode == 1
-    assert "homelab-autoscaler manifests crds | kubectl apply" in too_early.stderr
+    without_crds = lab.cli("schedule", "office", check=False)
+    assert without_crds.returncode == 1
+    assert "homelab-autoscaler manifests crds | kubectl apply" in without_crds.stderr
     lab.declare_pool(machines=1)
 
     # Open until the start of the day after tomorrow, then closed permanently.
     end = datetime.combine(datetime.now(UTC).date() + timedelta(days=2), time(), UTC)
     closed = {"from": f"{end:%Y-%m-%d}", "to": "2999-12-31", "reason": "moving out"}
     every_hour = {"daysOfWeek": ["mon-sun"], "hoursOfDay": ["0-23"]}
-    lab.apply(machine("office", "rack-1", **every_hour, exceptions=[closed]), machine("idle", "rack-9", enabled=False))
+    lab.apply(
+        scheduled_machine("office", "rack-1", **every_hour, exceptions=[closed]),
+        scheduled_machine("idle", "rack-9", enabled=False),
+    )
 
-    shown = lab.cli("schedule", "rack-1")
-    lines = shown.stdout.splitlines()
+    timeline = lab.cli("schedule", "rack-1")
+    lines = timeline.stdout.splitlines()
     assert lines[0] == "office (slot rack-1), by the clocks of UTC"
     assert f"{end:%a %d %b} {'x' * 48}  moving out" in lines
-    assert "▲ now " in shown.stdout
-    assert "\nNow: open, closes " in shown.stdout
-    assert "no manager has ever looked at office" in shown.stderr
+    assert "▲ now " in timeline.stdout
+    assert "\nNow: open, closes " in timeline.stdout
+    assert "no manager has ever looked at office" in timeline.stderr
 
-    longer = lab.cli("schedule", "office", "--extend", "2h")
+    extended = lab.cli("schedule", "office", "--extend", "2h")
     assert override_annotation(lab, "office") == f"{end:%Y-%m-%dT}02:00:00Z/on"
-    assert longer.stdout.startswith('scheduledmachine "office" is open until ')
-    assert f"{end:%a %d %b} ████{'x' * 44}  moving out" in longer.stdout.splitlines()
-    assert "to take that back: homelab-autoscaler schedule office --follow" in longer.stdout
+    assert extended.stdout.startswith('scheduledmachine "office" is open until ')
+    assert f"{end:%a %d %b} ████{'x' * 44}  moving out" in extended.stdout.splitlines()
+    assert "to take that back: homelab-autoscaler schedule office --follow" in extended.stdout
 
     skipped = lab.cli("schedule", "office", "--skip")
     assert override_annotation(lab, "office") == f"{end:%Y-%m-%dT}02:00:00Z/off"
     assert "Now: closed, and nothing changes that within 400 days." in skipped.stdout
 
-    back = lab.cli("schedule", "office", "--follow")
+    following = lab.cli("schedule", "office", "--follow")
     assert override_annotation(lab, "office") is None
-    assert back.stdout.startswith('scheduledmachine "office" follows its schedule')
+    assert following.stdout.startswith('scheduledmachine "office" follows its schedule')
     again = lab.cli("schedule", "office", "--follow")
-    assert again.stdout.splitlines()[0] == back.stdout.splitlines()[0]
+    assert again.stdout.splitlines()[0] == following.stdout.splitlines()[0]
 
-    then = lab.cli("schedule", "office", "--at", "2026-01-05T12:00", "--days", "2").stdout.splitlines()
-    assert then[3:5] == [f"Mon 05 Jan {'█' * 48}", "                                   ▲ 12:00"]
-    assert then[-2].startswith("Monday, 5 January 2026 at 12:00: open, closes ")
+    past_lines = lab.cli("schedule", "office", "--at", "2026-01-05T12:00", "--days", "2").stdout.splitlines()
+    assert past_lines[3:5] == [f"Mon 05 Jan {'█' * 48}", "                                   ▲ 12:00"]
+    assert past_lines[-2].startswith("Monday, 5 January 2026 at 12:00: open, closes ")
 
     off = lab.cli("schedule", "idle")
     assert "The schedule is switched off" in off.stdout
-    refused = lab.cli("schedule", "idle", "--extend", "1h", check=False)
-    assert refused.returncode == 1
-    assert "set spec.schedule.enabled to true first" in refused.stderr
+    rejected = lab.cli("schedule", "idle", "--extend", "1h", check=False)
+    assert rejected.returncode == 1
+    assert "set spec.schedule.enabled to true first" in rejected.stderr
     unknown = lab.cli("schedule", "rack-2", check=False)
     assert 'no ScheduledMachine is named "rack-2" or about a slot "rack-2"' in unknown.stderr
     assert "there is: idle (slot rack-9), office (slot rack-1)" in unknown.stderr
@@ -80,7 +83,7 @@ def test_schedule_shows_timeline_and_sets_and_clears_override(bare_sandbox):
 def test_invalid_schedule_prints_one_line_per_error(bare_sandbox):
     lab = bare_sandbox
     lab.declare_pool(machines=1)
-    broken = machine("office", "rack-1", daysOfWeek=["Monday"], hoursOfDay=["9-24"], timezone="Europe/Berln")
+    broken = scheduled_machine("office", "rack-1", daysOfWeek=["Monday"], hoursOfDay=["9-24"], timezone="Europe/Berln")
     lab.kubectl("apply", "-f", "-", stdin=as_yaml([broken]))
 
     result = lab.cli("schedule", "office", check=False)
@@ -97,7 +100,7 @@ def test_invalid_schedule_prints_one_line_per_error(bare_sandbox):
 
 def test_invalid_flags_are_rejected_before_any_write(bare_sandbox):
     bare_sandbox.declare_pool(machines=1)
-    bare_sandbox.apply(machine("office", "rack-1", daysOfWeek=["mon"], hoursOfDay=["9"]))
+    bare_sandbox.apply(scheduled_machine("office", "rack-1", daysOfWeek=["mon"], hoursOfDay=["9"]))
     for flags, error in (
         (["--at", "soon"], '--at: "soon" is no time to look at: write a date, like 2026-12-24'),
         (["--at", "0001-01-01"], '--at: "0001-01-01" is no time to look at'),
@@ -105,7 +108,7 @@ def test_invalid_flags_are_rejected_before_any_write(bare_sandbox):
         (["--extend", "0s"], '--extend: "0s" is not between a minute and 400 days'),
         (["--extend", "2h", "--skip"], "--at, --extend, --skip and --follow do not go together"),
     ):
-        refused = bare_sandbox.cli("schedule", "office", *flags, check=False)
-        assert refused.returncode == 2
-        assert error in refused.stderr
+        rejected = bare_sandbox.cli("schedule", "office", *flags, check=False)
+        assert rejected.returncode == 2
+        assert error in rejected.stderr
     assert override_annotation(bare_sandbox, "office") is None

@@ -9,6 +9,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.slow]
 @pytest.mark.timeout(300)
 def test_leader_and_standby_on_one_host_both_show_startup(lab, wait_until):
     def origin(child):
+        """Wait until the process logs the address of its web UI. `check()` raises if a process has died."""
         address = wait_until(lambda: lab.children.check() or re.search(r'(localhost:\d+)"', child.log.read_text()))
         return f"http://{address[1]}"
 

@@ -21,7 +21,7 @@ print(json.dumps([
 ]))
 """
 VENV_FILES = r"venv/(pyvenv\.cfg|\.gitignore|lib64|sbom\.cdx\.json|bin/python[\d.]*)"
-WRITE = """
+TRY_TO_WRITE_FILE = """
 try:
     open("/var/tmp/file", "w")
 except OSError as error:
@@ -63,8 +63,8 @@ def test_every_file_comes_from_locked_dependency_or_git(archive, distributions):
     others = [name for name, version, _ in distributions if (canonicalize_name(name), version) not in locked]
     assert others == ["homelab-autoscaler"]
     tracked = subprocess.check_output(["git", "ls-files", "api/homelab_api", "homelab_autoscaler"], cwd=ROOT, text=True)
-    ours = {found[1] for name in program if (found := re.search(r"site-packages/(\w+/.*)", name))}
-    assert ours == {name.removeprefix("api/") for name in tracked.split() if not name.endswith((".pyi", ".typed"))}
+    packaged = {path for name in program for path in re.findall(r"site-packages/(\w+/.*)", name)}
+    assert packaged == {name.removeprefix("api/") for name in tracked.split() if not name.endswith((".pyi", ".typed"))}
 
 
 def test_release_sbom_matches_installed_packages(archive, distributions, tmp_path):
@@ -72,8 +72,8 @@ def test_release_sbom_matches_installed_packages(archive, distributions, tmp_pat
     release = [sys.executable, ROOT / "hack" / "release.py", "some:1", tmp_path, f"--archive={archive.path}"]
     subprocess.run(release, check=True)
     subprocess.run(["sha256sum", "--check", "SHA256SUMS"], cwd=tmp_path, check=True)
-    bill = json.loads((tmp_path / "sbom.cdx.json").read_text())
-    named = [(part["name"], part["version"]) for part in (bill["metadata"]["component"], *bill["components"])]
+    sbom = json.loads((tmp_path / "sbom.cdx.json").read_text())
+    named = [(part["name"], part["version"]) for part in (sbom["metadata"]["component"], *sbom["components"])]
     assert sorted(named) == sorted((name, version) for name, version, _ in distributions)
 
 
@@ -87,14 +87,17 @@ def test_image_has_oci_labels_and_exposes_webhook_port(archive, container):
 
 def test_default_command_is_manager(container):
     done = container.run()
-    assert (done.returncode, "kubeconfig" in done.stderr) == (2, True)
+    assert done.returncode == 2
+    assert "kubeconfig" in done.stderr
 
 
 def test_runs_as_non_root_without_capabilities_on_read_only_filesystem(archive, container):
     status = dict(re.findall(r"(\w+):\s+(\w+)", container.python("print(open('/proc/self/status').read())")))
-    assert (status["Uid"], status["Gid"], int(status["CapEff"], 16)) == ("65532", "65532", 0)
-    assert int(container.python(WRITE)) == errno.EROFS
+    assert status["Uid"] == status["Gid"] == "65532"
+    assert int(status["CapEff"], 16) == 0
+    assert int(container.python(TRY_TO_WRITE_FILE)) == errno.EROFS
     files = [entry for layer in archive.layers[1:] for entry in layer.values() if entry.isfile()]
+    # Every file belongs to root and is not writable by group or others.
     assert [entry.name for entry in files if entry.uid or entry.mode & 0o022] == []
 
 

@@ -14,7 +14,7 @@ from devices.talos import TalosMachine
 from installed.cluster import MANAGER_POD, MANAGER_USER, OPERATOR_NAMESPACE, ROOT, InstalledCluster
 from sample_homelab import read_url
 
-from homelab_autoscaler.power.drivers import DRIVERS
+from homelab_api.driver_catalog import DRIVERS
 from homelab_autoscaler.power.request import (
     ENV_MESSAGE,
     ENV_RELEASED,
@@ -70,15 +70,15 @@ print(json.dumps({
 """
 
 
-def job(driver, settings, action):
-    order = PowerRequest(action, (DriverStep(driver, settings),), 180)
-    return {ENV_REQUEST: order.to_json(), ENV_RELEASED: "lease/1/claim", ENV_MESSAGE: "/dev/null"}
+def job_environment(driver, settings, action):
+    power_request = PowerRequest(action, (DriverStep(driver, settings),), 180)
+    return {ENV_REQUEST: power_request.to_json(), ENV_RELEASED: "lease/1/claim", ENV_MESSAGE: "/dev/null"}
 
 
 def test_every_command_prints_help(program):
-    shown = program.python(EVERY_HELP)
-    assert "manifests crds" in shown
-    assert "--alive-file" in shown
+    help_text = program.python(EVERY_HELP)
+    assert "manifests crds" in help_text
+    assert "--alive-file" in help_text
 
 
 def test_all_imports_resolve_including_lazy_ones(program):
@@ -102,8 +102,8 @@ def test_unavailable_command_fails_with_one_line_hint(program, command, code, hi
 
 def test_no_installer_or_large_unused_package_is_installed(program):
     files = json.loads(program.python(FILES))
-    tops = {name.partition("/")[0] for name in files}
-    assert not tops & {"pip", "setuptools", "pkg_resources", "wheel", "aiohttp_retry", "kube_sandbox"}
+    top_level_packages = {name.partition("/")[0] for name in files}
+    assert not top_level_packages & {"pip", "setuptools", "pkg_resources", "wheel", "aiohttp_retry", "kube_sandbox"}
     assert sum(size for name, size in files.items() if name.startswith("kubernetes/")) < 3e6
     assert sum(files.values()) < 115e6  # 104 MB with grpcio (19 MB) and aiohttp (8 MB).
 
@@ -121,9 +121,15 @@ def test_driver_sends_power_command(program, driver, tmp_path):
         action = Action.OFF if device.off_only else Action.ON
         command = ["homelab-autoscaler"]
         if driver == "talos":  # The Talos port is not configurable.
-            moved = f"from homelab_autoscaler.power.drivers import talos; talos._PORT = {device.port}"
-            command = ["python", "-c", f"{moved}; from homelab_autoscaler.cli.__main__ import main; exit(main())"]
-        done = program.run(*command, "power", "run", **job(driver, device.settings(), action), **{ENV_SECRETS: secrets})
+            override_port = f"from homelab_autoscaler.power.drivers import talos; talos._PORT = {device.port}"
+            command = [
+                "python",
+                "-c",
+                f"{override_port}; from homelab_autoscaler.cli.__main__ import main; exit(main())",
+            ]
+        done = program.run(
+            *command, "power", "run", **job_environment(driver, device.settings(), action), **{ENV_SECRETS: secrets}
+        )
         assert (done.returncode, device.commands()) == (0, [action]), done
 
 
@@ -132,7 +138,7 @@ def test_wake_on_lan_sends_magic_packet(program):
         card.bind(("127.0.0.1", 0))
         card.settimeout(60)
         settings = {"mac": "52:54:00:12:34:56", "broadcast": "127.0.0.1", "port": card.getsockname()[1]}
-        done = program.run("homelab-autoscaler", "power", "run", **job("wakeOnLan", settings, Action.ON))
+        done = program.run("homelab-autoscaler", "power", "run", **job_environment("wakeOnLan", settings, Action.ON))
         assert done.returncode == 0, done
         assert card.recv(200).hex() == "ff" * 6 + "525400123456" * 16
 
@@ -140,24 +146,24 @@ def test_wake_on_lan_sends_magic_packet(program):
 def test_manager_becomes_leader_serves_web_ui_and_exits_cleanly(program, tmp_path):
     with InstalledCluster(tmp_path) as world:
         world.kubectl("apply", "--namespace=homelab-pools", "-k", str(ROOT / "config" / "samples"))
-        login = world.kubectl("config", "view", "--flatten", user=MANAGER_USER).stdout
-        page = f"127.0.0.1:{free_port()}"
+        kubeconfig = world.kubectl("config", "view", "--flatten", user=MANAGER_USER).stdout
+        web_address = f"127.0.0.1:{free_port()}"
         command = [
             *("homelab-autoscaler", "manager", "--namespace=homelab-pools", "--metrics-address=", "--health-address="),
-            f"--kubeconfig={program.write_file('kubeconfig', login)}",
+            f"--kubeconfig={program.write_file('kubeconfig', kubeconfig)}",
             f"--webhook-address=127.0.0.1:{world.webhook_port}",
             f"--grpc-address=127.0.0.1:{world.grpc_port}",
-            f"--page-address={page}",
+            f"--page-address={web_address}",
         ]
         with program.process(command, {"POD_NAME": MANAGER_POD, "POD_NAMESPACE": OPERATOR_NAMESPACE}) as manager:
             with world.autoscaler():
-                seen = ("--for=jsonpath={.status.phase}", "--timeout=80s")
-                world.kubectl("wait", "--namespace=homelab-pools", "slot/rack-1", *seen)
-            assert read_url(f"http://{page}/api/v1/summary")["leading"]
-            assert "rack-3" in read_url(f"http://{page}/dashboard")
-            assert "rack-1" in read_url(f"http://{page}/dashboard/machines/homelab-pools/rack-1")
+                wait_flags = ("--for=jsonpath={.status.phase}", "--timeout=80s")
+                world.kubectl("wait", "--namespace=homelab-pools", "slot/rack-1", *wait_flags)
+            assert read_url(f"http://{web_address}/api/v1/summary")["leading"]
+            assert "rack-3" in read_url(f"http://{web_address}/dashboard")
+            assert "rack-1" in read_url(f"http://{web_address}/dashboard/machines/homelab-pools/rack-1")
             for name in ("icon.svg", "page.css", "page.js"):
                 source = ROOT / "homelab_autoscaler" / "web" / "static" / name
-                assert read_url(f"http://{page}/dashboard/static/{name}") == source.read_text()
+                assert read_url(f"http://{web_address}/dashboard/static/{name}") == source.read_text()
             manager.terminate()
             assert manager.wait(60) == 0

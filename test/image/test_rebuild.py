@@ -55,4 +55,5 @@ def test_builds_are_identical_and_source_change_affects_only_last_layer(build, t
 
     changed.write_text(f"{changed.read_text()}CHANGED = True\n")
     third = build(untidy)
+    # The layers are the system, the libraries and the program.
     assert [one == other for one, other in zip(first.digests, third.digests, strict=True)] == [True, True, False]

@@ -14,7 +14,7 @@ from slotmodel.system_under_test import SystemUnderTest
 def test_search_is_deterministic(monkeypatch):
     runs = []
     for _ in range(2):
-        result = Search(SystemUnderTest(monkeypatch)).run([scenarios.start("a ready machine", 1, 0)])
+        result = Search(SystemUnderTest(monkeypatch)).run([scenarios.start("a ready machine", intents=1, faults=0)])
         clear_caches()
         runs.append((result.states, result.transitions))
     assert runs[0] == runs[1]
@@ -26,10 +26,10 @@ def test_search_is_deterministic(monkeypatch):
 @pytest.mark.matrix
 def test_search_finds_counterexample_when_safety_check_is_disabled(monkeypatch, name):
     mutation = (MUTATIONS | RECLAIM_MUTATIONS)[name]
-    mutation.remove(monkeypatch)
+    mutation.apply(monkeypatch)
     search = Search(SystemUnderTest(monkeypatch), max_seconds=120)
-    result = search.run([scenarios.start(mutation.start, mutation.intents, mutation.faults, mutation.hands)])
+    result = search.run([scenarios.start(mutation.start, mutation.intents, mutation.faults, mutation.manual_changes)])
     clear_caches()
     print(f"\nwithout: {name}: {result.report()}")
-    assert mutation.breaks in result.rule, result.report()
+    assert mutation.expected_violation in result.rule, result.report()
     assert result.counterexample, result.report()

@@ -1,7 +1,7 @@
 """All states of a slot that are reachable within small budgets satisfy the invariants.
 
 By default each initial state uses one of its wider bounds. `MODEL_SEED` selects another, and `MODEL_WHOLE=1` uses all.
-`MODEL_INTENTS`, `MODEL_FAULTS` and `MODEL_HANDS` set custom budgets. `MODEL_SECONDS` limits the CPU time per initial
+`MODEL_INTENTS`, `MODEL_FAULTS` and `MODEL_CHANGES` set custom budgets. `MODEL_SECONDS` limits the CPU time per initial
 state. Run with `-s` to see statistics.
 """
 
@@ -19,12 +19,12 @@ BOUNDS = {
     "a claim for a machine that is off": [(1, 0, 0), (0, 1, 0), (1, 0, 1)],
     "a ready machine": [(1, 1, 0), (1, 0, 1), (0, 1, 1)],
     "an unwanted machine": [(1, 1, 0), (1, 0, 1)],
-    "two claims of one second": [(1, 0, 0), (0, 1, 0), (0, 0, 1)],
+    "two claims created in the same second": [(1, 0, 0), (0, 1, 0), (0, 0, 1)],
     "a machine whose kubelet is not ready": [(1, 0, 0), (0, 1, 0), (1, 0, 1)],
     "a machine that never joins": [(1, 0, 0), (0, 1, 0), (0, 0, 1)],
-    "a shutdown that lied": [(1, 0, 0), (0, 1, 0), (1, 0, 1)],
+    "a shutdown that falsely reported success": [(1, 0, 0), (0, 1, 0), (1, 0, 1)],
     "a window that opens": [(1, 0, 0), (0, 1, 0)],
-    "a window that lets others ask": [(2, 0, 0), (0, 1, 0)],
+    "an on-demand window without a claim": [(2, 0, 0), (0, 1, 0)],
     "a machine on schedule": [(2, 0, 0), (0, 1, 0)],
     "a machine on demand": [(2, 0, 0), (0, 1, 0)],
     "a machine that gets a schedule": [(1, 0, 0), (0, 1, 0)],
@@ -33,22 +33,23 @@ BOUNDS = {
     "a schedule of a machine that never joins": [(0, 0, 0)],
     "an owner's machine": [(2, 0, 0), (1, 1, 0)],
     "an owner's machine that is off": [(2, 0, 0), (1, 1, 0)],
-    "an owner's machine that rests": [(2, 0, 0)],
+    "an owner's machine outside its window": [(2, 0, 0)],
     "an owner's machine in use": [(2, 0, 0)],
     "an owner's machine on schedule": [(2, 0, 0), (1, 1, 0)],
-    "an owner's machine that they have taken": [(1, 0, 1), (1, 1, 0)],
+    "an owner's machine that is reclaimed": [(1, 0, 1), (1, 1, 0)],
     "an owner's machine that has just returned": [(2, 0, 0), (0, 1, 0)],
-    "a machine that somebody has taken": [(1, 0, 1)],
+    "a manually reclaimed machine": [(1, 0, 1)],
 }
 """Budgets to explore for each initial state: (user actions, faults, manual changes)."""
 
 
 def bounds(name):
     """Return the budgets for an initial state. They are searched together because they share most states."""
-    further = [int(os.environ.get(f"MODEL_{budget}") or 0) for budget in ("INTENTS", "FAULTS", "HANDS")]
-    if any(further):
-        return [further]
-    narrow, wider = ([bound for bound in BOUNDS[name] if (sum(bound) > 1) is wide] for wide in (False, True))
+    custom = [int(os.environ.get(f"MODEL_{budget}") or 0) for budget in ("INTENTS", "FAULTS", "CHANGES")]
+    if any(custom):
+        return [custom]
+    narrow = [bound for bound in BOUNDS[name] if sum(bound) <= 1]
+    wider = [bound for bound in BOUNDS[name] if sum(bound) > 1]
     if os.environ.get("MODEL_WHOLE") or not wider:
         return BOUNDS[name]
     return [*narrow, random.Random(f"{os.environ.get('MODEL_SEED', '10')} {name}").choice(wider)]
@@ -69,5 +70,5 @@ def test_reachable_states_satisfy_invariants_and_converge(search, name):
     result = search.run([scenarios.start(name, *bound) for bound in bounds(name)])
     print(f"\n{name}: {result.report()}")
     assert not result.rule, result.report()
-    assert not result.surprises, result.report()
+    assert not result.unexpected_errors, result.report()
     assert result.complete or os.environ.get("MODEL_SECONDS"), result.report()

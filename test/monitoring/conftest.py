@@ -9,8 +9,8 @@ def cluster():
     """A cluster on virtual time with one powered-off machine."""
     with VirtualCluster() as running:
         running.start()
-        running.group(drain={"timeout": "60s", "force": False})
-        running.machine(slot=redfish_slot_spec("m"))
+        running.apply_group(drain={"timeout": "60s", "force": False})
+        running.add_machine(slot=redfish_slot_spec("m"))
         yield running
 
 

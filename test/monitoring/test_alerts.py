@@ -1,4 +1,7 @@
-"""Alert rules, checked with `promtool test rules`. Input series have one sample per minute."""
+"""Alert rules, checked with `promtool test rules`. Input series have one sample per minute.
+
+In promtool's notation, "1x90" is the value 1 for 90 minutes, and "0+60x90" starts at 0 and grows by 60 per minute.
+"""
 
 import re
 import subprocess
@@ -117,44 +120,52 @@ def test_alert_fires_once_after_its_delay_and_only_with_cause(promtool, name):
     promtool(good, alert_rule_test=[expect_no_alert(name, minute), expect_no_alert(name, minute + 15)])
 
 
-def device_contradicts(cluster):
-    cluster.ready()
-    cluster.script("ask", "m", code=0, sends=0, says="off: redfish: the machine is off, as its device says")
+def device_reports_off_while_ready(cluster):
+    cluster.claim_and_wait_until_ready()
+    cluster.set_power_script(
+        "ask", "m", code=0, commands_sent=0, termination_message="off: redfish: the machine is off, as its device says"
+    )
 
 
 def shutdowns_fail(cluster):
-    cluster.script("off", "m", sends=0, code=1)
-    cluster.delete_claim(cluster.ready())
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready())
 
 
 def boots_fail(cluster):
-    cluster.script("on", "m", sends=0, code=1)
+    cluster.set_power_script("on", "m", commands_sent=0, code=1)
     cluster.run_autoscaler(1, 1200, every=60)
 
 
-def nothing_answers(cluster):
-    for way in ("on", "off", "ask"):
-        cluster.script(way, "m", sends=0, code=1)
-    cluster.claim()
+def all_power_commands_fail(cluster):
+    for action in ("on", "off", "ask"):
+        cluster.set_power_script(action, "m", commands_sent=0, code=1)
+    cluster.create_claim()
 
 
 @pytest.mark.parametrize(
-    ("name", "mishap"),
+    ("name", "cause_failure"),
     [
-        ("PowerMismatch", device_contradicts),
+        ("PowerMismatch", device_reports_off_while_ready),
         ("NeedsHuman", shutdowns_fail),
         ("Exhausted", boots_fail),
-        ("PowerUnknown", nothing_answers),
+        ("PowerUnknown", all_power_commands_fail),
     ],
 )
-def test_machine_failure_appears_in_alert_and_dashboard(promtool, cluster, metrics, name, mishap):
+def test_machine_failure_appears_in_alert_and_dashboard(promtool, cluster, metrics, name, cause_failure):
     (in_trouble,) = [expression for title, _, expression in panel_queries() if title == "In trouble"]
 
-    def shows(count):
+    def expect_panel_value(count):
         return [{"expr": in_trouble, "eval_time": "15m", "exp_samples": [{"labels": "{}", "value": count}]}]
 
     cluster.run(5)
-    promtool(constant_series(metrics), alert_rule_test=[expect_no_alert(name, 15)], promql_expr_test=shows(0))
-    mishap(cluster)
+    promtool(
+        constant_series(metrics), alert_rule_test=[expect_no_alert(name, 15)], promql_expr_test=expect_panel_value(0)
+    )
+    cause_failure(cluster)
     cluster.until(name, lambda: cluster.condition(cluster.slot(), name), step=30)
-    promtool(constant_series(metrics), alert_rule_test=[expect_alert(name, 15, MACHINE)], promql_expr_test=shows(1))
+    promtool(
+        constant_series(metrics),
+        alert_rule_test=[expect_alert(name, 15, MACHINE)],
+        promql_expr_test=expect_panel_value(1),
+    )

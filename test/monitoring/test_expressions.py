@@ -75,7 +75,7 @@ def test_panels_are_unique_do_not_overlap_and_use_datasource_variable():
     places = [panel["gridPos"] for panel in panels]
     cells = [cell for p in places for cell in product(range(p["x"], p["x"] + p["w"]), range(p["y"], p["y"] + p["h"]))]
     assert len(cells) == len(set(cells))
-    assert max(x for x, _ in cells) == 23
+    assert max(x for x, _ in cells) == 23  # The Grafana grid has 24 columns.
     assert {panel["datasource"]["uid"] for panel in panels if panel["type"] != "row"} == {"${datasource}"}
 
 

@@ -1,4 +1,7 @@
-"""Each machine event is counted exactly once in the metrics. These tests use virtual time."""
+"""Each machine event is counted exactly once in the metrics. These tests use virtual time.
+
+`metrics[name]` maps the label values of each series, joined by spaces, to its value. The machine is named "m".
+"""
 
 import pytest
 from virtual.metrics import MetricsProbe
@@ -15,16 +18,16 @@ def power_job_counts(metrics):
 
 def start_blocked_drain(cluster):
     """Start a drain that a PodDisruptionBudget blocks."""
-    claim = cluster.ready()
-    cluster.pod("app")
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cluster.create_pdb("keep", {"app": "app"})
     cluster.delete_claim(claim)
     cluster.run(20)
 
 
 def test_startup_and_shutdown_are_counted_once_by_leader_only(cluster, metrics):
-    standby = MetricsProbe(cluster, leads=False)
-    claim = cluster.ready()
+    standby = MetricsProbe(cluster, is_leader=False)
+    claim = cluster.claim_and_wait_until_ready()
     cluster.run(400)
     status = cluster.refetch(claim).status
     assert metrics["slot_phase"] == {"pool m ready": 1}
@@ -51,9 +54,9 @@ def test_startup_and_shutdown_are_counted_once_by_leader_only(cluster, metrics):
 
 @pytest.mark.slow
 def test_failed_boot_gauge_grows_until_a_boot_succeeds(cluster, metrics):
-    cluster.script("on", "m", sends=0, code=1)
+    cluster.set_power_script("on", "m", commands_sent=0, code=1)
     for _ in range(2):
-        claim = cluster.claim()
+        claim = cluster.create_claim()
         cluster.until("failed", lambda claim=claim: cluster.phase(claim) == "failed")
         cluster.run(400)
     assert metrics["slot_failed_boot_attempts"] == {"pool m": 2}
@@ -62,21 +65,21 @@ def test_failed_boot_gauge_grows_until_a_boot_succeeds(cluster, metrics):
     assert metrics["drains_total"] == metrics["boot_duration_seconds_count"] == {}
 
     cluster.scripts.scripts.clear()
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
     assert metrics["slot_failed_boot_attempts"] == {}
     assert metrics["boot_attempts_total"] == {"pool failed": 2, "pool ready": 1}
 
 
 def test_hanging_job_counts_as_timeout(cluster, metrics):
-    cluster.script("on", "m", sends=0, hangs=True)
-    cluster.claim()
+    cluster.set_power_script("on", "m", commands_sent=0, hangs=True)
+    cluster.create_claim()
     cluster.until("counted", lambda: power_job_counts(metrics), step=10)
     assert power_job_counts(metrics)["pool startup timeout"] == 1
 
 
 def test_job_deleted_while_running_counts_as_deleted(cluster, metrics):
-    cluster.script("on", "m", sends=0, hangs=True)
-    cluster.claim()
+    cluster.set_power_script("on", "m", commands_sent=0, hangs=True)
+    cluster.create_claim()
     cluster.run(10)
     (job,) = (job for job in cluster.jobs() if not job.finished)
     cluster.client.delete(Job, job.name, job.namespace)
@@ -88,7 +91,7 @@ def test_job_never_unsuspended_counts_as_withdrawn_not_failed(cluster, metrics):
     cluster.intercept_requests(
         lambda method, target: (500, b"{}") if method == "PATCH" and "/jobs/" in target else None
     )
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(10)
     cluster.delete_claim(claim)
     cluster.until("counted", lambda: power_job_counts(metrics), within=300)
@@ -97,7 +100,7 @@ def test_job_never_unsuspended_counts_as_withdrawn_not_failed(cluster, metrics):
 
 
 def test_cancelled_startup_counts_as_interrupted(cluster, metrics):
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.until("released", lambda: cluster.refetch(claim).status.power_requested_at)
     cluster.delete_claim(claim)
     cluster.until("off", lambda: is_off_and_idle(cluster), step=10)
@@ -106,7 +109,7 @@ def test_cancelled_startup_counts_as_interrupted(cluster, metrics):
 
 
 def test_timed_out_drain_counts_once_despite_repeated_shutdown_failures(cluster, metrics):
-    cluster.script("off", "m", sends=0, code=1)
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
     start_blocked_drain(cluster)
     cluster.until("parked", lambda: "pool m NeedsHuman" in metrics["slot_condition"], step=10)
     assert metrics["drains_total"] == {"pool timeout": 1}
@@ -124,7 +127,7 @@ def test_drain_counts_as_aborted_when_machine_is_claimed_again(cluster, metrics)
 
 
 def test_series_start_at_zero_and_are_removed_with_pool_and_slot(cluster, metrics):
-    cluster.group("new")
+    cluster.apply_group("new")
     cluster.run(5)
     labels = {"group": "new", "phase": "failed", "reason": "MachineGone"}
     assert metrics.registry.get_sample_value("homelab_autoscaler_claims_ended_total", labels) == 0

@@ -34,8 +34,8 @@ UNKNOWN_GROUP_ALERT = 'ALERTS{alertname="HomelabAutoscalerUnknownGroup",slot="ra
 
 
 def fetch(port, path):
-    with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=60) as answer:
-        return answer.read().decode()
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=60) as response:
+        return response.read().decode()
 
 
 @dataclass(frozen=True)
@@ -47,16 +47,18 @@ class DemoRun:
     standby: int
     began: float
 
-    def ask(self, what, **query):
-        return json.loads(fetch(self.prometheus, f"/api/v1/{what}?{urllib.parse.urlencode(query)}"))["data"]
+    def get(self, endpoint, **query):
+        return json.loads(fetch(self.prometheus, f"/api/v1/{endpoint}?{urllib.parse.urlencode(query)}"))["data"]
 
     def now(self, expression):
-        return [float(series["value"][1]) for series in self.ask("query", query=expression)["result"]]
+        """Return the current values of a PromQL expression."""
+        return [float(series["value"][1]) for series in self.get("query", query=expression)["result"]]
 
     def ever(self, expression):
+        """Return all finite values that a PromQL expression has had since the demo started."""
         # A range ends at its last whole step. Add one step to include the latest sample.
         span = {"start": self.began, "end": time.time() + STEP, "step": STEP}
-        found = self.ask("query_range", query=expression, **span)["result"]
+        found = self.get("query_range", query=expression, **span)["result"]
         return {number for series in found for _, value in series["values"] if math.isfinite(number := float(value))}
 
 
@@ -103,29 +105,30 @@ def start_standby(directory, kubeconfig, port):
 def demo(tmp_path_factory):
     """A finished demo run. A slot without a pool is then added to trigger an alert."""
     directory = tmp_path_factory.mktemp("day")
-    day = DemoRun(free_port(), free_port(), free_port(), time.time())
+    run = DemoRun(free_port(), free_port(), free_port(), time.time())
     with contextlib.ExitStack() as stack:
-        stack.callback(start_prometheus(directory, day).stop)
-        flags = ["--keep", f"--data-dir={directory / 'demo'}", f"--metrics-address=127.0.0.1:{day.leader}"]
+        stack.callback(start_prometheus(directory, run).stop)
+        flags = ["--keep", f"--data-dir={directory / 'demo'}", f"--metrics-address=127.0.0.1:{run.leader}"]
         output = subprocess.run([*COMMAND, "demo", *flags], stdout=subprocess.PIPE, text=True, check=True).stdout
         for pid in reversed(re.search(r"^  kill ([\d ]+)$", output, re.MULTILINE)[1].split()):
             stack.callback(os.kill, int(pid), signal.SIGTERM)
         endpoints = json.loads((directory / "demo/sandbox.json").read_text())
-        stack.callback(start_standby(directory, endpoints["kubeconfig"], day.standby).stop)
+        stack.callback(start_standby(directory, endpoints["kubeconfig"], run.standby).stop)
         stray = pool.slot(9, endpoints["bmc"])
         stray["metadata"]["labels"] = {}
         with connected(endpoints["kubeconfig"]) as (client, _, _):
             client.create_json(Node, stray, pool.NAMESPACE)
-        eventually(lambda: day.now(UNKNOWN_GROUP_ALERT), 120, what="the alert of the stray slot")
+        eventually(lambda: run.now(UNKNOWN_GROUP_ALERT), 120, what="the alert of the stray slot")
         known = 'informer_store_objects{pod="standby",resource="nodes",group!=""} == 4'
-        eventually(lambda: day.now(known), 120, what="the standby's caches")
-        yield day
+        eventually(lambda: run.now(known), 120, what="the standby's caches")
+        yield run
 
 
 def test_every_dashboard_query_returns_data(demo):
     assert [title for title, _, expression in panel_queries() if not demo.ever(expression)] == []
     offered = {
-        label: demo.ask(f"label/{label}/values", **{"match[]": of}) for label, of in variable_selectors().items()
+        label: demo.get(f"label/{label}/values", **{"match[]": selector})
+        for label, selector in variable_selectors().items()
     }
     assert offered == {"job": ["manager"], "group": [pool.GROUP]}
 
@@ -142,12 +145,14 @@ def test_dashboard_values_match_demo(demo):
 
 def test_standby_exports_only_zeros_for_pool_metrics(demo):
     families = text_string_to_metric_families(fetch(demo.standby, "/metrics"))
-    ours = [s for family in families for s in family.samples if s.name.startswith("homelab") and "group" in s.labels]
-    assert {(sample.value, sample.labels.get("slot")) for sample in ours} == {(0, None)}
+    pool_samples = [
+        s for family in families for s in family.samples if s.name.startswith("homelab") and "group" in s.labels
+    ]
+    assert {(sample.value, sample.labels.get("slot")) for sample in pool_samples} == {(0, None)}
 
 
 def test_all_rules_evaluate_and_slot_without_pool_has_pending_alert(demo):
-    rules = [rule for group in demo.ask("rules")["groups"] for rule in group["rules"]]
+    rules = [rule for group in demo.get("rules")["groups"] for rule in group["rules"]]
     assert {rule["name"]: rule["health"] for rule in rules} == {rule["alert"]: "ok" for rule in ALERTS.values()}
     assert not demo.ever('ALERTS{alertstate="firing"}')
     assert demo.ever(UNKNOWN_GROUP_ALERT)

@@ -117,7 +117,7 @@ class MemoryStore:
         """Apply a merge patch. The status is patched like any other field."""
         if not isinstance(patch, MergePatch):
             raise TypeError(f"this store applies merge patches, not {type(patch).__name__}")
-        with self._inject_fault("patch", kind, subresource or ""), self._lock:
+        with self._inject_fault("patch", kind), self._lock:
             body = self._find(kind, name, namespace)
             required = patch.body.get("metadata", {}).get("resourceVersion")
             if required is not None and required != body["metadata"]["resourceVersion"]:
@@ -190,7 +190,7 @@ class MemoryStore:
                 if stored is kind
             ]
 
-    def _inject_fault(self, verb: str, kind: type[KubeObject], _subresource: str = "") -> _FaultScope:
+    def _inject_fault(self, verb: str, kind: type[KubeObject]) -> _FaultScope:
         for fault in self.faults:
             if fault.times > 0 and fault.verb in {"", verb} and fault.kind in {None, kind}:
                 fault.times -= 1
@@ -235,8 +235,8 @@ class _FaultScope:
         if self._fault.error is not None and not self._fault.committed:
             raise self._fault.error
 
-    def __exit__(self, kind: object, _error: object, _trace: object) -> None:
-        if kind is None and self._fault is not None and self._fault.error is not None and self._fault.committed:
+    def __exit__(self, error_type: object, _error: object, _trace: object) -> None:
+        if error_type is None and self._fault is not None and self._fault.error is not None and self._fault.committed:
             raise self._fault.error
 
 

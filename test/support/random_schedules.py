@@ -14,6 +14,7 @@ import tzdata
 from homelab_api.fivespot.v1alpha1 import Schedule
 from homelab_autoscaler import zones
 
+MINUTES_PER_DAY = 24 * 60
 DAYS = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
 SEED = os.environ.get("SCHEDULE_SEED", "1")
 WHOLE = bool(os.environ.get("SCHEDULE_WHOLE"))
@@ -97,8 +98,8 @@ def random_schedule(rng, zone, near):
         return rng.choice(
             [
                 minute,
-                rng.randrange(1440),
-                (minute + rng.choice([-60, -30, 30, 60, rng.randint(-180, 180)])) % 1440,
+                rng.randrange(MINUTES_PER_DAY),
+                (minute + rng.choice([-60, -30, 30, 60, rng.randint(-180, 180)])) % MINUTES_PER_DAY,
             ]
         )
 
@@ -106,7 +107,7 @@ def random_schedule(rng, zone, near):
     for _ in range(rng.choice([0, 0, 1, 1, 2, 3])):
         start, end = edge(), edge()
         if end == 0 and rng.random() < 0.5:
-            end = 1440
+            end = MINUTES_PER_DAY
         if start != end:
             windows.append((_random_subset(rng, 7), start, end))
     closed = tuple(
@@ -129,7 +130,8 @@ def _random_subset(rng, size):
 
 def _format_ranges(rng, numbers, size, format_value):
     if len(numbers) == size:
-        runs = [(first := rng.randrange(size), (first - 1) % size)]
+        first = rng.randrange(size)
+        runs = [(first, (first - 1) % size)]
     else:
         starts = sorted(number for number in numbers if (number - 1) % size not in numbers)
         runs = [(start, _end_of_run(start, numbers, size)) for start in starts]
@@ -141,7 +143,9 @@ def _format_ranges(rng, numbers, size, format_value):
         else:
             parts += [format_value((first + step) % size) for step in range((last - first) % size + 1)]
     rng.shuffle(parts)
-    return parts if rng.random() < 0.5 else [rng.choice([",", ", "]).join(parts)] if parts else []
+    if rng.random() < 0.5 or not parts:
+        return parts
+    return [rng.choice([",", ", "]).join(parts)]
 
 
 def _end_of_run(start, numbers, size):
@@ -185,15 +189,15 @@ def distinct_zones():
     return tuple(name_by_data.values())
 
 
-def zone_transitions(zone, first, last, look_every=timedelta(days=1)):
+def zone_transitions(zone, first, last, sample_interval=timedelta(days=1)):
     """Yield the offset changes of a zone between `first` and `last`, to the minute.
 
-    Two changes that are less than `look_every` apart may be missed.
+    Two changes that are less than `sample_interval` apart may be missed.
     """
     zone_info = zones.load_zone(zone)
     at, before = first, first.astimezone(zone_info).utcoffset()
     while at < last:
-        later = at + look_every
+        later = at + sample_interval
         after = later.astimezone(zone_info).utcoffset()
         if after != before:
             for step in (timedelta(hours=1), timedelta(minutes=1)):

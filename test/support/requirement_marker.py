@@ -14,6 +14,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 _TABLE = re.compile(r"^\| ID \|.*\n\|[-:| ]+\n((?:\|.*\n?)+)", re.MULTILINE)
+"""A Markdown table whose first column is `ID`. The group contains its rows."""
 _FILES = pytest.StashKey[set[Path]]()
 
 
@@ -87,6 +88,9 @@ def pytest_collection_modifyitems(config, items):
         selected, deselected = [], []
         for item in items:
             ids = {requirement_id for mark in item.iter_markers("requirement") for requirement_id in mark.args}
-            (selected if ids & requested else deselected).append(item)
+            if ids & requested:
+                selected.append(item)
+            else:
+                deselected.append(item)
         config.hook.pytest_deselected(items=deselected)
         items[:] = selected

@@ -42,7 +42,7 @@ def hours_ago(now, hours):
 
 def slot_status(now, sessions, phase, watts):
     """Return the status of a slot that was on during the given sessions."""
-    transitions = [(23.99, "off", "")]
+    transitions = [(23.99, "off", "")]  # (hours ago, new phase, reason)
     for start, end in sessions:
         transitions.append((start, "booting", "StartupJobCreated"))
         if end or phase != "booting":
@@ -56,10 +56,8 @@ def slot_status(now, sessions, phase, watts):
         {"at": hours_ago(now, at), "from": previous_phases[n], "to": to, "reason": reason}
         for n, (at, to, reason) in enumerate(transitions)
     ]
-    on_seconds, today = (
-        int(sum(start - end for start, end in sessions if end) * 3600),
-        now.astimezone(ZoneInfo(ZONE)).date(),
-    )
+    on_seconds = int(sum(start - end for start, end in sessions if end) * 3600)
+    today = now.astimezone(ZoneInfo(ZONE)).date()
     day = {
         "onSeconds": on_seconds,
         "joules": on_seconds * watts,
@@ -147,7 +145,7 @@ class SampleHomelab:
         finally:
             self.remove("Node", "visitor")
 
-    def trouble(self, slot, message, kind="NeedsHuman"):
+    def set_problem_condition(self, slot, message, kind="NeedsHuman"):
         """Set a condition that reports a problem on a slot."""
         condition = {
             "type": kind,
@@ -190,17 +188,15 @@ class SampleHomelab:
             "name": "power",
             "state": {"terminated": {"exitCode": 0, "message": "on: the BMC shows it on\nmore"}},
         }
-        status, labels = (
-            {"phase": "Succeeded", "containerStatuses": [container_status]},
-            {"controller-uid": job["metadata"]["uid"]},
-        )
+        status = {"phase": "Succeeded", "containerStatuses": [container_status]}
+        labels = {"controller-uid": job["metadata"]["uid"]}
         self.put("Pod", "power", status, version="v1", labels=labels, spec=pod)
         for number in range(7):
             self.put("Pod", f"work-{number}", version="v1", spec=pod | {"nodeName": f"rack-{1 + number % 2}"})
 
     def _create_unavailable_machines(self):
         self.report("Node", "rack-5", {"lastClaim": {"phase": "failed", "attempt": 3, "streakAt": self.ago(0.1)}})
-        self.trouble("rack-5", "3 boots in a row failed", "Exhausted")
+        self.set_problem_condition("rack-5", "3 boots in a row failed", "Exhausted")
         reclaim_spec = {
             "slotRef": {"name": "desk-2"},
             "reason": "steam runs",

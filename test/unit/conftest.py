@@ -93,7 +93,7 @@ def _claim(
     phase=None,
     reason=None,
     committed=None,
-    marked=False,
+    deleting=False,
     created=NOON,
     version="",
     annotations=None,
@@ -111,7 +111,7 @@ def _claim(
         "finalizers": [names.FINALIZER_MACHINE] if committed else [],
         "annotations": annotations or {},
     }
-    if marked:
+    if deleting:
         metadata["deletionTimestamp"] = created
     body = {
         "metadata": metadata,

@@ -74,7 +74,9 @@ def row(page, name):
 
 @pytest.mark.parametrize(("name", "path"), [("pool", "/"), ("machine", f"{MACHINE}/rack-1")])
 def test_pages_fit_and_are_accessible_in_both_themes_at_all_widths(window, origin, name, path):
-    page, backgrounds, font_sizes = open_tab(window, origin + path), set(), {}
+    page = open_tab(window, origin + path)
+    backgrounds = set()
+    font_sizes = {}
     for theme, width in (("light", 1360), ("dark", 1360), ("light", 360), ("dark", 2560)):
         page.emulate_media(color_scheme=theme)
         page.set_viewport_size({"width": width, "height": 900})
@@ -132,14 +134,14 @@ def test_tabs_share_one_stream_and_a_hidden_tab_hands_it_over(window, origin, ho
     row(pool, "rack-2").get_by_role("link").focus()
     with homelab.temporary_slot() as slot:
         expect(row(pool, slot)).to_be_visible()
-        homelab.trouble(slot, "the first word")
+        homelab.set_problem_condition(slot, "the first word")
         expect(row(pool, slot)).to_contain_text("the first word")
         expect(machine.locator(".lead")).to_contain_text("the first word")
         assert pool.evaluate("document.activeElement.textContent") == "rack-2"
         assert [stream.frame.page for stream in streams] == [pool]
         with pool.expect_event("requestfailed", lambda sent: sent == streams[0]):
             pool.evaluate(HIDE, True)
-        homelab.trouble(slot, "the second word")
+        homelab.set_problem_condition(slot, "the second word")
         expect(machine.locator(".lead")).to_contain_text("the second word")
         expect(row(pool, slot)).to_contain_text("the first word")
         pool.evaluate(HIDE, False)
@@ -161,7 +163,7 @@ def test_html_in_object_fields_is_rendered_as_text(window, origin, homelab, requ
         homelab.report(
             "Node", slot, {"recentTransitions": [{"at": homelab.ago(1), "to": "off", "reason": INJECTION_PAYLOAD}]}
         )
-        homelab.trouble(slot, INJECTION_PAYLOAD)
+        homelab.set_problem_condition(slot, INJECTION_PAYLOAD)
         homelab.event("hostile", "Group", INJECTION_PAYLOAD, "<b>", INJECTION_PAYLOAD)
         request.addfinalizer(lambda: homelab.remove("Event", "hostile", "v1"))
         assert_rendered_as_text("#refusals", "#events")
@@ -177,7 +179,7 @@ def test_html_in_object_fields_is_rendered_as_text(window, origin, homelab, requ
 def test_page_polls_when_streams_are_full_and_warns_when_the_server_is_down(window, homelab):
     window.clock.install()
     with serve_web_ui(homelab.plane.kubeconfig) as origin, contextlib.ExitStack() as others:
-        for _ in range(32):
+        for _ in range(32):  # The server's limit on open streams.
             others.enter_context(open_url(f"{origin}/dashboard/stream"))
         page = open_tab(window, origin, "reloads every 15 s")
         with homelab.temporary_slot() as slot:

@@ -40,7 +40,9 @@ def kubeconfig_for_slots_only(homelab, user, *verbs):
     role, subject = ({"apiGroup": rbac, "kind": kind, "name": user} for kind in ("Role", "User"))
     homelab.put("RoleBinding", user, version=f"{rbac}/v1", roleRef=role, subjects=[subject])
     user_api = homelab.plane.api(user)
-    homelab.plane.eventually(lambda: user_api.request("GET", homelab.path("Node")).status == 200, "the role counts")
+    homelab.plane.eventually(
+        lambda: user_api.request("GET", homelab.path("Node")).status == 200, "the role is in effect"
+    )
     return homelab.plane.kubeconfig_of(user, namespace="homelab")
 
 
@@ -85,10 +87,8 @@ def test_documented_home_assistant_and_homepage_snippets_find_their_values(origi
 
     for sensor in rest["sensor"]:
         assert float(value(sensor["value_template"], response)) > 0
-        assert [value(sensor["availability"], data) for data in (response, dict.fromkeys(response))] == [
-            "True",
-            "False",
-        ]
+        assert value(sensor["availability"], response) == "True"
+        assert value(sensor["availability"], dict.fromkeys(response)) == "False"  # All values are null.
         assert (sensor["state_class"] == "total_increasing") == ("energyKWhTotal" in sensor["value_template"])
     widget = homepage[0]["Homelab"][0]["Machines"]["widget"]
     response = read_url(origin + urlsplit(widget["url"]).path)
@@ -134,9 +134,11 @@ def test_change_streams_one_row_and_update_thread_runs_only_with_clients(homelab
             rows = []
             # At the start of a minute all rows are rendered, so try several times.
             for word in ("first word", "second word", "third word"):
-                homelab.trouble(slot, word)
+                homelab.set_problem_condition(slot, word)
                 (received,) = {next(line for line in stream if word.encode() in line) for stream in (one, other)}
-                rows.append([key for key in json.loads(received[6:])["parts"] if key.startswith("row/")])
+                rows.append(
+                    [key for key in json.loads(received.removeprefix(b"data: "))["parts"] if key.startswith("row/")]
+                )
             assert ["row/homelab/visitor"] in rows
             assert len(running()) == 1
         homelab.plane.eventually(lambda: not running(), "the thread ends")
@@ -146,7 +148,8 @@ def test_change_streams_one_row_and_update_thread_runs_only_with_clients(homelab
 def test_copyable_commands_include_the_kubeconfig_and_context(homelab, tmp_path):
     config = yaml.safe_load(Path(homelab.plane.kubeconfig).read_text("utf-8"))
     config["contexts"].append(config["contexts"][0] | {"name": "it's $(mine)"})
-    (file := tmp_path / "other cluster").write_text(yaml.safe_dump(config))
+    file = tmp_path / "other cluster"
+    file.write_text(yaml.safe_dump(config))
     flags = ["-n", "homelab", f"--kubeconfig={file}", "--context=it's $(mine)"]
     with ChildProcesses(tmp_path) as children:
         dashboard = children.start("desk", ["dashboard", "--address=127.0.0.1:0", *flags])

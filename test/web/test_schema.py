@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from homelab_autoscaler.web.responses import schema
+from homelab_autoscaler.web.api import schema
 
 GENERATOR = runpy.run_path(str(Path(__file__).parents[2] / "hack" / "generate_page_schema.py"))
 COMMITTED = json.loads(GENERATOR["FILE"].read_text())

@@ -5,7 +5,7 @@ from harness.builders import NOW, Builders, timestamp_at
 
 from homelab_autoscaler.settings import Settings
 from homelab_autoscaler.views.history import phase_timeline, phase_transitions, recent_boots
-from homelab_autoscaler.web.timeline import paths
+from homelab_autoscaler.web.rendering import timeline_paths
 
 
 def slot(*rows, created=100, **status):
@@ -17,7 +17,7 @@ def slot(*rows, created=100, **status):
 
 
 @pytest.mark.parametrize(
-    ("of", "begins"),
+    ("machine", "first_phase_and_hours_ago"),
     [
         pytest.param(slot(), [], id="never seen"),
         pytest.param(slot((2, None, "ready")), [("ready", 2)], id="first seen"),
@@ -28,15 +28,19 @@ def slot(*rows, created=100, **status):
         pytest.param(slot(phase="ready", lastTransitionTime=timestamp_at(-200_000)), [("ready", 24)], id="on for days"),
     ],
 )
-def test_timeline_starts_where_the_slot_history_starts(of, begins):
+def test_timeline_starts_where_the_slot_history_starts(machine, first_phase_and_hours_ago):
     assert [
-        (span.phase, (NOW - span.start).total_seconds() / 3600) for span in phase_timeline(of, NOW, Settings())[:1]
-    ] == begins
+        (span.phase, (NOW - span.start).total_seconds() / 3600) for span in phase_timeline(machine, NOW, Settings())[:1]
+    ] == first_phase_and_hours_ago
 
 
 def test_each_phase_is_one_path_and_short_phases_have_a_minimum_width():
+    """The SVG has one unit per minute of the last 24 hours. A phase without duration is drawn 6 units wide."""
     spans = phase_timeline(slot((12, None, "off"), (6, "off", "booting"), (6, "booting", "off")), NOW, Settings())
-    assert paths(spans, NOW) == [("off", "M720 0h360v1H720zM1080 0h360v1H1080z"), ("booting", "M1080 0h6v1H1080z")]
+    assert timeline_paths(spans, NOW) == [
+        ("off", "M720 0h360v1H720zM1080 0h360v1H1080z"),
+        ("booting", "M1080 0h6v1H1080z"),
+    ]
 
 
 def test_boot_history_includes_failed_boots_but_not_cordons():

@@ -7,6 +7,7 @@ fields that the model does not know.
 from homelab_api.core.batch import Job, JobCondition, JobSpec, JobStatus
 from homelab_api.core.config_map import ConfigMap
 from homelab_api.core.coordination import Lease, LeaseSpec
+from homelab_api.core.namespace import Namespace
 from homelab_api.core.node import CoreNode, NodeCondition, NodeInfo, NodeSpec, NodeStatus, Taint
 from homelab_api.core.pod import Pod, PodSpec, PodStatus
 from homelab_api.core.secret import Secret
@@ -21,6 +22,7 @@ __all__ = [
     "JobStatus",
     "Lease",
     "LeaseSpec",
+    "Namespace",
     "NodeCondition",
     "NodeInfo",
     "NodeSpec",

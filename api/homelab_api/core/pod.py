@@ -55,12 +55,13 @@ class ContainerStatus(KubeModel):
 
     @property
     def terminated(self) -> tuple[int, str] | None:
-        """The exit code and termination message, or None if the container has not terminated."""
+        """The exit code (-1 if missing) and termination message, or None if the container has not terminated."""
         entry = self.state.get("terminated")
         if not entry:
             return None
         code = entry.get("exitCode")
-        return (code if isinstance(code, int) else -1), str(entry.get("message") or "")
+        exit_code = code if isinstance(code, int) else -1
+        return exit_code, str(entry.get("message") or "")
 
     @property
     def termination_reason(self) -> str:

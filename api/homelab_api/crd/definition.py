@@ -36,7 +36,9 @@ class PrinterColumn:
             "jsonPath": self.path,
             "description": self.description,
         }
-        return body | ({"priority": self.priority} if self.priority else {})
+        if self.priority:
+            body["priority"] = self.priority
+        return body
 
 
 @dataclass(frozen=True, slots=True)

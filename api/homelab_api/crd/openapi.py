@@ -76,6 +76,7 @@ def _own_field_descriptions(model: type[BaseModel]) -> dict[str, str]:
     assert isinstance(body, ast.ClassDef)
     for statement, following in zip(body.body, body.body[1:], strict=False):
         match statement, following:
+            # A field `name: type`, followed by a string.
             case ast.AnnAssign(target=ast.Name(id=name)), ast.Expr(value=ast.Constant(value=str(text))):
                 descriptions[name] = inspect.cleandoc(text)
     return descriptions
@@ -132,10 +133,11 @@ def _value_schema(path: str, annotation: Any, markers: list[Any], *, defaults: b
     source = next((marker for marker in markers if isinstance(marker, SchemaFrom)), None)
     if any(isinstance(marker, AnyObject) for marker in markers):
         return {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
-    schema = _type_schema(path, _resolve_model(source.model) if source else annotation, defaults=defaults)
+    schema_type = _resolve_model(source.model) if source else annotation
+    schema = _type_schema(path, schema_type, defaults=defaults)
     if source and not source.described:
         schema["properties"] = {name: _without_description(field) for name, field in schema["properties"].items()}
-    nested = schema.pop("x-kubernetes-validations", [])
+    rules_of_type = schema.pop("x-kubernetes-validations", [])
     for marker in markers:
         match marker:
             case Bounds():
@@ -151,7 +153,7 @@ def _value_schema(path: str, annotation: Any, markers: list[Any], *, defaults: b
                 schema["x-kubernetes-list-type"] = marker.kind
                 if marker.keys:
                     schema["x-kubernetes-list-map-keys"] = list(marker.keys)
-    return schema | _validations([marker for marker in markers if isinstance(marker, CelRule)], nested)
+    return schema | _validations([marker for marker in markers if isinstance(marker, CelRule)], rules_of_type)
 
 
 def _resolve_model(model: type | str) -> type:
@@ -178,11 +180,12 @@ def _unwrap(annotation: Any, markers: list[Any]) -> tuple[Any, list[Any]]:
 
 
 def _type_schema(path: str, annotation: Any, *, defaults: bool) -> JsonObject:  # noqa: PLR0911 - one branch per type
-    origin, arguments = get_origin(annotation), get_args(annotation)
+    origin = get_origin(annotation)
+    arguments = get_args(annotation)
     if origin is list:
-        return {"type": "array", "items": _value_schema(f"{path}[]", arguments[0], [], defaults=defaults)}
+        return {"type": "array", "items": _value_schema(f"{path}[]", arguments[0], markers=[], defaults=defaults)}
     if origin is dict and arguments[1] is not Any:
-        values = _value_schema(f"{path}[]", arguments[1], [], defaults=defaults)
+        values = _value_schema(f"{path}[]", arguments[1], markers=[], defaults=defaults)
         return {"type": "object", "additionalProperties": values}
     if annotation is bool:
         return {"type": "boolean"}
@@ -223,7 +226,8 @@ def _default_keyword(field: FieldInfo) -> JsonObject:
     value = field.get_default(call_default_factory=True)
     if field.is_required() or value is None:
         return {}
-    if value in ("", 0, False, [], {}) and not any(isinstance(marker, ExplicitDefault) for marker in field.metadata):
+    is_zero_value = value in ("", 0, False, [], {})
+    if is_zero_value and not any(isinstance(marker, ExplicitDefault) for marker in field.metadata):
         return {}
     return {"default": _to_json_value(value)}
 

@@ -189,7 +189,8 @@ class EnergyTotals(NamedTuple):
     def to_energy_day(self, date: str) -> EnergyDay:
         """Return these totals as the `EnergyDay` for a date, omitting optional values that are 0."""
         values = {name: value for name, value in self._asdict().items() if value or name in {"on_seconds", "joules"}}
-        return EnergyDay(date=date, measured=0 < self.joules == self.measured_joules, **values)
+        fully_measured = self.joules > 0 and self.measured_joules == self.joules
+        return EnergyDay(date=date, measured=fully_measured, **values)
 
 
 @dataclass(frozen=True, slots=True)
@@ -214,7 +215,7 @@ class PackedEnergy:
         return self._head
 
     def days(self) -> dict[str, list[int]]:
-        """Return the days by date, each as the fields of a `Tally`."""
+        """Return the days by date, each as the fields of `EnergyTotals`."""
         days: dict[str, list[int]] = json.loads(self._days)
         return days
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from enum import StrEnum
 
-from homelab_api.polarity import ConditionType, Polarity
+from homelab_api.conditions import ConditionType, Polarity
 
 
 class ClaimPhase(StrEnum):

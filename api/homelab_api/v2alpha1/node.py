@@ -10,6 +10,7 @@ from typing import Annotated, ClassVar
 from pydantic import Field
 
 from homelab_api import names
+from homelab_api.driver_catalog import TWO_WAY_DRIVERS
 from homelab_api.meta import Conditions, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import Bounds, CelRule, DnsLabel, DnsSubdomain, Labels, ListType, Quantities, Rate, SchemaFrom
@@ -17,7 +18,7 @@ from homelab_api.v2alpha1.energy import ClaimEnergy, EnergyRecord, SlotEnergy
 from homelab_api.v2alpha1.enums import Call, ClaimPhase, PowerState, Reason, SlotPhase
 from homelab_api.v2alpha1.group import Group, Taints
 from homelab_api.v2alpha1.pod import MinimalPodSpec
-from homelab_api.v2alpha1.power import DEFAULT_TIMEOUT, DRIVER_JOB_TTL, TWO_WAY_DRIVERS, Sleep, SlotPower
+from homelab_api.v2alpha1.power import DEFAULT_TIMEOUT, DRIVER_JOB_TTL, Sleep, SlotPower
 
 Name = Annotated[str, Bounds(max_length=253)]
 

@@ -141,7 +141,8 @@ class NodeClaim(TolerantObject):
         """
         replaced: dict[str, object] = {}
         if "call" in spec and spec["call"] not in tuple(Call):
-            replaced["spec.call"], spec["call"] = spec["call"], Call.MANUAL
+            replaced["spec.call"] = spec["call"]
+            spec["call"] = Call.MANUAL
         if status.get("phase") not in (None, *ClaimPhase):
             replaced["status.phase"] = status["phase"]
             status["phase"] = ClaimPhase.FAILED if status.get("finishedAt") else ClaimPhase.READY
@@ -176,6 +177,11 @@ class NodeClaim(TolerantObject):
     def committed(self) -> bool:
         """Whether the claim has the machine finalizer, which means that power-on may have been requested."""
         return names.FINALIZER_MACHINE in self.metadata.finalizers
+
+    @property
+    def holds_machine(self) -> bool:
+        """Whether the claim is responsible for its machine: it is active, or its machine may still be on."""
+        return self.active or self.committed
 
     def condition(self, condition_type: str) -> Condition | None:
         """Return the condition of the given type, or None."""

@@ -102,17 +102,18 @@ class Toleration(KubeModel):
     """How long a NoExecute taint is tolerated."""
 
 
-_DEVICE = "key.contains('/') && !key.contains('kubernetes.io/')"
-_HUGEPAGES = "key.matches('^hugepages-[1-9][0-9]{0,5}[KMG]i$')"
+# CEL fragments for the rules below. `key` is a resource name, such as `cpu`, `hugepages-2Mi` or `example.com/gpu`.
+_IS_DEVICE = "key.contains('/') && !key.contains('kubernetes.io/')"
+_IS_HUGEPAGES = "key.matches('^hugepages-[1-9][0-9]{0,5}[KMG]i$')"
 _VALID_NAME = (
-    f"key in ['cpu', 'memory', 'ephemeral-storage'] || {_HUGEPAGES} || "
+    f"key in ['cpu', 'memory', 'ephemeral-storage'] || {_IS_HUGEPAGES} || "
     "(key.matches('^[^/]{1,244}/') && !key.startsWith('requests.') && !key.startsWith('hugepages-'))"
 )
 _IS_INTEGER = "matches('^[+]?([0-9]{1,15}|[0-9]{1,6}([kMG]|[KMG]i)|[0-9]{1,12}000m)$')"
-_WHOLE_UNIT = f"!({_DEVICE}) || self[key].{_IS_INTEGER}"
-_PAGE_SIZE = "quantity(key.substring(10))"
+_WHOLE_UNIT = f"!({_IS_DEVICE}) || self[key].{_IS_INTEGER}"
+_PAGE_SIZE = "quantity(key.substring(10))"  # The part after "hugepages-".
 _WHOLE_PAGE = (
-    f"!{_HUGEPAGES} || !isQuantity(self[key]) || (quantity(self[key]).isInteger() && "
+    f"!{_IS_HUGEPAGES} || !isQuantity(self[key]) || (quantity(self[key]).isInteger() && "
     f"quantity(self[key]).asInteger() % {_PAGE_SIZE}.asInteger() == 0)"
 )
 
@@ -148,16 +149,21 @@ ContainerQuantities = Annotated[
 
 _HAS_REQUESTS_AND_LIMITS = "has(self.requests) && has(self.limits)"
 _COMPARABLE = "isQuantity(self.requests[key]) && isQuantity(self.limits[key])"
-_IN_LIMIT = (
+_WITHIN_LIMIT = (
     f"!(key in self.limits) || !({_COMPARABLE}) || "
     "quantity(self.requests[key]).compareTo(quantity(self.limits[key])) <= 0"
 )
-_NO_OVERCOMMIT = f"({_DEVICE}) || key.startsWith('hugepages-')"
-_AT_LIMIT = (
+# Devices and huge pages cannot be overcommitted, so their request must equal their limit.
+_NO_OVERCOMMIT = f"({_IS_DEVICE}) || key.startsWith('hugepages-')"
+_EQUALS_LIMIT = (
     f"!({_NO_OVERCOMMIT}) || (has(self.limits) && key in self.limits && (!({_COMPARABLE}) || "
     "quantity(self.requests[key]).compareTo(quantity(self.limits[key])) == 0))"
 )
-_NAMES = "(has(self.limits) ? self.limits.map(key, key) : []) + (has(self.requests) ? self.requests.map(key, key) : [])"
+_KEY_ABOVE_LIMIT = _bad_key(_WITHIN_LIMIT, "self.requests")
+_KEY_WITHOUT_EQUAL_LIMIT = _bad_key(_EQUALS_LIMIT, "self.requests")
+_RESOURCE_NAMES = (
+    "(has(self.limits) ? self.limits.map(key, key) : []) + (has(self.requests) ? self.requests.map(key, key) : [])"
+)
 
 
 class ResourceRequirements(KubeModel):
@@ -165,24 +171,25 @@ class ResourceRequirements(KubeModel):
 
     rules: ClassVar[tuple[CelRule, ...]] = (
         CelRule(
-            f"!({_HAS_REQUESTS_AND_LIMITS}) || self.requests.all(key, {_IN_LIMIT})",
+            f"!({_HAS_REQUESTS_AND_LIMITS}) || self.requests.all(key, {_WITHIN_LIMIT})",
             "a request is above its limit: lower the request or raise the limit",
-            f"{_bad_key(_IN_LIMIT, 'self.requests')} + ' \"' + self.requests[{_bad_key(_IN_LIMIT, 'self.requests')}] + "
-            f"'\" is above its limit \"' + self.limits[{_bad_key(_IN_LIMIT, 'self.requests')}] + '\": lower the "
+            f"{_KEY_ABOVE_LIMIT} + ' \"' + self.requests[{_KEY_ABOVE_LIMIT}] + "
+            f"'\" is above its limit \"' + self.limits[{_KEY_ABOVE_LIMIT}] + '\": lower the "
             "request or raise the limit'",
             field_path=".requests",
         ),
         CelRule(
-            f"!has(self.requests) || self.requests.all(key, {_AT_LIMIT})",
+            f"!has(self.requests) || self.requests.all(key, {_EQUALS_LIMIT})",
             "devices and huge pages are not shared: set the limit to what is requested",
-            f"{_bad_key(_AT_LIMIT, 'self.requests')} + ' \"' + self.requests[{_bad_key(_AT_LIMIT, 'self.requests')}] + "
+            f"{_KEY_WITHOUT_EQUAL_LIMIT} + ' \"' + self.requests[{_KEY_WITHOUT_EQUAL_LIMIT}] + "
             "'\" has no equal limit: devices and huge pages are not shared, set the limit to what is requested'",
             field_path=".requests",
         ),
         CelRule(
-            f"({_NAMES}).all(key, !key.startsWith('hugepages-')) || ({_NAMES}).exists(key, key in ['cpu', 'memory'])",
+            f"({_RESOURCE_NAMES}).all(key, !key.startsWith('hugepages-')) || "
+            f"({_RESOURCE_NAMES}).exists(key, key in ['cpu', 'memory'])",
             "huge pages alone are refused: request cpu or memory beside them",
-            f"({_NAMES}).filter(key, key.startsWith('hugepages-'))[0] + ' stands alone: request cpu or memory "
+            f"({_RESOURCE_NAMES}).filter(key, key.startsWith('hugepages-'))[0] + ' stands alone: request cpu or memory "
             "beside it'",
         ),
     )
@@ -204,7 +211,7 @@ _UNIQUE_MOUNT_PATH = "self.exists_one(other, other.mountPath == one.mountPath)"
 _MAX_TOTAL_SIZE = 262144
 _TOTAL_SIZE = " + ".join(
     [
-        *(f"(has(self.{words}) ? self.{words}.map(word, word.size()).sum() : 0)" for words in ("command", "args")),
+        *(f"(has(self.{field}) ? self.{field}.map(word, word.size()).sum() : 0)" for field in ("command", "args")),
         "(has(self.env) ? self.env.map(entry, has(entry.value) ? entry.value.size() : 0).sum() : 0)",
     ]
 )

@@ -1,7 +1,8 @@
 """SlotPower: the `spec.power` field of a slot, which selects built-in power drivers.
 
 Driver settings stay plain JSON here, because the manager only copies them from the slot to the Job. Their models are in
-`homelab_api.drivers`. See docs/design/power-drivers.md.
+`homelab_api.drivers`, and `homelab_api.driver_catalog` declares what each driver can do. See
+docs/design/power-drivers.md.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from typing import Annotated, ClassVar, Final
 from pydantic import Field
 from pydantic.alias_generators import to_snake
 
+from homelab_api.driver_catalog import DRIVERS, RELAY_DRIVERS, SHUTDOWN_DRIVERS, STARTUP_DRIVERS, TWO_WAY_DRIVERS
 from homelab_api.meta import JsonObject, KubeModel
 from homelab_api.schema import Bounds, CelRule, Labels, ListType, SchemaFrom
 from homelab_api.v2alpha1.pod import ContainerSpec, Toleration
@@ -21,14 +23,6 @@ DEFAULT_TIMEOUT: Final = 300
 """Default timeout of a driver's Job in seconds. A custom pod spec has the same default."""
 DRIVER_JOB_TTL: Final = 600
 """Seconds for which a driver's finished Job is kept. A custom pod spec has the same default."""
-
-STARTUP_DRIVERS: Final = ("wakeOnLan", "ssh", "ipmi", "redfish", "plug", "mqtt", "proxmox", "snmp")
-"""Field names of the drivers that can power a machine on."""
-SHUTDOWN_DRIVERS: Final = ("ssh", "ipmi", "redfish", "plug", "mqtt", "proxmox", "talos", "snmp")
-"""Field names of the drivers that can power a machine off."""
-TWO_WAY_DRIVERS: Final = ("ipmi", "redfish", "proxmox")
-"""Field names of the drivers that can be set directly in `spec.power` to handle both directions."""
-_RELAY_DRIVERS: Final = ("plug", "mqtt", "snmp")
 
 
 def _driver(name: str) -> SchemaFrom:
@@ -50,14 +44,16 @@ def _exactly_one(names: tuple[str, ...]) -> CelRule:
     return CelRule(f"{_count_set(names)} == 1", f"name exactly one of {', '.join(names)}")
 
 
-_HAS_HARD = "has(self.{0}) && has(self.{0}.hardAfterSeconds)"
-_TIMEOUT = f"(has(self.timeoutSeconds) ? self.timeoutSeconds : {DEFAULT_TIMEOUT})"
+def _has_hard_after_seconds(path: str) -> str:
+    return f"has({path}) && has({path}.hardAfterSeconds)"
 
 
-def _force_off_timeout_rule(names: tuple[str, ...]) -> CelRule:
+def _force_off_timeout_rule() -> CelRule:
     """Return a rule that requires the Job to outlast `hardAfterSeconds` by at least 60 seconds."""
+    timeout = f"(has(self.timeoutSeconds) ? self.timeoutSeconds : {DEFAULT_TIMEOUT})"
+    paths = [f"self.{name}" for name in TWO_WAY_DRIVERS]
     too_late = " || ".join(
-        f"({_HAS_HARD.format(name)} && self.{name}.hardAfterSeconds + 60 > {_TIMEOUT})" for name in names
+        f"({_has_hard_after_seconds(path)} && {path}.hardAfterSeconds + 60 > {timeout})" for path in paths
     )
     return CelRule(
         f"!({too_late})",
@@ -66,29 +62,25 @@ def _force_off_timeout_rule(names: tuple[str, ...]) -> CelRule:
     )
 
 
-def _relay_rules(names: tuple[str, ...], *, only_step: bool) -> tuple[CelRule, ...]:
-    """Return rules that prevent a relay from accidentally removing power from a running system.
+def _sets_cut_running(name: str) -> str:
+    return f"has(self.{name}.cutRunning) && self.{name}.cutRunning"
 
-    A relay that is the only step needs `cutRunning`. In a sequence, it needs `idleBelowWatts` or `cutRunning`.
-    """
-    cut_running = "has(self.{0}.cutRunning) && self.{0}.cutRunning"
-    if only_step:
-        return tuple(
-            CelRule(
-                f"!has(self.{name}) || ({cut_running.format(name)})",
-                f"{name} alone cuts the machine while it runs: put it last in a sequence after ssh, or say "
-                "cutRunning: true",
-                field_path=f".{name}",
-            )
-            for name in names
-        )
-    return tuple(
-        CelRule(
-            f"!has(self.{name}) || has(self.{name}.idleBelowWatts) || ({cut_running.format(name)})",
-            f"{name} needs idleBelowWatts, to cut only a machine that has gone, or cutRunning: true",
-            field_path=f".{name}",
-        )
-        for name in names
+
+def _relay_alone_rule(name: str) -> CelRule:
+    """Require `cutRunning` if the relay is the only shutdown step, because it removes power from a running system."""
+    return CelRule(
+        f"!has(self.{name}) || ({_sets_cut_running(name)})",
+        f"{name} alone cuts the machine while it runs: put it last in a sequence after ssh, or say cutRunning: true",
+        field_path=f".{name}",
+    )
+
+
+def _relay_in_sequence_rule(name: str) -> CelRule:
+    """Require a relay in a sequence to wait until the machine has shut down, unless it sets `cutRunning`."""
+    return CelRule(
+        f"!has(self.{name}) || has(self.{name}.idleBelowWatts) || ({_sets_cut_running(name)})",
+        f"{name} needs idleBelowWatts, to cut only a machine that has gone, or cutRunning: true",
+        field_path=f".{name}",
     )
 
 
@@ -147,7 +139,7 @@ class PowerStep(KubeModel):
 
     rules: ClassVar[tuple[CelRule, ...]] = (
         _exactly_one(SHUTDOWN_DRIVERS),
-        *_relay_rules(_RELAY_DRIVERS, only_step=False),
+        *(_relay_in_sequence_rule(name) for name in RELAY_DRIVERS),
     )
 
     ssh: Annotated[JsonObject | None, _repeated_driver("Ssh")] = None
@@ -175,8 +167,8 @@ class PowerOff(Placement):
 
     rules: ClassVar[tuple[CelRule, ...]] = (
         _exactly_one((*SHUTDOWN_DRIVERS, "sequence")),
-        _force_off_timeout_rule(TWO_WAY_DRIVERS),
-        *_relay_rules(_RELAY_DRIVERS, only_step=True),
+        _force_off_timeout_rule(),
+        *(_relay_alone_rule(name) for name in RELAY_DRIVERS),
     )
 
     ssh: Annotated[JsonObject | None, _repeated_driver("Ssh")] = None
@@ -210,13 +202,16 @@ class Sleep(StrEnum):
     """The Node object is kept."""
 
 
-def _forces_off(path: str, relays: tuple[str, ...] = _RELAY_DRIVERS) -> str:
-    """Return a CEL expression that is true if a driver under `path` can force power off."""
-    hard = [f"has({path}.{name}) && has({path}.{name}.hardAfterSeconds)" for name in TWO_WAY_DRIVERS]
-    return " || ".join([*(f"has({path}.{name})" for name in relays), *(f"({check})" for check in hard)])
+def _forces_off(path: str, relays: tuple[str, ...] = RELAY_DRIVERS) -> str:
+    """Return a CEL expression that is true if `path` has one of the relays or a driver with `hardAfterSeconds`."""
+    checks = [f"has({path}.{name})" for name in relays]
+    checks += [f"({_has_hard_after_seconds(f'{path}.{name}')})" for name in TWO_WAY_DRIVERS]
+    return " || ".join(checks)
 
 
-_DRIVER_FIELDS: Final = tuple({to_snake(name) for name in (*STARTUP_DRIVERS, *SHUTDOWN_DRIVERS)})
+_SEQUENCE_FORCES_OFF = f"has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, {_forces_off('one')})"
+_SHUTDOWN_FORCES_OFF = f"has(self.shutdown) && ({_forces_off('self.shutdown')} || ({_SEQUENCE_FORCES_OFF}))"
+_DRIVER_FIELDS: Final = tuple(to_snake(name) for name in DRIVERS)
 
 
 def _has_driver(model: KubeModel) -> bool:
@@ -233,11 +228,9 @@ class SlotPower(KubeModel):
             f"{', '.join(TWO_WAY_DRIVERS)} switch on and off: leave startup and shutdown out, or put the driver into "
             "them",
         ),
-        _force_off_timeout_rule(TWO_WAY_DRIVERS),
+        _force_off_timeout_rule(),
         CelRule(
-            f"!has(self.sleep) || !({_forces_off('self', ())} || (has(self.shutdown) && "
-            f"({_forces_off('self.shutdown')} || (has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, "
-            f"{_forces_off('one')})))))",
+            f"!has(self.sleep) || !({_forces_off('self', relays=())} || ({_SHUTDOWN_FORCES_OFF}))",
             "a machine that sleeps would lose what it has in memory: leave sleep out, or plugs and hardAfterSeconds",
             field_path=".sleep",
         ),
@@ -272,4 +265,6 @@ class SlotPower(KubeModel):
 
     def timeout_for(self, operation: Placement | None) -> int:
         """Return the operation's timeout in seconds. If `operation` is None, return that of the top-level driver."""
-        return operation.timeout_seconds if operation is not None else self.timeout_seconds or DEFAULT_TIMEOUT
+        if operation is not None:
+            return operation.timeout_seconds
+        return self.timeout_seconds or DEFAULT_TIMEOUT

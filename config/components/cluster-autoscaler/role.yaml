@@ -1,4 +1,4 @@
-# Generated from homelab_autoscaler/install/autoscaler.py by hack/generate_rbac.py. Do not edit.
+# Generated from homelab_autoscaler/install/roles.py by hack/generate_rbac.py. Do not edit.
 # That file explains the design.
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -26,6 +26,7 @@ _DESCRIPTION: Final = (
     "a process."
 )
 _DEFAULT_NAMESPACE: Final = "homelab-autoscaler-agent"
+_MAX_COMMAND_LINE_LENGTH: Final = 100
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -60,7 +61,8 @@ def _run_agent(options: argparse.Namespace) -> int:
         return _usage_error(str(error))
     if not machine_id:
         return _usage_error(f"{options.machine_id_path} is empty: the machine cannot be told from others")
-    namespace = options.namespace or (None if options.kubeconfig else server.namespace) or _DEFAULT_NAMESPACE
+    pod_namespace = None if options.kubeconfig else server.namespace
+    namespace = options.namespace or pod_namespace or _DEFAULT_NAMESPACE
     agent = Agent(
         server,
         AgentOptions(
@@ -153,7 +155,7 @@ def _stop_on_signals(stop: Callable[[], None]) -> None:
 
 def _describe_process(process: Process) -> str:
     command_line = process.cmdline.decode(errors="replace")
-    return f"{process.comm.decode(errors='replace')} (pid {process.pid}: {command_line[:100]})"
+    return f"{process.comm.decode(errors='replace')} (pid {process.pid}: {command_line[:_MAX_COMMAND_LINE_LENGTH]})"
 
 
 def _print_line(text: str) -> None:

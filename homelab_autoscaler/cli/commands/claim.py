@@ -15,7 +15,7 @@ from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.commands.freeze import frozen_pool_warning
-from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected, find_slot
+from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, connected, find_slot
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.lookup import check_schedule_window, unreconciled_slots_warning
 from homelab_autoscaler.cli.output.times import format_time_span
@@ -53,9 +53,9 @@ def claim(
         str | None,
         typer.Option(metavar="TIME", help="The same, until then, like 18:00 by your clocks, or an RFC 3339 instant."),
     ] = None,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
-    namespace: Namespace = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
 ) -> None:
     """Power on the machine of SLOT and keep it on until `unclaim`. Cluster Autoscaler does not remove it.
 
@@ -66,10 +66,11 @@ def claim(
         read_at = clock.monotonic()
         slot_object = find_slot(client, slot, pools_namespace)
         expires_at = _parse_expiry(length, until, clock.now())
-        existing = _find_manual_claim(client, slot_object) if expires_at is not None else None
-        if existing is not None and expires_at is not None:
-            _update_expiry(client, existing, expires_at, clock.now())
-            return
+        if expires_at is not None:
+            existing = _find_manual_claim(client, slot_object)
+            if existing is not None:
+                _update_expiry(client, existing, expires_at, clock.now())
+                return
         request = ClaimRequest(
             MANUAL,
             expires_at=expires_at,
@@ -83,19 +84,17 @@ def claim(
         except SlotUnavailableError as error:
             raise CommandError(str(error)) from error
         if created.spec.expires_at != expires_at:
+            # The API server dropped the field because its CRD is outdated. This claim would never expire.
             ClaimFactory(client, clock, read_settings({})).release(created, Reason.DELETED_BY_HAND)
             raise CommandError(
                 "this cluster does not know claims that end by themselves, and the claim was taken back: apply the "
                 "kinds of this version (homelab-autoscaler manifests crds), or claim without --for and --until"
             )
         now = clock.now()
-        warning_text = unreconciled_slots_warning(client, [slot_object], pools_namespace) or frozen_pool_warning(
-            client, slot_object, now
-        )
-    deadline = f", to be ready by {created.spec.deadline_at:%H:%M:%S} UTC" if created.spec.deadline_at else ""
-    typer.echo(
-        f'nodeclaim "{created.name}" created{deadline}{f"; {_describe_expiry(expires_at, now)}" if expires_at else ""}'
-    )
+        warning_text = unreconciled_slots_warning(client, [slot_object], pools_namespace)
+        if not warning_text:
+            warning_text = frozen_pool_warning(client, slot_object, now)
+    typer.echo(_describe_created(created, expires_at, now))
     if warning_text:
         typer.echo(f"warning: {warning_text}", err=True)
 
@@ -108,13 +107,24 @@ def _parse_expiry(length: str | None, until: str | None, now: datetime) -> datet
     """
     if length is not None and until is not None:
         raise UsageError("--for and --until do not go together: give one of them")
+    if until is not None:
+        return parse_future_time("--until", until, now, _MAX_CLAIM_DURATION)
     if length is None:
-        return parse_future_time("--until", until, now, _MAX_CLAIM_DURATION) if until is not None else None
+        return None
     try:
-        parse_duration(length)
+        parse_duration(length)  # Unlike `--until`, this flag accepts only a duration.
     except ValueError as error:
         raise UsageError(f"--for: {error}") from error
     return parse_future_time("--for", length, now, _MAX_CLAIM_DURATION)
+
+
+def _describe_created(created: NodeClaim, expires_at: datetime | None, now: datetime) -> str:
+    message = f'nodeclaim "{created.name}" created'
+    if created.spec.deadline_at:
+        message += f", to be ready by {created.spec.deadline_at:%H:%M:%S} UTC"
+    if expires_at:
+        message += f"; {_describe_expiry(expires_at, now)}"
+    return message
 
 
 def _describe_expiry(expires_at: datetime, now: datetime) -> str:
@@ -147,7 +157,7 @@ def _outside_window_annotations(closure: ClosedSchedule | None, *, force: bool) 
     """Return the annotations that a claim needs while the slot's schedule window is closed.
 
     Raises:
-        CommandError: The kill switch is on, or the window is closed and `force` is not set.
+        CommandError: The schedule's `spec.killSwitch` is on, or the window is closed and `force` is not set.
     """
     if closure is None:
         return {}
@@ -171,9 +181,9 @@ app = single_command_app(claim)
 def unclaim(
     name: Annotated[str, typer.Argument(metavar="SLOT|CLAIM", help="Name of a slot, or of a claim.")],
     *,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
-    namespace: Namespace = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
 ) -> None:
     """Release a slot's active claim. The machine is drained and powered off, and the claim becomes `completed`."""
     with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):

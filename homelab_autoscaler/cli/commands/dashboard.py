@@ -9,7 +9,7 @@ from typing import Annotated, Final
 import typer
 
 from homelab_autoscaler.cli.app import single_command_app
-from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected
+from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, connected
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.logs import LogFormat, LogLevel, configure_logs
 from homelab_autoscaler.cli.manager.web import DEFAULT_ADDRESS_HELP, bind_web_ui
@@ -27,9 +27,9 @@ _CACHE_SYNC_TIMEOUT: Final = 120.0
 
 def dashboard(
     *,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
-    namespace: Namespace = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
     address: Annotated[
         str | None, typer.Option(help="Where to listen; loopback only.", show_default=DEFAULT_ADDRESS_HELP)
     ] = None,
@@ -40,7 +40,8 @@ def dashboard(
     omit.
     """
     configure_logs(LogLevel.WARNING, LogFormat.AUTO)
-    settings, stop = read_settings({}), StopSignal()
+    settings = read_settings({})
+    stop = StopSignal()
     if address:
         check_free("--address", address)
     with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):
@@ -71,8 +72,12 @@ def _cluster_flags(kubeconfig: str | None, context: str | None) -> tuple[str, ..
 
     Without them, a copied command would act on the machine with the same name in the default cluster.
     """
-    given = {"--kubeconfig": kubeconfig and Path(kubeconfig).expanduser().absolute(), "--context": context}
-    return tuple(f"{flag}={value}" for flag, value in given.items() if value)
+    flags = []
+    if kubeconfig:
+        flags.append(f"--kubeconfig={Path(kubeconfig).expanduser().absolute()}")
+    if context:
+        flags.append(f"--context={context}")
+    return tuple(flags)
 
 
 app = single_command_app(dashboard)

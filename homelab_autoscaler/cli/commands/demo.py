@@ -1,4 +1,8 @@
-"""The `demo` command, which runs the operator against simulated machines."""
+"""The `demo` command, which runs the operator against simulated machines.
+
+There are three scenarios: autoscaling (the default), `--schedule` and `--reclaim`. They are defined in the
+`homelab_simulation` package.
+"""
 
 from __future__ import annotations
 
@@ -35,9 +39,10 @@ def demo(
     time_factor: Annotated[
         float, typer.Option(min=1, max=200, help="Divide every wait of the model and of the simulation by this.")
     ] = DEFAULT_TIME_FACTOR,
-    real_time: Annotated[bool, typer.Option("--real-time", help="With the true waits: six minutes or seven.")] = (
-        False
-    ),
+    real_time: Annotated[
+        bool,
+        typer.Option("--real-time", help="With the true waits: six minutes or seven."),
+    ] = False,
     kills: Annotated[
         int, typer.Option(min=0, max=100, help="Kill the manager outright this often during the day (SIGKILL).")
     ] = 0,
@@ -60,31 +65,36 @@ def demo(
 
     Exit codes: 0 if the demo ran as expected, 1 with a message if a step timed out, 130 after Ctrl-C.
     """
-    factor = 1.0 if real_time else time_factor
-    if schedule and reclaim:
-        raise UsageError("--schedule and --reclaim do not go together: each has a story of its own")
-    if (schedule or reclaim) and machines is not None:
-        raise UsageError(
-            f"--{'schedule' if schedule else 'reclaim'} and --machines do not go together: its story has one machine"
-        )
-    if reclaim and kills:
-        raise UsageError("--reclaim and --kills do not go together: its story takes the time of each step")
+    _reject_conflicting_flags(schedule=schedule, reclaim=reclaim, machines=machines, kills=kills)
     if metrics_address:
         check_free("--metrics-address", metrics_address)
-    common_options = {"time_factor": factor, "kills": kills, "seed": seed, "metrics_address": metrics_address}
-    if schedule or reclaim:
+    if real_time:
+        time_factor = 1.0
+    common_options = {"time_factor": time_factor, "kills": kills, "seed": seed, "metrics_address": metrics_address}
+    # The simulation is an optional package, so its modules are imported by name.
+    if schedule:
         options = import_simulation("demo.scenarios.base").ScenarioOptions(**common_options)
-        scenario = (
-            import_simulation("demo.scenarios.schedule").ScheduleScenario
-            if schedule
-            else import_simulation("demo.scenarios.reclaim").ReclaimScenario
-        )
-        scenario_factory = partial(scenario, options)
+        scenario_class = import_simulation("demo.scenarios.schedule").ScheduleScenario
+    elif reclaim:
+        options = import_simulation("demo.scenarios.base").ScenarioOptions(**common_options)
+        scenario_class = import_simulation("demo.scenarios.reclaim").ReclaimScenario
     else:
         autoscaling = import_simulation("demo.scenarios.autoscaling")
         options = autoscaling.AutoscalingOptions(machines=machines or DEFAULT_MACHINES, **common_options)
-        scenario_factory = partial(autoscaling.AutoscalingScenario, options)
-    import_simulation("demo.runner").run_demo(scenario_factory, time_factor=factor, keep=keep, data_dir=data_dir)
+        scenario_class = autoscaling.AutoscalingScenario
+    runner = import_simulation("demo.runner")
+    runner.run_demo(partial(scenario_class, options), time_factor=time_factor, keep=keep, data_dir=data_dir)
+
+
+def _reject_conflicting_flags(*, schedule: bool, reclaim: bool, machines: int | None, kills: int) -> None:
+    """Raise UsageError if a flag does not apply to the selected scenario."""
+    if schedule and reclaim:
+        raise UsageError("--schedule and --reclaim do not go together: each has a story of its own")
+    if (schedule or reclaim) and machines is not None:
+        scenario_flag = "--schedule" if schedule else "--reclaim"
+        raise UsageError(f"{scenario_flag} and --machines do not go together: its story has one machine")
+    if reclaim and kills:
+        raise UsageError("--reclaim and --kills do not go together: its story takes the time of each step")
 
 
 app = single_command_app(demo)

@@ -13,7 +13,13 @@ from rich.table import Table
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.app import single_command_app
-from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected, parse_autoscaler_flag
+from homelab_autoscaler.cli.connection import (
+    ContextOption,
+    KubeconfigOption,
+    NamespaceOption,
+    connected,
+    parse_autoscaler_flag,
+)
 from homelab_autoscaler.cli.errors import CommandError, ExitCode
 from homelab_autoscaler.cli.power_probe import probe_devices
 from homelab_autoscaler.doctor import autoscaler, cluster, devices, pool
@@ -68,9 +74,9 @@ def doctor(
         bool, typer.Option("--learn-mac", help="Find the network card of each running machine that a packet wakes.")
     ] = False,
     own_namespace: Annotated[str, typer.Option(help="The manager's namespace.")] = names.DEFAULT_NAMESPACE,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
-    namespace: Namespace = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
 ) -> None:
     """Check for problems that would prevent powering machines on or off, and suggest fixes.
 
@@ -88,10 +94,10 @@ def doctor(
             findings = run_checks(replace(state, unanswered=unanswered))
             if learn_mac:
                 wake_on_lan_slots = [slot for slot in state.slots if uses_wake_on_lan(slot)]
-                findings += devices.check_mac_addresses(
-                    wake_on_lan_slots, probe_devices(client, clock, wake_on_lan_slots, _PROBE_TIMEOUT, MAC_PROBE_PREFIX)
-                )
+                probe_results = probe_devices(client, clock, wake_on_lan_slots, _PROBE_TIMEOUT, MAC_PROBE_PREFIX)
+                findings += devices.check_mac_addresses(wake_on_lan_slots, probe_results)
     except CommandError as error:
+        # Exit code 1 is reserved for problems that the checks found.
         raise CommandError(str(error), ExitCode.USAGE) from error
     if as_json:
         typer.echo(json.dumps([asdict(finding) for finding in findings], indent=2))
@@ -115,11 +121,8 @@ def run_checks(state: DoctorState) -> list[Finding]:
 def _print_findings(findings: Iterable[Finding]) -> None:
     table = Table.grid(padding=(0, 2))
     for finding in findings:
-        table.add_row(
-            _RESULT_LABELS[finding.verdict],
-            finding.check,
-            f"{finding.about}: {finding.text}" if finding.about else finding.text,
-        )
+        text = f"{finding.about}: {finding.text}" if finding.about else finding.text
+        table.add_row(_RESULT_LABELS[finding.verdict], finding.check, text)
     Console(highlight=False).print(table)
 
 

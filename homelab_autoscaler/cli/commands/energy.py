@@ -14,7 +14,7 @@ from rich.console import Console
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.cli.app import single_command_app
-from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected, find_slot
+from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, connected, find_slot
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.output.energy_table import claims_table, periods_table
 from homelab_autoscaler.views.energy import EnergyPeriod, EnergySummary
@@ -41,9 +41,9 @@ class EnergyBreakdown(StrEnum):
 def energy(
     slot: Annotated[str | None, typer.Argument(help="Only this machine, and its claims.")] = None,
     *,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
-    namespace: Namespace = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
     group: Annotated[str | None, typer.Option("--group", "-g", help="Only this pool.")] = None,
     by: Annotated[
         EnergyBreakdown | None, typer.Option(help="Only machines, pools or claims; by default all three.")
@@ -68,31 +68,40 @@ def energy(
         report = EnergySummary.build(selected_slots, groups, claims, clock.now(), periods)
     for warning in report.warnings:
         typer.echo(f"warning: {warning}", err=True)
-    breakdowns = [by] if by else [kind for kind in EnergyBreakdown if not (slot and kind is EnergyBreakdown.GROUP)]
+    breakdowns = _select_breakdowns(by, single_machine=bool(slot))
     if as_json:
         typer.echo(json.dumps(_report_json(report, breakdowns), indent=2))
     elif not selected_slots:
-        typer.echo(f"no slots in {f'pool {group}' if group else f'namespace {pools_namespace}'}")
+        scope = f"pool {group}" if group else f"namespace {pools_namespace}"
+        typer.echo(f"no slots in {scope}")
     else:
         tables = {
             EnergyBreakdown.MACHINE: periods_table("MACHINE", report.machines),
             EnergyBreakdown.GROUP: periods_table("GROUP", report.groups),
             EnergyBreakdown.CLAIM: claims_table(report.claims),
         }
-        Console().print(*(tables[kind] for kind in breakdowns))
+        Console().print(*(tables[breakdown] for breakdown in breakdowns))
+
+
+def _select_breakdowns(by: EnergyBreakdown | None, *, single_machine: bool) -> list[EnergyBreakdown]:
+    if by:
+        return [by]
+    if single_machine:
+        return [EnergyBreakdown.MACHINE, EnergyBreakdown.CLAIM]
+    return list(EnergyBreakdown)
 
 
 def _report_json(report: EnergySummary, breakdowns: list[EnergyBreakdown]) -> JsonObject:
     lists = {
-        EnergyBreakdown.MACHINE: [_usage_json(*item) for item in report.machines.items()],
-        EnergyBreakdown.GROUP: [_usage_json(*item) for item in report.groups.items()],
+        EnergyBreakdown.MACHINE: [_usage_json(name, usage) for name, usage in report.machines.items()],
+        EnergyBreakdown.GROUP: [_usage_json(name, usage) for name, usage in report.groups.items()],
         EnergyBreakdown.CLAIM: [
             {"name": row.name, "machine": row.slot, "phase": row.phase, **_figures_json(row.figures)}
             for row in report.claims
         ],
     }
     at = format_time(report.at.replace(microsecond=0))
-    return {"apiVersion": "v1", "at": at, **{f"{kind}s": lists[kind] for kind in breakdowns}}
+    return {"apiVersion": "v1", "at": at, **{f"{breakdown}s": lists[breakdown] for breakdown in breakdowns}}
 
 
 def _usage_json(name: str, usage: EnergyUsage) -> JsonObject:

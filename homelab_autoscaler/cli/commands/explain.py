@@ -13,7 +13,7 @@ from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.app import single_command_app
-from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected
+from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, connected
 from homelab_autoscaler.cli.lookup import (
     MACHINE_ARGUMENT_HELP,
     find_slot_or_scheduled_machine,
@@ -23,7 +23,7 @@ from homelab_autoscaler.cli.lookup import (
 from homelab_autoscaler.cli.output.status_table import format_age
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
-from homelab_autoscaler.lifecycle.node.identity import MachineIdentifier
+from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
 from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -42,9 +42,9 @@ if TYPE_CHECKING:
 def explain(
     slot: Annotated[str, typer.Argument(help=MACHINE_ARGUMENT_HELP)],
     *,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
-    namespace: Namespace = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
 ) -> None:
     """Show the state of SLOT, the decision table rule that applies, what is running, and what you can do.
 
@@ -59,13 +59,15 @@ def explain(
             return
         warning_text = unreconciled_slots_warning(client, [target], pools_namespace)
         heartbeat = HeartbeatTracker(client, clock, settings.lease_silence)
-        machines = MachineIdentifier.from_lists(client.list(Node, pools_namespace).items, client.list(CoreNode).items)
-        snapshot = UncachedSnapshotReader(client, heartbeat, clock, settings.off_settle, machines).read(
+        identifier = IdentityChecker.from_lists(client.list(Node, pools_namespace).items, client.list(CoreNode).items)
+        snapshot = UncachedSnapshotReader(client, heartbeat, clock, settings.off_settle, identifier).read(
             pools_namespace, target.name
         )
         schedules = list_slot_schedules(client, snapshot.slot) if snapshot is not None else []
-        windows, now = SlotSchedules(ScheduleStateCache()), clock.now()
-        schedule_text, closure = windows.describe(schedules, now), windows.closed_reason(schedules, now)
+        windows = SlotSchedules(ScheduleStateCache())
+        now = clock.now()
+        schedule_text = windows.describe(schedules, now)
+        closure = windows.closed_reason(schedules, now)
     if warning_text:
         typer.echo(f"warning: {warning_text}", err=True)
     if snapshot is not None:

@@ -11,7 +11,7 @@ from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.app import single_command_app
-from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected
+from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, connected
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.output.times import format_time_span
 from homelab_autoscaler.cli.time_flags import parse_future_time
@@ -35,9 +35,9 @@ def freeze(
         typer.Option(help="When it ends by itself: 18:00, 90m, or an RFC 3339 instant; at most 7 days ahead."),
     ],
     reason: Annotated[str, typer.Option(help="Why, for whoever looks.", show_default=False)] = "",
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
-    namespace: Namespace = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
 ) -> None:
     """Freeze POOL until the given time. No machine is powered on or off, drained or cordoned.
 
@@ -49,19 +49,20 @@ def freeze(
         now = clock.now()
         end = parse_future_time("--until", until, now, MAX_FREEZE_DURATION)
         for group in groups:
-            current = FreezeAnnotation.read(group)
-            already_frozen = current is not None and current.is_active(now)
-            since = (
-                current.since
-                if current is not None and already_frozen and current.since
-                else now.replace(microsecond=0)
-            )
-            _set_freeze_annotation(client, group, FreezeAnnotation(end, since, reason).serialize())
+            _set_freeze_annotation(client, group, FreezeAnnotation(end, _freeze_start(group, now), reason).serialize())
             span = f"until {end.astimezone():%a %d %b %H:%M %Z}, for {format_time_span(end - now)}"
             typer.echo(f'pool "{group.name}" is frozen {span}')
         running_jobs = _running_power_jobs(client, groups, pools_namespace)
     if running_jobs:
         typer.echo(f"released before, and still running: Job {', '.join(running_jobs)}", err=True)
+
+
+def _freeze_start(group: Group, now: datetime) -> datetime:
+    """Return the start time for a new freeze. A pool that is already frozen keeps its start time."""
+    current = FreezeAnnotation.read(group)
+    if current is not None and current.is_active(now) and current.since:
+        return current.since
+    return now.replace(microsecond=0)
 
 
 def find_pools(client: Client, name: str | None, namespace: str) -> list[Group]:
@@ -86,14 +87,13 @@ def find_pools(client: Client, name: str | None, namespace: str) -> list[Group]:
 def frozen_pool_warning(client: Client, slot: Node, now: datetime) -> str:
     """Return a warning for a user who claims a slot of a frozen pool, or "" if the pool is not frozen."""
     try:
-        active_freeze = find_active_freeze(client.get(Group, slot.group, slot.namespace) if slot.group else None, now)
+        group = client.get(Group, slot.group, slot.namespace) if slot.group else None
     except NotFoundError:
         return ""
-    return (
-        f"{active_freeze.message}; the claim waits, and has its whole time after that"
-        if active_freeze is not None
-        else ""
-    )
+    active_freeze = find_active_freeze(group, now)
+    if active_freeze is None:
+        return ""
+    return f"{active_freeze.message}; the claim waits, and has its whole time after that"
 
 
 def _set_freeze_annotation(client: Client, group: Group, value: str | None) -> None:
@@ -123,20 +123,26 @@ app = single_command_app(freeze)
 
 
 def thaw(
-    pool: PoolArgument = None, *, kubeconfig: Kubeconfig = None, context: Context = None, namespace: Namespace = None
+    pool: PoolArgument = None,
+    *,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
 ) -> None:
     """Unfreeze POOL now. Pending operations resume, and claims keep the time that they had left."""
     with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):
         for group in find_pools(client, pool, pools_namespace):
-            current, now = FreezeAnnotation.read(group), clock.now().replace(microsecond=0)
+            current = FreezeAnnotation.read(group)
+            now = clock.now().replace(microsecond=0)
             if current is None or not current.is_active(now):
                 typer.echo(f'pool "{group.name}" is not frozen')
                 continue
-            # Keep the annotation with its end time. An operator that was down during the freeze needs it to extend the
-            # claims' deadlines.
-            _set_freeze_annotation(
-                client, group, replace(current, until=now).serialize() if current.until is not None else None
-            )
+            if current.until is None:
+                _set_freeze_annotation(client, group, None)
+            else:
+                # Keep the annotation with its end time. An operator that was down during the freeze needs that time to
+                # extend the claims' deadlines.
+                _set_freeze_annotation(client, group, replace(current, until=now).serialize())
             typer.echo(f'pool "{group.name}" goes on')
 
 

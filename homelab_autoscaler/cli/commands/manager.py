@@ -248,7 +248,7 @@ def manager(
     ] = 1.0,
     log_level: Annotated[LogLevel, typer.Option(help="Least importance of log lines.")] = LogLevel.INFO,
     log_format: Annotated[LogFormat, typer.Option(help="auto: console on a terminal, else JSON.")] = LogFormat.AUTO,
-    **numbers: str | None,
+    **settings: str | None,
 ) -> None:
     """Run the operator until it receives SIGTERM.
 
@@ -300,7 +300,7 @@ def manager(
             time_factor=time_factor,
             observe=observe,
             notifications=NotificationFlags(notify_url, notify_url_file, notify_format),
-            settings=numbers,
+            settings=settings,
         )
     )
 

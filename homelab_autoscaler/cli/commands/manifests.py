@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import sys
-from contextlib import ExitStack
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 import yaml
@@ -15,10 +14,9 @@ from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.crd import definitions
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected
+from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, connected
 from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.install.agent import IMAGE, agent_objects
-from homelab_autoscaler.install.agent import agent_teardown_script as teardown_lines
+from homelab_autoscaler.install.agent import IMAGE, agent_objects, agent_teardown_script
 from homelab_autoscaler.install.migrate import OLD_VERSION, migrate_object
 from homelab_autoscaler.install.pool import DRIVER_TEMPLATES, generate_pool
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces, manager_roles, pool_roles
@@ -102,7 +100,7 @@ def teardown(
     ] = False,
 ) -> None:
     """Print a `sh` script that completely removes the agent from a cluster."""
-    for line in teardown_lines(with_requests=with_requests):
+    for line in agent_teardown_script(with_requests=with_requests):
         typer.echo(line)
 
 
@@ -114,9 +112,9 @@ def pool(
         str, typer.Option("--from-nodes", metavar="SELECTOR", help="Labels of the nodes, like rack=cellar.")
     ],
     driver: Annotated[str, typer.Option(help=f"How they are switched: {', '.join(DRIVER_TEMPLATES)}.")] = "redfish",
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
-    namespace: Namespace = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
 ) -> None:
     """Print a Group and slots for nodes that are already in the cluster. Running machines stay on.
 
@@ -171,17 +169,19 @@ def migrate(
 
 @app.command()
 def startup_taints(
-    files: FilesArgument = None, kubeconfig: Kubeconfig = None, context: Context = None, namespace: Namespace = None
+    files: FilesArgument = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
 ) -> None:
     """Print a `--startup-taint` flag for Cluster Autoscaler for each key in the Groups' `nodeReadinessTaints`.
 
     Without FILE, the Groups are read from the cluster.
     """
-    with ExitStack() as stack:
-        if files:
-            groups = list(_read_groups(files))
-        else:
-            client, pools_namespace, _ = stack.enter_context(connected(kubeconfig, context, namespace))
+    if files:
+        groups = list(_read_groups(files))
+    else:
+        with connected(kubeconfig, context, namespace) as (client, pools_namespace, _):
             groups = client.list(Group, pools_namespace).items
     if not groups:
         raise UsageError("there is no Group whose readiness taints could be told")
@@ -194,14 +194,16 @@ def startup_taints(
 
 def _read_groups(files: Iterable[str]) -> Iterator[Group]:
     for location, document in _read_documents(files):
-        if (document.get("apiVersion"), document.get("kind")) == (Group.resource.api_version, Group.resource.kind):
-            try:
-                yield Group.from_json(document)
-            except ValidationError as error:
-                problems = "; ".join(
-                    f"{'.'.join(map(str, detail['loc']))}: {detail['msg']}" for detail in error.errors()
-                )
-                raise UsageError(f"{location}: {problems}") from error
+        if document.get("apiVersion") != Group.resource.api_version or document.get("kind") != Group.resource.kind:
+            continue
+        try:
+            yield Group.from_json(document)
+        except ValidationError as error:
+            problems = []
+            for detail in error.errors():
+                field_path = ".".join(map(str, detail["loc"]))
+                problems.append(f"{field_path}: {detail['msg']}")
+            raise UsageError(f"{location}: {'; '.join(problems)}") from error
 
 
 def _read_documents(files: Iterable[str]) -> Iterator[tuple[str, JsonObject]]:
@@ -220,11 +222,18 @@ def _read_documents(files: Iterable[str]) -> Iterator[tuple[str, JsonObject]]:
             if document is None:
                 continue
             location = f"{file}, document {number}"
-            items = document.get("items") if isinstance(document, dict) and document.get("kind") == "List" else None
-            for item in [document] if items is None else items:
+            for item in _list_items(document):
                 if not isinstance(item, dict):
                     raise UsageError(f"{location} is no Kubernetes object: it has no fields")
                 yield location, item
+
+
+def _list_items(document: Any) -> Iterable[Any]:
+    """Return the items of a `kind: List` document. Any other document is its own only item."""
+    if isinstance(document, dict) and document.get("kind") == "List" and document.get("items") is not None:
+        items: Iterable[Any] = document["items"]
+        return items
+    return [document]
 
 
 class _NoAliasDumper(yaml.SafeDumper):

@@ -9,7 +9,7 @@ from typing import Annotated
 
 import typer
 
-from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace  # noqa: TC001 - needed by Typer
+from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption  # noqa: TC001 - needed by Typer
 from homelab_autoscaler.cli.errors import CommandError
 
 app = typer.Typer(no_args_is_help=True)
@@ -25,9 +25,9 @@ def status(
     slot: Annotated[str | None, typer.Argument(help="Name of the slot.", show_default="all, without asking")] = None,
     *,
     timeout: Annotated[float, typer.Option(help="Seconds to wait for the answer.")] = 90.0,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
-    namespace: Namespace = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
 ) -> None:
     """Query the power device of SLOT for the machine's power state.
 
@@ -35,7 +35,7 @@ def status(
     """
     from homelab_autoscaler.cli.power_probe import print_power_status  # noqa: PLC0415 - only this command needs it
 
-    print_power_status(slot, timeout, (kubeconfig, context, namespace))
+    print_power_status(slot, timeout, kubeconfig=kubeconfig, context=context, namespace=namespace)
 
 
 @app.command()
@@ -48,12 +48,12 @@ def hostkey(
     The key is not verified. Compare it with the key in /etc/ssh on the host.
     """
     try:
-        from homelab_autoscaler.power.host_key import host_key  # noqa: PLC0415 - optional dependency
+        from homelab_autoscaler.power.drivers.ssh import fetch_host_key  # noqa: PLC0415 - optional dependency
     except ModuleNotFoundError as error:
         raise CommandError(
             f"this command needs {error.name}, which is not installed: pip install 'homelab-autoscaler[ssh]'"
         ) from error
     try:
-        typer.echo(host_key(host, port))
+        typer.echo(fetch_host_key(host, port))
     except Exception as error:
         raise CommandError(f"no SSH server shows its key at {host}:{port} ({type(error).__name__}: {error})") from error

@@ -12,7 +12,7 @@ from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, Scheduled
 from homelab_api.meta import ObjectMeta
 from homelab_api.v2alpha1 import NodeReclaim, NodeReclaimSpec, ReclaimSource, SlotRef
 from homelab_autoscaler.cli.app import single_command_app
-from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected
+from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, connected
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.lookup import (
     MACHINE_ARGUMENT_HELP,
@@ -31,9 +31,9 @@ def reclaim(
     slot: Annotated[str, typer.Argument(help=MACHINE_ARGUMENT_HELP)],
     *,
     reason: Annotated[str, typer.Option("--reason", "-r", help="Why, for whoever wonders where the machine is.")] = "",
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
-    namespace: Namespace = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
 ) -> None:
     """Take the machine of SLOT out of its pool immediately, and leave it powered on.
 
@@ -79,7 +79,7 @@ def _reclaim_capi_machine(client: Client, machine: ScheduledMachine, reason: str
         names.ANNOTATION_RECLAIM_REQUESTED_AT: None,  # The operator records the time, using the API server's clock.
     }
     try:
-        # The machine belongs to another cluster, and a node in this cluster has the same name.
+        # If the UID differs, the machine belongs to another cluster, and a node in this cluster has the same name.
         if client.get(CoreNode, node.name).uid != node.uid:
             raise CommandError(not_in_cluster)
         client.patch(CoreNode, node.name, None, MergePatch({"metadata": {"annotations": node_annotations}}))
@@ -100,9 +100,9 @@ def return_machine(
     keep_disabled: Annotated[
         bool, typer.Option("--keep-disabled", help="Leave a schedule off that the reclaim switched off.")
     ] = False,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
-    namespace: Namespace = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
 ) -> None:
     """Return the reclaimed machine of SLOT to its pool.
 
@@ -112,29 +112,40 @@ def return_machine(
     with connected(kubeconfig, context, namespace) as (client, pools_namespace, _):
         target = find_slot_or_scheduled_machine(client, slot, pools_namespace)
         if isinstance(target, ScheduledMachine):
-            if keep_disabled:
-                raise CommandError(f'the schedule "{target.name}" is all that keeps its machine away: enable it')
-            if not _reenable_schedules(client, [target]):
-                raise CommandError(f'the schedule "{target.name}" was not switched off for its machine\'s owner')
-            typer.echo(f'scheduledmachine "{target.name}" is followed again: its machine rejoins with the next window')
-            return
-        try:
-            node_reclaim = client.get(NodeReclaim, target.name, pools_namespace)
-        except NotFoundError:
-            raise CommandError(
-                f'the machine of slot "{target.name}" is not with its owner: nothing is to be returned'
-            ) from None
-        reenabled = [] if keep_disabled else _reenable_schedules(client, list_slot_schedules(client, target))
-        client.delete(NodeReclaim, target.name, pools_namespace, uid=node_reclaim.uid)
+            typer.echo(_return_capi_machine(client, target, keep_disabled=keep_disabled))
+        else:
+            typer.echo(_return_slot(client, target, pools_namespace, keep_disabled=keep_disabled))
+
+
+def _return_slot(client: Client, slot: Node, namespace: str, *, keep_disabled: bool) -> str:
+    """Delete the slot's NodeReclaim and return the confirmation message."""
+    try:
+        node_reclaim = client.get(NodeReclaim, slot.name, namespace)
+    except NotFoundError:
+        raise CommandError(
+            f'the machine of slot "{slot.name}" is not with its owner: nothing is to be returned'
+        ) from None
+    reenabled = [] if keep_disabled else _reenable_schedules(client, list_slot_schedules(client, slot))
+    client.delete(NodeReclaim, slot.name, namespace, uid=node_reclaim.uid)
+    if not keep_disabled:
         # Repeat this step, because a reclaim that was still removing pods may have disabled the schedule again.
-        if not keep_disabled:
-            reenabled += [
-                name
-                for name in _reenable_schedules(client, list_slot_schedules(client, target))
-                if name not in reenabled
-            ]
-    schedule_note = f'; schedule "{", ".join(reenabled)}" is followed again' if reenabled else ""
-    typer.echo(f'nodereclaim "{target.name}" deleted: the machine rejoins{schedule_note}')
+        reenabled_again = _reenable_schedules(client, list_slot_schedules(client, slot))
+        reenabled += [name for name in reenabled_again if name not in reenabled]
+    message = f'nodereclaim "{slot.name}" deleted: the machine rejoins'
+    if reenabled:
+        schedule_names = ", ".join(reenabled)
+        message += f'; schedule "{schedule_names}" is followed again'
+    return message
+
+
+def _return_capi_machine(client: Client, machine: ScheduledMachine, *, keep_disabled: bool) -> str:
+    """Return a Cluster API machine to the cluster by enabling its schedule. The result is the confirmation message."""
+    if keep_disabled:
+        raise CommandError(f'the schedule "{machine.name}" is all that keeps its machine away: enable it')
+    reenabled = _reenable_schedules(client, [machine])
+    if not reenabled:
+        raise CommandError(f'the schedule "{machine.name}" was not switched off for its machine\'s owner')
+    return f'scheduledmachine "{machine.name}" is followed again: its machine rejoins with the next window'
 
 
 def _reenable_schedules(client: Client, machines: list[ScheduledMachine]) -> list[str]:

@@ -24,7 +24,7 @@ from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.sources import MANUAL, SOURCES
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.commands.claim import get_max_provision_time
-from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected, find_slot
+from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, connected, find_slot
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.lookup import check_schedule_window
 from homelab_autoscaler.cli.power_probe import probe_devices
@@ -41,7 +41,7 @@ from homelab_autoscaler.power.meter import MeterReading
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.slot.job_identity import job_slot_name
-from homelab_autoscaler.slot.power_cycle_test import MAX_POWER_CYCLE_TEST_DURATION, PowerCycleTestAnnotation
+from homelab_autoscaler.slot.power_cycle_annotation import MAX_POWER_CYCLE_TEST_DURATION, PowerCycleTestAnnotation
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 
 if TYPE_CHECKING:
@@ -66,9 +66,9 @@ def rehearse(
             "--at-the-machine", help="You stand beside it: needed for a machine that was never switched on from here."
         ),
     ] = False,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
-    namespace: Namespace = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
 ) -> None:
     """Test a power cycle of the machine of SLOT, measure its duration and recommend settings.
 
@@ -104,6 +104,8 @@ class PowerCycleRunner:
         """
         slot_state = self._read_slot_state()
         self._check_preconditions(slot_state, at_the_machine=at_the_machine)
+        # A machine that is running has a claim. The test releases that claim, and the operator re-creates it when the
+        # annotation expires. For a machine that is off, the test creates its own claim.
         original_claim = restorable_claim(slot_state)
         record = PowerCycleTestAnnotation(
             self._deadline, original_claim.spec.call if original_claim else None, socket.gethostname()
@@ -128,22 +130,26 @@ class PowerCycleRunner:
 
     def _check_preconditions(self, slot_state: AvailabilityInput, *, at_the_machine: bool) -> None:
         """Raise CommandError if the machine must not be tested now."""
-        slot, now = self._slot, self._clock.now()
-        group = self._get_or_none(Group, slot.group, slot.namespace)
-        blocked = check_schedule_window(self._client, slot, now) or find_active_freeze(
-            group, now, dry_run=is_pool_in_dry_run(group)
-        )
-        reason = (
-            blocked.message
-            if blocked
-            else next(power_cycle_blockers(self._client, slot_state, now, self._settings), "")
-        )
+        slot = self._slot
+        reason = self._blocking_reason(slot_state)
         if reason:
             raise CommandError(f"slot {slot.name} cannot be rehearsed now: {reason}")
         if not at_the_machine and not _has_booted_on_request(slot_state):
             raise CommandError(
                 f"nothing shows that machine {slot.name} comes when it is asked to: go to it, and say --at-the-machine"
             )
+
+    def _blocking_reason(self, slot_state: AvailabilityInput) -> str:
+        """Return the first reason why the machine cannot be tested now, or "" if there is none."""
+        now = self._clock.now()
+        group = self._get_or_none(Group, self._slot.group, self._slot.namespace)
+        closed_schedule = check_schedule_window(self._client, self._slot, now)
+        if closed_schedule:
+            return closed_schedule.message
+        active_freeze = find_active_freeze(group, now, dry_run=is_pool_in_dry_run(group))
+        if active_freeze:
+            return active_freeze.message
+        return next(power_cycle_blockers(self._client, slot_state, now, self._settings), "")
 
     def _annotate_slot(self, record: PowerCycleTestAnnotation) -> None:
         patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_REHEARSAL: record.serialize()}}})
@@ -178,19 +184,19 @@ class PowerCycleRunner:
         return steps
 
     def _wait_until_off(self, claim: NodeClaim) -> None:
-        """Wait until the claim is gone or no longer committed, which means that power-off is confirmed."""
+        """Wait until the claim is gone, or its `committed` property shows that the machine is confirmed off."""
         released_at = self._clock.now()
 
         def is_off() -> bool:
             slot_state = self._read_slot_state()
             current = _current_claim(slot_state, claim)
-            for condition in (*slot_state.slot.status.conditions, *(current.status.conditions if current else ())):
+            claim_conditions = current.status.conditions if current else ()
+            for condition in (*slot_state.slot.status.conditions, *claim_conditions):
                 if condition.type == ClaimCondition.POWER_UNKNOWN and condition.status == "True":
                     raise CommandError(f"it may still be on: {condition.message}")
             confirmed_off = current is None or not current.committed
-            self._print_new_steps(
-                shutdown_steps(claim, slot_state.jobs, released_at, self._clock.now() if confirmed_off else None)
-            )
+            off_at = self._clock.now() if confirmed_off else None
+            self._print_new_steps(shutdown_steps(claim, slot_state.jobs, released_at, off_at))
             return confirmed_off
 
         self._wait_for("it is off", is_off)
@@ -250,12 +256,11 @@ def _current_claim(slot_state: AvailabilityInput, claim: NodeClaim) -> NodeClaim
 
 def _has_booted_on_request(slot_state: AvailabilityInput) -> bool:
     """Return whether the current or last claim booted the machine. Adopting a running machine does not count."""
+    if any(claim.status.power_requested_at and claim.status.ready_at for claim in slot_state.claims):
+        return True
     last_claim = slot_state.slot.status.last_claim
-    booted_by_current_claim = any(
-        claim.status.power_requested_at and claim.status.ready_at for claim in slot_state.claims
-    )
-    if booted_by_current_claim or last_claim is None or not last_claim.reached_ready:
-        return booted_by_current_claim
+    if last_claim is None or not last_claim.reached_ready:
+        return False
     return last_claim.call is None or not SOURCES[last_claim.call].machine_already_running
 
 

@@ -12,7 +12,7 @@ from homelab_api.conditions import sanitize_message
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.meta import parse_duration
 from homelab_autoscaler.cli.app import single_command_app
-from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected
+from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, connected
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.output.schedule_chart import ScheduleChart
 from homelab_autoscaler.cli.output.times import describe_next_change, format_local_time
@@ -41,7 +41,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.schedule.window import Calendar
 
-    Decide = Callable[[Calendar, datetime, ScheduleOverride | None], ScheduleOverride | None]
+    ComputeOverride = Callable[[Calendar, datetime, ScheduleOverride | None], ScheduleOverride | None]
+    """Takes the schedule, the current time and the current override. Returns the new one, or None to remove it."""
 
 _MAX_PATCH_ATTEMPTS: Final = 5
 """Attempts to write an override. The operator may update the object between the read and the write."""
@@ -54,9 +55,9 @@ def schedule(
         str, typer.Argument(metavar="NAME|SLOT", help="Name of a ScheduledMachine, or of the slot that it is about.")
     ],
     *,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
-    namespace: Namespace = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
     at: Annotated[
         str | None,
         typer.Option(
@@ -93,9 +94,13 @@ def schedule(
             machine = _apply_override(client, machine, now, compute_override)
     calendar = _parse_schedule(machine)
     if compute_override is not None:
-        undo_command = f"homelab-autoscaler schedule {name}{f' --namespace {namespace}' if namespace else ''} --follow"
+        namespace_flag = f" --namespace {namespace}" if namespace else ""
+        undo_command = f"homelab-autoscaler schedule {name}{namespace_flag} --follow"
         typer.echo(_confirmation(machine, calendar, now, undo_command))
-    _print_schedule(machine, calendar, _parse_at_flag(at, calendar.zone) if at else now, None if at else now, days)
+    if at:
+        _print_schedule(machine, calendar, shown_time=_parse_at_flag(at, calendar.zone), now=None, days=days)
+    else:
+        _print_schedule(machine, calendar, shown_time=now, now=now, days=days)
     for warning in _schedule_warnings(machine):
         typer.echo(f"warning: {warning}", err=True)
 
@@ -105,23 +110,21 @@ def _print_schedule(
 ) -> None:
     """Print the title, the chart and the summary. `now` is None if `shown_time` comes from `--at`."""
     manual_override = parse_override(machine.metadata.annotations)
-    slot = f" (slot {machine.spec.slot_ref.name})" if machine.spec.slot_ref else ""
     console = Console(highlight=False, markup=False)
-    console.print(f"{machine.name}{slot}, by the clocks of {calendar.zone}\n")
+    console.print(f"{_name_with_slot(machine)}, by the clocks of {calendar.zone}\n")
     console.print(ScheduleChart(calendar, shown_time, days, manual_override, is_current_time=now is not None))
     console.print()
     heading = "Now" if now else format_local_time(shown_time, calendar.zone, None)
     console.print(f"{heading}: {describe_next_change(calendar, shown_time, manual_override, now)}.")
     exception = active_exception(calendar, shown_time)
     if manual_override is not None and shown_time < manual_override.until:
-        state, until = (
-            "open" if manual_override.open else "closed",
-            format_local_time(manual_override.until, calendar.zone, now),
-        )
+        state = "open" if manual_override.open else "closed"
+        until = format_local_time(manual_override.until, calendar.zone, now)
         console.print(f"Kept {state} by hand until {until}; --follow takes that back.")
     elif exception is not None:
         reason = sanitize_message(exception.reason)
-        console.print(f"Kept closed by an exception{f': {reason}' if reason else ''}.")
+        reason_suffix = f": {reason}" if reason else ""
+        console.print(f"Kept closed by an exception{reason_suffix}.")
     if machine.spec.kill_switch:
         console.print("The kill switch is on: the machine stays away, whatever the schedule says.")
     elif not machine.spec.schedule.enabled:
@@ -131,20 +134,24 @@ def _print_schedule(
 def _find_scheduled_machine(client: Client, name: str, namespace: str) -> ScheduledMachine:
     """Return the ScheduledMachine with this name, or else the one that refers to the slot with this name."""
     machines = client.list(ScheduledMachine, namespace).items
-    slot_schedules = sorted(
-        (machine for machine in machines if machine.spec.slot_ref and machine.spec.slot_ref.name == name),
-        key=lambda machine: (machine.deleting, machine.metadata.creation_timestamp, machine.uid),
-    )
-    for machine in (*(machine for machine in machines if machine.name == name), *slot_schedules):
-        return machine
-    existing = ", ".join(
-        f"{machine.name} (slot {machine.spec.slot_ref.name})" if machine.spec.slot_ref else machine.name
-        for machine in machines
-    )
+    for machine in machines:
+        if machine.name == name:
+            return machine
+    slot_schedules = [machine for machine in machines if machine.spec.slot_ref and machine.spec.slot_ref.name == name]
+    if slot_schedules:
+        # Prefer the oldest schedule that is not being deleted.
+        return min(
+            slot_schedules, key=lambda machine: (machine.deleting, machine.metadata.creation_timestamp, machine.uid)
+        )
+    existing = ", ".join(_name_with_slot(machine) for machine in machines)
     raise CommandError(
         f'no ScheduledMachine is named "{name}" or about a slot "{name}" in namespace {namespace}; '
         f"there is: {existing or 'none'}"
     )
+
+
+def _name_with_slot(machine: ScheduledMachine) -> str:
+    return f"{machine.name} (slot {machine.spec.slot_ref.name})" if machine.spec.slot_ref else machine.name
 
 
 def _parse_schedule(machine: ScheduledMachine) -> Calendar:
@@ -170,7 +177,7 @@ def _schedule_warnings(machine: ScheduledMachine) -> list[str]:
     return messages
 
 
-def _override_action(extend: str | None, *, skip: bool, follow: bool) -> Decide | None:
+def _override_action(extend: str | None, *, skip: bool, follow: bool) -> ComputeOverride | None:
     """Return a function that computes the new override, or None if the flags request no change."""
     if extend is not None:
         try:
@@ -182,11 +189,13 @@ def _override_action(extend: str | None, *, skip: bool, follow: bool) -> Decide 
         return lambda calendar, now, current: extend_window(calendar, now, current, length)
     if skip:
         return skip_window
-    return (lambda *_: None) if follow else None
+    if follow:
+        return lambda *_: None  # Removes the override.
+    return None
 
 
 def _apply_override(
-    client: Client, machine: ScheduledMachine, now: datetime, compute_override: Decide
+    client: Client, machine: ScheduledMachine, now: datetime, compute_override: ComputeOverride
 ) -> ScheduledMachine:
     """Write or remove the override annotation, and return the updated object.
 
@@ -217,10 +226,8 @@ def _confirmation(machine: ScheduledMachine, calendar: Calendar, now: datetime, 
     manual_override = parse_override(machine.metadata.annotations)
     if manual_override is None:
         return f"{subject} follows its schedule\n"
-    state, until = (
-        "open" if manual_override.open else "closed",
-        format_local_time(manual_override.until, calendar.zone, now),
-    )
+    state = "open" if manual_override.open else "closed"
+    until = format_local_time(manual_override.until, calendar.zone, now)
     return f"{subject} is {state} until {until}, whatever its schedule says\nto take that back: {undo_command}\n"
 
 

@@ -12,7 +12,7 @@ from rich.live import Live
 from rich.text import Text
 
 from homelab_autoscaler.cli.app import single_command_app
-from homelab_autoscaler.cli.connection import Context, Kubeconfig, Namespace, connected
+from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, connected
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.lookup import unreconciled_slots_warning
 from homelab_autoscaler.cli.output.status_table import pool_table, powered_on_table
@@ -36,9 +36,9 @@ _WATCH_INTERVAL: Final = 1.0
 
 def status(
     *,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
-    namespace: Namespace = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
+    namespace: NamespaceOption = None,
     watch: Annotated[bool, typer.Option("--watch", "-w", help="Keep looking until Ctrl-C.")] = False,
     on: Annotated[
         bool, typer.Option("--on", help="List only machines that are on or may be, whatever is left of their pool.")
@@ -85,7 +85,7 @@ def _freeze_note(group: Group, now: datetime) -> str:
     """Return the suffix of a pool's summary line that reports a freeze or dry run, or ""."""
     active_freeze = find_active_freeze(group, now)
     if active_freeze is not None:
-        return f"; {active_freeze.message.removeprefix(f'pool {group.name} is ')}"
+        return "; " + active_freeze.message.removeprefix(f"pool {group.name} is ")
     return "; its manager only watches" if is_pool_in_dry_run(group) else ""
 
 

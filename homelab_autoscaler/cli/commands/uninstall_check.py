@@ -9,7 +9,7 @@ import typer
 from homelab_api import names
 from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.cli.app import single_command_app
-from homelab_autoscaler.cli.connection import CUSTOM_RESOURCES, Context, Kubeconfig, connected
+from homelab_autoscaler.cli.connection import CUSTOM_RESOURCES, ContextOption, KubeconfigOption, connected
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.install.roles import MANAGER
 from homelab_autoscaler.views.snapshot import list_if_served
@@ -42,8 +42,8 @@ def uninstall_check(
     *,
     own_namespace: Annotated[str, typer.Option(help="The manager's namespace.")] = names.DEFAULT_NAMESPACE,
     deployment: Annotated[str, typer.Option(help="The manager's Deployment.")] = MANAGER,
-    kubeconfig: Kubeconfig = None,
-    context: Context = None,
+    kubeconfig: KubeconfigOption = None,
+    context: ContextOption = None,
     namespace: Annotated[
         str | None, typer.Option("--namespace", "-n", help="Look only there.", show_default="every namespace")
     ] = None,

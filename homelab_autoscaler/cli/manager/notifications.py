@@ -41,7 +41,8 @@ def add_notifications(manager: Manager, flags: NotificationFlags) -> None:
     try:
         receiver = NotificationReceiver(flags.url or Path(flags.url_file), flags.body_format)
     except DeliveryError as error:
-        raise UsageError(f"{'--notify-url' if flags.url else '--notify-url-file'}: {error}") from None
+        flag = "--notify-url" if flags.url else "--notify-url-file"
+        raise UsageError(f"{flag}: {error}") from None
     notifier = Notifier(receiver, manager.clock)
     manager.recorder.on_event(notifier.enqueue)
     manager.add(notifier)

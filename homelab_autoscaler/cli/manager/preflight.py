@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from contextlib import closing
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, ClassVar, Final
 
 import structlog
+from pydantic import Field
 
 from homelab_api import names
-from homelab_api.meta import abbreviate
+from homelab_api.meta import Conditions, KubeModel, KubeObject, ResourceInfo, abbreviate
 from homelab_api.revision import SCHEMA_REVISION
-from homelab_autoscaler.cli.builtin_kinds import CustomResourceDefinition
 from homelab_autoscaler.cli.connection import (
     APPLY_CRDS_HINT,
     CUSTOM_RESOURCES,
@@ -52,6 +52,27 @@ def wait_for_api_server(config: ClientConfig, namespace: str | None, clock: Cloc
 
 _ACCEPT_METADATA_ONLY: Final = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
 """Accept header that requests only metadata. The parsed CRD schemas would take megabytes of memory."""
+
+
+class CrdStatus(KubeModel):
+    """The status of a CustomResourceDefinition."""
+
+    conditions: Conditions | None = None  # Null until the API server has processed the CRD.
+
+
+class CustomResourceDefinition(KubeObject):
+    """An apiextensions.k8s.io/v1 CustomResourceDefinition, without its spec."""
+
+    resource: ClassVar[ResourceInfo] = ResourceInfo(
+        "apiextensions.k8s.io", "v1", "CustomResourceDefinition", "customresourcedefinitions", namespaced=False
+    )
+
+    status: CrdStatus = Field(default_factory=CrdStatus)
+
+    @property
+    def established(self) -> bool:
+        """Whether the API server serves the custom resource."""
+        return any(entry.type == "Established" and entry.status == "True" for entry in self.status.conditions or ())
 
 
 class SchemaGuard:

@@ -110,8 +110,9 @@ def run_operator(flags: ManagerFlags) -> None:
     """
     settings = read_settings(flags.settings, flags.time_factor)
     config = cluster_config(flags.kubeconfig, flags.context)
-    pools_namespace = None if flags.all_namespaces else flags.namespace or config.namespace or "default"
-    own_namespace = flags.own_namespace or pools_namespace or config.namespace or "default"
+    default_namespace = config.namespace or "default"
+    pools_namespace = None if flags.all_namespaces else (flags.namespace or default_namespace)
+    own_namespace = flags.own_namespace or pools_namespace or default_namespace
     options = _manager_options(flags, config, own_namespace)
     for flag, address in _listen_addresses(flags).items():
         check_free(flag, address)
@@ -172,30 +173,29 @@ def _build_manager(
         own_pod=leader_label.pod,
         workers=flags.workers,
         cluster_api=flags.cluster_api,
-        unknown_taints=_startup_taint_check(flags.autoscaler, manager, settings) if flags.autoscaler else None,
-        contact=provider.heartbeat if provider else None,
+        describe_unknown_taints=_startup_taint_check(flags.autoscaler, manager, settings) if flags.autoscaler else None,
+        autoscaler_heartbeat=provider.heartbeat if provider else None,
         dry_run=flags.observe,
     )
     setup_controllers(manager, settings, controller_options)
     if flags.ports.metrics:
         add_machine_metrics(manager, pools_namespace)
     add_notifications(manager, flags.notifications)
-    expiry = CertificateExpiryMonitor(manager.cache.lister(Group), manager.recorder, manager.clock, flags.time_factor)
-    manager.add(expiry)
+    expiry_monitor = CertificateExpiryMonitor(
+        manager.cache.lister(Group), manager.recorder, manager.clock, flags.time_factor
+    )
+    manager.add(expiry_monitor)
     if flags.webhook.address:
-        expiry.add(
-            "admission", add_webhook(manager, flags.webhook, policy, user, pools_namespace, own_namespace).expiry
-        )
-    if flags.ports.web_ui != "":
-        expiry.add(
-            "the page",
-            add_web_ui(manager, settings, flags.ports.web_ui, own_namespace, flags.ports.web_ui_hosts).expiry,
-        )
+        certificates = add_webhook(manager, flags.webhook, policy, user, pools_namespace, own_namespace)
+        expiry_monitor.add("admission", certificates.expiry)
+    if flags.ports.web_ui != "":  # None selects the default address.
+        web_server = add_web_ui(manager, settings, flags.ports.web_ui, own_namespace, flags.ports.web_ui_hosts)
+        expiry_monitor.add("the page", web_server.expiry)
     # After a container restart, the pod may still have the leader label although this process is not the leader.
     leader_label.clear()
     if provider is not None:
         manager.add(provider)
-        expiry.add("the autoscaler's port", provider.expiry)
+        expiry_monitor.add("the autoscaler's port", provider.expiry)
     return manager
 
 
@@ -231,7 +231,8 @@ def _startup_taint_check(autoscaler_flag: str, manager: Manager, settings: Setti
     from homelab_autoscaler.provider.autoscaler_status import AutoscalerFlags  # noqa: PLC0415 - only with --autoscaler
 
     deployment = parse_autoscaler_flag(autoscaler_flag)
-    return AutoscalerFlags(manager.client, manager.clock, deployment, settings.idle_resync / 2).startup_taint_warning
+    cache_seconds = settings.idle_resync / 2
+    return AutoscalerFlags(manager.client, manager.clock, deployment, cache_seconds).startup_taint_warning
 
 
 def _manager_options(flags: ManagerFlags, config: ClientConfig, own_namespace: str) -> ManagerOptions:
@@ -271,7 +272,8 @@ def _election_options(flags: ElectionFlags, own_namespace: str) -> LeaderElectio
 
 
 def _parse_seconds(flag: str, text: str) -> float:
+    is_plain_number = text.replace(".", "", 1).isdigit()
     try:
-        return parse_duration(text).total_seconds() if not text.replace(".", "", 1).isdigit() else float(text)
+        return float(text) if is_plain_number else parse_duration(text).total_seconds()
     except ValueError as error:
         raise UsageError(f"{flag}: {error}") from error

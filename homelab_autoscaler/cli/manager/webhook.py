@@ -10,7 +10,6 @@ import structlog
 
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP, INDEX_NODE_NAME, INDEX_SLOT
 from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.runtime import ApiError, KindNotServedError
 from homelab_autoscaler.runtime.webhook import (
@@ -101,7 +100,10 @@ def manager_user(client: Client, flags: WebhookFlags) -> str:
 def service_account_name(user: str) -> str | None:
     """Return the ServiceAccount name in a username, or None if the user is not a ServiceAccount."""
     account = parse_service_account(user)
-    return account[1] if account else None
+    if account is None:
+        return None
+    _namespace, name = account
+    return name
 
 
 def add_webhook(  # noqa: PLR0917 - the arguments are unrelated
@@ -120,16 +122,14 @@ def add_webhook(  # noqa: PLR0917 - the arguments are unrelated
     Raises:
         UsageError: The mounted certificate is unusable.
     """
-    certificates = (
-        _load_mounted_certificates(manager, flags)
-        if flags.cert_dir
-        else _create_managed_certificates(manager, flags, own_namespace)
-    )
+    certificates: MountedCertificates | ManagedCertificates
+    if flags.cert_dir:
+        certificates = _load_mounted_certificates(manager, flags)
+    else:
+        certificates = _create_managed_certificates(manager, flags, own_namespace)
     manager.add(certificates, needs_leader=False)
     server = WebhookServer(flags.address, certificates, manager.clock, manager.metrics)
-    handlers_by_path = build_handlers(
-        manager, policy, user, pools_namespace, by_slot=INDEX_SLOT, by_node=INDEX_NODE_NAME, by_group=INDEX_GROUP
-    )
+    handlers_by_path = build_handlers(manager, policy, user, pools_namespace)
     for path, handler in handlers_by_path.items():
         server.register(path, handler)
     manager.add_webhook(server)

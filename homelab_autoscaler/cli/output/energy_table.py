@@ -25,11 +25,11 @@ _UNKNOWN: Final = "-"
 
 def periods_table(title: str, usage_by_name: Mapping[str, EnergyUsage]) -> RenderableType:
     """Return a table with one row per name and period, followed by explanatory notes."""
-    rows = [
-        (("" if index else name, _PERIOD_LABELS[period]), figures)
-        for name, energy in usage_by_name.items()
-        for index, (period, figures) in enumerate(energy.periods.items())
-    ]
+    rows: list[tuple[Sequence[str], Figures]] = []
+    for name, energy in usage_by_name.items():
+        for index, (period, figures) in enumerate(energy.periods.items()):
+            shown_name = name if index == 0 else ""
+            rows.append(((shown_name, _PERIOD_LABELS[period]), figures))
     zones = ", ".join(sorted({energy.time_zone for energy in usage_by_name.values() if energy.time_zone})) or "UTC"
     notes = [f"Days of {zones}. Saved: against idling, by declared watts."]
     if any(figures.partial for _, figures in rows):
@@ -48,12 +48,14 @@ def claims_table(claims: Sequence[ClaimEnergyRow]) -> RenderableType:
 
 
 def _figures_table(titles: Sequence[str], rows: Sequence[tuple[Sequence[str], Figures]]) -> Table:
+    """Return a table. Each row is a pair: the cells of the columns named in `titles`, and the figures."""
     table = Table(box=SIMPLE_HEAD, pad_edge=False, show_edge=False, collapse_padding=True, header_style="bold")
     currencies = {figures.currency for _, figures in rows if figures.currency}
     common_currency = currencies.pop() if len(currencies) == 1 else None
-    cells = [_figure_cells(figures, "" if common_currency else f" {figures.currency}") for _, figures in rows]
+    cells = [_figure_cells(figures, show_currency=not common_currency) for _, figures in rows]
+    # The first column is always shown. The others are shown if they have at least one known value.
     visible_columns = [
-        index for index in range(len(_FIGURE_COLUMNS)) if not index or any(row[index].strip(_UNKNOWN) for row in cells)
+        index for index in range(len(_FIGURE_COLUMNS)) if index == 0 or any(row[index].strip(_UNKNOWN) for row in cells)
     ]
     for title in titles:
         table.add_column(title, overflow="fold")
@@ -65,15 +67,17 @@ def _figures_table(titles: Sequence[str], rows: Sequence[tuple[Sequence[str], Fi
     return table
 
 
-def _figure_cells(figures: Figures, currency: str) -> tuple[str, ...]:
+def _figure_cells(figures: Figures, *, show_currency: bool) -> tuple[str, ...]:
+    """Return one cell for each of `_FIGURE_COLUMNS`."""
+    currency = f" {figures.currency}" if show_currency else ""
     return (
-        _format_number(figures.on_hours, 2),
-        _format_number(figures.unknown_hours, 2) if figures.unknown_hours else "",
-        ("≥" if figures.partial else "") + _format_number(figures.kwh, 3),
+        _format_number(figures.on_hours, digits=2),
+        _format_number(figures.unknown_hours, digits=2) if figures.unknown_hours else "",
+        ("≥" if figures.partial else "") + _format_number(figures.kwh, digits=3),
         figures.source or _UNKNOWN,
-        _format_number(figures.cost, 2, currency),
-        _format_number(figures.saved_kwh, 3),
-        _format_number(figures.saved_cost, 2, currency),
+        _format_number(figures.cost, digits=2, unit=currency),
+        _format_number(figures.saved_kwh, digits=3),
+        _format_number(figures.saved_cost, digits=2, unit=currency),
     )
 
 

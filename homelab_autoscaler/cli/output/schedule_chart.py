@@ -10,7 +10,7 @@ from collections import defaultdict
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, time, timedelta
 from enum import StrEnum
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from rich.text import Text
 
@@ -34,6 +34,9 @@ _CELL_MINUTES: Final = (15, 30, 60, 120)
 """Possible minutes per cell. The smallest value that fits the terminal is used."""
 _MAX_REASON_LENGTH: Final = 100
 _DAY: Final = timedelta(days=1)
+_MINUTES_PER_DAY: Final = 24 * 60
+_NOTE_GAP: Final = 2
+"""Spaces between a row and its note."""
 
 
 class CellState(StrEnum):
@@ -46,14 +49,22 @@ class CellState(StrEnum):
     SKIPPED = "skipped by the clocks"
 
 
+class _Glyph(NamedTuple):
+    unicode: str
+    ascii: str
+    style: str
+
+    def character(self, options: ConsoleOptions) -> str:
+        return self.ascii if options.ascii_only else self.unicode
+
+
 _GLYPHS: Final = {
-    CellState.OPEN: ("█", "#", "green"),
-    CellState.PARTLY: ("▄", "+", "green"),
-    CellState.KEPT_CLOSED: ("x", "x", "yellow"),
-    CellState.CLOSED: ("·", ".", "dim"),
-    CellState.SKIPPED: (" ", " ", ""),
+    CellState.OPEN: _Glyph("█", "#", "green"),
+    CellState.PARTLY: _Glyph("▄", "+", "green"),
+    CellState.KEPT_CLOSED: _Glyph("x", "x", "yellow"),
+    CellState.CLOSED: _Glyph("·", ".", "dim"),
+    CellState.SKIPPED: _Glyph(" ", " ", ""),
 }
-"""The Unicode character, the ASCII fallback and the style for each state."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,29 +88,22 @@ class ScheduleChart:
     def __rich_console__(self, console: Console, options: ConsoleOptions) -> Iterator[Text]:
         """Yield the hour axis, each day with its markers, and the legend."""
         del console
-        cell_minutes = next(
-            (
-                cell_minutes
-                for cell_minutes in _CELL_MINUTES
-                if _LABEL_WIDTH + 1440 // cell_minutes + 2 + _MIN_NOTE_WIDTH <= options.max_width
-            ),
-            _CELL_MINUTES[-1],
-        )
-        glyph_index = 1 if options.ascii_only else 0
+        cell_minutes = _minutes_per_cell(options.max_width)
+        arrow = "^" if options.ascii_only else "▲"
         days = _cells_by_day(self, cell_minutes)
         markers = _markers_by_day(self)
         yield _hour_axis(cell_minutes)
         for day, cells in days.items():
             line = Text(f"{day:%a %d %b} ".ljust(_LABEL_WIDTH), style="bold" if day == self.today else "")
             for cell in cells:
-                line.append(_GLYPHS[cell][glyph_index], _GLYPHS[cell][2])
+                line.append(_GLYPHS[cell].character(options), _GLYPHS[cell].style)
             yield from _with_note(line, self._exception_note(day), options.max_width)
             for minute, text in markers[day]:
-                yield _marker_line(minute // cell_minutes, text, options.max_width, "^" if options.ascii_only else "▲")
+                yield _marker_line(minute // cell_minutes, text, options.max_width, arrow)
         legend_states = {cell for cells in days.values() for cell in cells} - {CellState.SKIPPED}
         yield Text("")
         yield Text("   ").join(
-            Text(f"{_GLYPHS[cell][glyph_index]} {cell}", _GLYPHS[cell][2])
+            Text(f"{_GLYPHS[cell].character(options)} {cell}", _GLYPHS[cell].style)
             for cell in CellState
             if cell in legend_states
         )
@@ -119,6 +123,14 @@ class ScheduleChart:
         return sanitize_message(exception.reason, _MAX_REASON_LENGTH) or "exception"
 
 
+def _minutes_per_cell(width: int) -> int:
+    """Return the finest resolution at which a row and its note fit the terminal."""
+    for cell_minutes in _CELL_MINUTES:
+        if _LABEL_WIDTH + _MINUTES_PER_DAY // cell_minutes + _NOTE_GAP + _MIN_NOTE_WIDTH <= width:
+            return cell_minutes
+    return _CELL_MINUTES[-1]
+
+
 def _cells_by_day(chart: ScheduleChart, cell_minutes: int) -> dict[date, list[CellState]]:
     """Return the cells of each day. KEPT_CLOSED means that an exception or override closes a regular window."""
     regular = replace(chart, calendar=replace(chart.calendar, exceptions=()), override=None)
@@ -133,7 +145,7 @@ def _cells_by_day(chart: ScheduleChart, cell_minutes: int) -> dict[date, list[Ce
         return CellState.KEPT_CLOSED if regular_open_time[key] else CellState.CLOSED
 
     days = [chart.today + number * _DAY for number in range(chart.days)]
-    return {day: [cell_state((day, number)) for number in range(1440 // cell_minutes)] for day in days}
+    return {day: [cell_state((day, number)) for number in range(_MINUTES_PER_DAY // cell_minutes)] for day in days}
 
 
 class _CellDurations(defaultdict["tuple[date, int]", timedelta]):
@@ -145,23 +157,29 @@ class _CellDurations(defaultdict["tuple[date, int]", timedelta]):
 
 def _cell_durations(chart: ScheduleChart, cell_minutes: int) -> tuple[_CellDurations, _CellDurations]:
     """Return the open time and the total time of each cell. Totals vary when the UTC offset changes."""
-    open_time, total_time = _CellDurations(), _CellDurations()
+    open_time = _CellDurations()
+    total_time = _CellDurations()
     for start, end, window_open in _segments(chart):
         # The UTC offset is constant within a segment.
         zone_offset = utc_offset(chart.calendar.zone, start)
         local, local_end = start + zone_offset, end + zone_offset
         while local < local_end:
-            cell = local.date(), (local.hour * 60 + local.minute) // cell_minutes
-            until = min(local_end, _midnight(local.date(), UTC) + timedelta(minutes=(cell[1] + 1) * cell_minutes))
-            total_time[cell] += until - local
-            open_time[cell] += (until - local) * window_open
+            day = local.date()
+            index = _minute_of_day(local) // cell_minutes
+            cell_end = _midnight(day, UTC) + timedelta(minutes=(index + 1) * cell_minutes)
+            until = min(local_end, cell_end)
+            total_time[day, index] += until - local
+            if window_open:
+                open_time[day, index] += until - local
             local = until
     return open_time, total_time
 
 
 def _segments(chart: ScheduleChart) -> Iterator[tuple[datetime, datetime, bool]]:
     """Yield `(start, end, is_open)`, splitting the days where a window or the UTC offset changes."""
-    calendar, zone, now = chart.calendar, chart.calendar.zone, chart.now.astimezone(UTC)
+    calendar = chart.calendar
+    zone = calendar.zone
+    now = chart.now.astimezone(UTC)
     start, end = _midnight(chart.today, zone), _midnight(chart.today + chart.days * _DAY, zone)
     while start < end:
         override = chart.override if start >= now else None
@@ -174,6 +192,10 @@ def _segments(chart: ScheduleChart) -> Iterator[tuple[datetime, datetime, bool]]
         start = until
 
 
+def _minute_of_day(at: datetime) -> int:
+    return at.hour * 60 + at.minute
+
+
 def _midnight(day: date, zone: tzinfo) -> datetime:
     """Return the start of a local day, in UTC."""
     return datetime.combine(day, time(), zone).astimezone(UTC)
@@ -183,27 +205,26 @@ def _markers_by_day(chart: ScheduleChart) -> dict[date, list[tuple[int, str]]]:
     """Return each day's markers as `(minute of the day, text)`: one for `now` and one per offset change."""
     zone = chart.calendar.zone
     local = chart.now.astimezone(zone)
-    markers = defaultdict(
-        list, {local.date(): [(local.hour * 60 + local.minute, f"{'now ' * chart.is_current_time}{local:%H:%M}")]}
-    )
+    label = f"now {local:%H:%M}" if chart.is_current_time else f"{local:%H:%M}"
+    markers: dict[date, list[tuple[int, str]]] = defaultdict(list)
+    markers[local.date()].append((_minute_of_day(local), label))
     start, end = _midnight(chart.today, zone), _midnight(chart.today + chart.days * _DAY, zone)
     while (shift := next_offset_change(zone, start, end)) is not None:
         before = shift + utc_offset(zone, start)
         after = shift.astimezone(zone)
         again = " again" if after.replace(tzinfo=UTC) < before else ""
-        time_format = (
-            "%H:%M" if before.time() != after.time() else "%a %H:%M"
-        )  # A time zone change can skip a whole day.
+        # If a time zone change skips a whole day, only the weekday differs.
+        time_format = "%a %H:%M" if before.time() == after.time() else "%H:%M"
         text = f"{before.strftime(time_format)} becomes {after.strftime(time_format)}{again}"
-        markers[before.date()].append((before.hour * 60 + before.minute, text))
+        markers[before.date()].append((_minute_of_day(before), text))
         start = shift
     return markers
 
 
 def _hour_axis(cell_minutes: int) -> Text:
     """Return the line of hour labels above the cells."""
-    step = 3 if cell_minutes <= 60 else 6
-    hours = "".join(str(hour).ljust(step * 60 // cell_minutes) for hour in range(0, 24, step))
+    hours_per_label = 3 if cell_minutes <= 60 else 6
+    hours = "".join(str(hour).ljust(hours_per_label * 60 // cell_minutes) for hour in range(0, 24, hours_per_label))
     return Text(" " * _LABEL_WIDTH + hours + "24", style="dim")
 
 
@@ -217,7 +238,7 @@ def _marker_line(column: int, text: str, width: int, arrow: str) -> Text:
 
 def _with_note(line: Text, note: str, width: int) -> Iterator[Text]:
     """Yield the row with a note next to it. A long note wraps onto extra lines."""
-    column = len(line) + 2
+    column = len(line) + _NOTE_GAP
     parts = textwrap.wrap(note, max(width - column, _MIN_NOTE_WIDTH)) or [""]
     yield line + Text(f"  {parts[0]}".rstrip(), style="yellow")
     for part in parts[1:]:

@@ -46,23 +46,21 @@ _POWER_LABELS: Final = {
 def pool_table(snapshot: PoolSnapshot) -> Table:
     """Return a table with one row per slot. Ages are relative to the time of the snapshot."""
     table = Table(box=SIMPLE_HEAD, expand=True, pad_edge=False, header_style="bold")
-    for title, options in (
-        ("SLOT", {"min_width": 8, "no_wrap": True}),
-        ("PHASE", {"min_width": 9, "no_wrap": True}),
-        ("POWER", {"min_width": 5, "no_wrap": True}),
-        ("CLAIM", {"min_width": 15, "no_wrap": True}),
-        ("SINCE", {"min_width": 5, "justify": "right", "no_wrap": True}),
-    ):
-        table.add_column(title, **options)
+    table.add_column("SLOT", min_width=8, no_wrap=True)
+    table.add_column("PHASE", min_width=9, no_wrap=True)
+    table.add_column("POWER", min_width=5, no_wrap=True)
+    table.add_column("CLAIM", min_width=15, no_wrap=True)
+    table.add_column("SINCE", min_width=5, no_wrap=True, justify="right")
     table.add_column("WHY", ratio=1)
-    for view in summarize_slots(snapshot):
+    for summary in summarize_slots(snapshot):
+        claim = f"{summary.claim} (withdrawn)" if summary.claim_deleting else summary.claim
         table.add_row(
-            view.slot,
-            Text(view.phase or "-", style=PHASE_STYLES.get(view.phase, "")),
-            _POWER_LABELS.get(view.power, Text("-")),
-            f"{view.claim}{' (withdrawn)' if view.claim_deleting else ''}" or Text("-", style="dim"),
-            format_age((snapshot.at - view.since).total_seconds()) if view.since else "-",
-            view.reason,
+            summary.slot,
+            Text(summary.phase or "-", style=PHASE_STYLES.get(summary.phase, "")),
+            _POWER_LABELS.get(summary.power, Text("-")),
+            claim or Text("-", style="dim"),
+            format_age((snapshot.at - summary.since).total_seconds()) if summary.since else "-",
+            summary.reason,
         )
     return table
 
@@ -77,11 +75,8 @@ def format_age(seconds: float) -> str:
     ):
         if total >= unit_seconds:
             remainder = total % unit_seconds // small_unit_seconds
-            return (
-                f"{total // unit_seconds}{unit}{remainder}{small_unit}"
-                if remainder
-                else f"{total // unit_seconds}{unit}"
-            )
+            text = f"{total // unit_seconds}{unit}"
+            return f"{text}{remainder}{small_unit}" if remainder else text
     return f"{total}s"
 
 
@@ -134,6 +129,7 @@ def _powered_on_slots(snapshot: PoolSnapshot) -> Iterator[PoweredOnMachine]:
     nodes = {node.name: node for node in snapshot.nodes}
     for slot in snapshot.slots:
         claims = [claim for claim in snapshot.claims if claim.slot_name == slot.name]
+        # A claim is `committed` while its machine may be on.
         committed = [claim for claim in claims if claim.committed and claim.status.node_name]
         node_name = next((claim.status.node_name for claim in committed), None) or slot.spec.kubernetes_node_name
         node = nodes.get(node_name)
@@ -159,7 +155,7 @@ def _reason_may_be_on(slot: Node, node: CoreNode | None, claims: list[NodeClaim]
     keeps_node = slot.keeps_node(next((group for group in snapshot.groups if group.name == slot.group), None))
     last_claim = slot.status.last_claim
     if keeps_node and (last_claim is None or last_claim.reason is not Reason.MACHINE_GONE):
-        return ""
+        return ""  # This slot keeps its Node object while the machine is off, so a missing heartbeat is expected.
     return "its node fell silent: off, hung or cut off from the cluster"
 
 
@@ -176,8 +172,11 @@ def _orphaned_nodes(snapshot: PoolSnapshot) -> Iterator[PoweredOnMachine]:
         if names.LABEL_NODE not in node.metadata.labels or node.name in referenced:
             continue
         label = node.metadata.labels[names.LABEL_NODE]
-        is_on = wording.kubelet_reports_status(node)
-        evidence = _describe_running_node(node) if is_on else "its node fell silent"
-        yield PoweredOnMachine(
-            "", node.name, ON if is_on else MAYBE, f"{evidence}, and no slot names it (it was {label})"
-        )
+        if wording.kubelet_reports_status(node):
+            power = ON
+            evidence = _describe_running_node(node)
+        else:
+            power = MAYBE
+            evidence = "its node fell silent"
+        reason = f"{evidence}, and no slot names it (it was {label})"
+        yield PoweredOnMachine(slot="", node=node.name, power=power, reason=reason)

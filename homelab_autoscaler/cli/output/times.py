@@ -25,20 +25,21 @@ def format_local_time(timestamp: datetime, zone: ZoneInfo, now: datetime | None)
         now: The current time, which enables relative day names. None always gives the full date.
     """
     local = timestamp.astimezone(zone)
-    days_ahead = -1 if now is None else local.toordinal() - now.astimezone(zone).toordinal()
-    if 0 <= days_ahead < _DAYS_PER_WEEK:
-        day = {0: "today", 1: "tomorrow"}.get(days_ahead, f"{local:%A}")
-    else:
-        day = f"{local:%A}, {local.day} {local:%B} {local.year}"
+    day = f"{local:%A}, {local.day} {local:%B} {local.year}"
+    if now is not None:
+        days_ahead = local.toordinal() - now.astimezone(zone).toordinal()
+        if 0 <= days_ahead < _DAYS_PER_WEEK:
+            day = {0: "today", 1: "tomorrow"}.get(days_ahead, f"{local:%A}")
     return f"{day} at {local:%H:%M}"
 
 
 def format_time_span(span: timedelta) -> str:
     """Format a duration with at most two units, like `2 h 10 min`, `3 d 4 h` or `less than a minute`."""
-    minutes = (span + timedelta(seconds=30)) // timedelta(minutes=1)
+    minutes = (span + timedelta(seconds=30)) // timedelta(minutes=1)  # Rounded to the nearest minute.
     if minutes < 1:
         return "less than a minute"
-    days, hours, minutes = minutes // 1440, minutes // 60 % 24, minutes % 60
+    hours, minutes = divmod(minutes, 60)
+    days, hours = divmod(hours, 24)
     parts = [(days, "d"), (hours, "h")] if days else [(hours, "h"), (minutes, "min")]
     return " ".join(f"{number} {unit}" for number, unit in parts if number)
 
@@ -58,6 +59,7 @@ def describe_next_change(
     change = next_change(calendar, timestamp, override)
     if change is None:
         return f"{state}, and nothing changes that within {SEARCH_HORIZON.days} days"
-    verb, span = "opens" if change.opens else "closes", format_time_span(change.at - timestamp)
+    verb = "opens" if change.opens else "closes"
+    span = format_time_span(change.at - timestamp)
     relative = f"{span} later" if now is None else f"in {span}"
     return f"{state}, {verb} {format_local_time(change.at, calendar.zone, now)}, {relative}"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import structlog
 
@@ -54,11 +54,18 @@ _DEADLINE_NOT_NEEDED: Final = new_condition(
 )
 
 
+class _Failure(NamedTuple):
+    """Why a claim must fail."""
+
+    reason: Reason
+    message: str
+
+
 def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
     """Run the checks for an active claim in order of precedence. Return when to requeue, or None."""
     failure = _find_immediate_failure(deps, snapshot, claim)
     if failure is not None:
-        deps.claim_status.fail(claim, *failure)
+        deps.claim_status.fail(claim, failure.reason, failure.message)
         return None
     if claim.deleting:
         return reconcile_deleting(deps, snapshot, claim)
@@ -74,8 +81,12 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
     if claim.phase is ClaimPhase.READY:
         if is_condition_true(claim, ClaimCondition.NO_DEADLINE):
             claim = deps.claim_status.set_conditions(claim, _DEADLINE_NOT_NEEDED)
-        return check_heartbeat(deps, snapshot, deps.claim_status.clear_deadline(claim))
-    if not _enforce_startup_limits(deps, snapshot, claim):
+        claim = deps.claim_status.clear_deadline(claim)
+        return check_heartbeat(deps, snapshot, claim)
+    failure = _find_exceeded_startup_limit(deps, snapshot, claim)
+    if failure is not None:
+        deps.claim_status.fail(claim, failure.reason, failure.message)
+    else:
         _update_no_deadline_condition(deps, claim)
     return claim.spec.deadline_at
 
@@ -111,13 +122,13 @@ def _expire(deps: ControllerDependencies, claim: NodeClaim) -> None:
 
 
 def _pause_during_freeze(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
-    """Record a freeze on the claim and move its deadline accordingly, in a single write."""
+    """While the pool's power operations are frozen, record that on the claim and move its deadline in one write."""
     pause = updated_claim_pause(claim, snapshot.group, snapshot.freeze, snapshot.now)
     if pause is None:
         return claim
     metadata = {
         "resourceVersion": claim.metadata.resource_version,
-        "annotations": {names.ANNOTATION_STOOD_STILL: pause.serialize()},
+        "annotations": {names.ANNOTATION_PAUSED_TIMERS: pause.serialize()},
     }
     body: JsonObject = {"metadata": metadata}
     if pause.deadline is not None and claim.in_boot_window:
@@ -134,31 +145,29 @@ def _restore_finalizer(deps: ControllerDependencies, claim: NodeClaim, now: date
     return now
 
 
-def _find_immediate_failure(
-    deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim
-) -> tuple[Reason, str] | None:
+def _find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> _Failure | None:
     """Return the reason and message if the claim must fail now, or None.
 
     The causes are a newer claim, a reclaim, the slot's deletion and, before the startup begins, an invalid slot.
     """
     owning_claim = snapshot.owning_claim
     if owning_claim is not None and owning_claim.uid != claim.uid:
-        return Reason.SUPERSEDED, f"claim {owning_claim.name} is newer and owns slot {claim.slot_name}"
+        return _Failure(Reason.SUPERSEDED, f"claim {owning_claim.name} is newer and owns slot {claim.slot_name}")
     if snapshot.reclaim is not None and not snapshot.is_returning:
         reclaim_reason = snapshot.reclaim.spec.reason or "no reason given"
-        return Reason.EMERGENCY_RECLAIM, f"the machine went back to its owner: {reclaim_reason}"
+        return _Failure(Reason.EMERGENCY_RECLAIM, f"the machine went back to its owner: {reclaim_reason}")
     if snapshot.slot.deleting and not claim.deleting:
-        return Reason.SLOT_DELETED, f"slot {claim.slot_name} is being deleted"
+        return _Failure(Reason.SLOT_DELETED, f"slot {claim.slot_name} is being deleted")
     if claim.phase is ClaimPhase.PENDING and not claim.committed:
         node_slots = deps.slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
         config_error = conditions.find_config_error(snapshot, node_slots, deps.options.policy)
         if config_error is not None and config_error.type == SlotCondition.INVALID_SLOT:
-            return Reason.INVALID_SLOT, config_error.message
+            return _Failure(Reason.INVALID_SLOT, config_error.message)
     return None
 
 
 def _assign_attempt(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
-    """Set the attempt number. Summarize finished claims first, because it continues their failure streak."""
+    """Set the attempt number. Summarize finished claims first, because the number depends on their failures."""
     slot = snapshot.slot
     for finished in sorted(claims_to_summarize(snapshot), key=lambda entry: entry.status.finished_at or snapshot.now):
         slot = record_summary(deps, slot, finished)
@@ -166,28 +175,34 @@ def _assign_attempt(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     return deps.claim_status.set_attempt(claim, next_attempt(last_claim, claim.spec.call, snapshot.now, deps.settings))
 
 
-def _enforce_startup_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Fail the claim if it exceeded the attempt limit or its deadline. Return True if it was failed."""
+def _find_exceeded_startup_limit(
+    deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim
+) -> _Failure | None:
+    """Return a failure if the claim exceeded the attempt limit or its deadline, or None."""
     if claim.phase is ClaimPhase.PENDING and claim.status.attempt > deps.settings.max_attempts:
         message = f"{deps.settings.max_attempts} boots failed in a row: slot {claim.slot_name} rests"
-        deps.claim_status.fail(claim, Reason.ATTEMPT_LIMIT_EXCEEDED, message)
-        return True
+        return _Failure(Reason.ATTEMPT_LIMIT_EXCEEDED, message)
     if is_past_deadline(claim, snapshot.now):
-        requested_at = claim.spec.requested_at or claim.metadata.creation_timestamp or snapshot.now
-        denial_message = deps.denials.summary(SlotKey(*snapshot.key))
-        message = f"not ready {format_duration(snapshot.now - requested_at)} after it was requested"
-        lock_message = _describe_delaying_lock(deps, snapshot, claim)
-        if lock_message:
-            deps.claim_status.fail(claim, Reason.SLOT_LOCKED, f"{message}: {lock_message}")
-            return True
-        message = f"{message}: {denial_message}" if denial_message else message
-        if is_condition_true(claim, ClaimCondition.JOB_LOST):
-            message += f"; Job {claim.status.job_name} was lost before anybody saw how it ended"
-        deletion_message = describe_deletion(snapshot.node) if snapshot.node is not None else None
-        message += f": {deletion_message}" if deletion_message else ""
-        deps.claim_status.fail(claim, Reason.DEADLINE_EXCEEDED, message)
-        return True
-    return False
+        return _describe_missed_deadline(deps, snapshot, claim)
+    return None
+
+
+def _describe_missed_deadline(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> _Failure:
+    """Return the failure for a missed deadline, with every known cause in its message."""
+    requested_at = claim.spec.requested_at or claim.metadata.creation_timestamp or snapshot.now
+    denial_message = deps.denials.summary(SlotKey(*snapshot.key))
+    message = f"not ready {format_duration(snapshot.now - requested_at)} after it was requested"
+    lock_message = _describe_delaying_lock(deps, snapshot, claim)
+    if lock_message:
+        return _Failure(Reason.SLOT_LOCKED, f"{message}: {lock_message}")
+    if denial_message:
+        message += f": {denial_message}"
+    if is_condition_true(claim, ClaimCondition.JOB_LOST):
+        message += f"; Job {claim.status.job_name} was lost before anybody saw how it ended"
+    deletion_message = describe_deletion(snapshot.node) if snapshot.node is not None else None
+    if deletion_message:
+        message += f": {deletion_message}"
+    return _Failure(Reason.DEADLINE_EXCEEDED, message)
 
 
 def _describe_delaying_lock(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> str:
@@ -198,19 +213,24 @@ def _describe_delaying_lock(deps: ControllerDependencies, snapshot: SlotSnapshot
     blocking_lock = deps.locks.conflict(snapshot.slot)
     if claim.phase is ClaimPhase.PENDING and not claim.committed and blocking_lock is not None:
         return str(blocking_lock)
-    locked, deadline = claim.condition(ClaimCondition.LOCKED), claim.spec.deadline_at
-    if locked is None or locked.last_transition_time is None or deadline is None or locked.status == "True":
-        return locked.message if locked is not None and locked.status == "True" else ""
-    startup_seconds = deps.settings.boot_budget - deps.settings.deadline_slack
-    return "" if deadline - locked.last_transition_time >= timedelta(seconds=startup_seconds) else locked.message
+    locked = claim.condition(ClaimCondition.LOCKED)
+    if locked is None:
+        return ""
+    if locked.status == "True":
+        return locked.message
+    if locked.last_transition_time is None or claim.spec.deadline_at is None:
+        return ""
+    time_left = claim.spec.deadline_at - locked.last_transition_time
+    time_needed = timedelta(seconds=deps.settings.boot_budget - deps.settings.deadline_slack)
+    return locked.message if time_left < time_needed else ""
 
 
 def _is_finalizer_missing(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Return whether the claim was committed but no longer has the machine finalizer."""
+    """Return whether the claim lacks the machine finalizer, although its startup has begun."""
     if claim.committed:
         return False
     record = PendingShutdown.read(snapshot.slot)
-    has_started = claim.status.started_at is not None or claim.phase is ClaimPhase.READY
-    return has_started or (
-        record is not None and record.claim_uid == claim.uid and record.is_pending and claim.status.job_name != ""
-    )
+    if claim.status.started_at is not None or claim.phase is ClaimPhase.READY:
+        return True
+    shutdown_is_pending = record is not None and record.claim_uid == claim.uid and record.is_pending
+    return shutdown_is_pending and claim.status.job_name != ""

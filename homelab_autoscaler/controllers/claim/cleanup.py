@@ -1,7 +1,12 @@
-"""Completes deleted claims, removes the finalizer of finished claims and deletes them after their TTL."""
+"""Completes deleted claims, removes the finalizer of finished claims and deletes them after their TTL.
+
+A claim's finalizer normally stays until its machine is confirmed off. A user can *abandon* the claim with an
+annotation. The operator then stops waiting although the machine may still be on.
+"""
 
 from __future__ import annotations
 
+from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
@@ -23,13 +28,13 @@ from homelab_api.v2alpha1 import (
 from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.controllers.claim.heartbeat import update_kubelet_alive_condition
-from homelab_autoscaler.controllers.slot.pending_shutdown import patch_slot_metadata
-from homelab_autoscaler.lifecycle import pending_shutdown
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
+from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.phase import can_finalize_claim
 from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError
+from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import is_requested_by
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, completes_shutdown
 from homelab_autoscaler.slot.reclaim_request import is_created_in_return_grace
@@ -48,9 +53,9 @@ def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
     if _is_abandoned(snapshot, claim):
         _complete(deps, claim, Reason.ABANDONED, "given up by hand: the machine may still be on")
         return None
-    has_running_job = any(is_requested_by(job, claim.uid) for job in snapshot.unfinished_jobs())
+    has_running_job = _has_unfinished_job(snapshot, claim)
     if not has_running_job and can_finalize_claim(snapshot.decision_input()):
-        _complete(deps, claim, end_reason(claim), "")
+        _complete(deps, claim, end_reason(claim))
         return None
     if not has_running_job and _is_shutdown_unprovable(deps, snapshot, claim):
         warning = wording.describe_unconfirmed_shutdown(snapshot.shutdown_record)
@@ -70,17 +75,26 @@ def complete_expired(deps: ControllerDependencies, claim: NodeClaim) -> None:
 
 
 def _complete(
-    deps: ControllerDependencies, claim: NodeClaim, reason: Reason, warning: str, *, power_unknown: bool = False
+    deps: ControllerDependencies, claim: NodeClaim, reason: Reason, warning: str = "", *, power_unknown: bool = False
 ) -> None:
     """Complete the claim. `warning` explains why the machine may still be on, or is "" if it is off."""
-    condition_reason = "ConfirmedOff" if not warning else (reason if reason is Reason.ABANDONED else "ShutdownUnproven")
-    changes = [new_condition(ClaimCondition.MACHINE_OBSERVED_OFF, None if warning else True, condition_reason, warning)]
+    if warning:
+        condition_reason = reason if reason is Reason.ABANDONED else "ShutdownUnproven"
+        observed_off = new_condition(ClaimCondition.MACHINE_OBSERVED_OFF, None, condition_reason, warning)
+    else:
+        observed_off = new_condition(ClaimCondition.MACHINE_OBSERVED_OFF, True, "ConfirmedOff", "")
+    changes = [observed_off]
     if power_unknown:
         changes.append(new_condition(ClaimCondition.POWER_UNKNOWN, True, "ShutdownUnproven", warning))
     deps.claim_status.transition(claim, ClaimPhase.COMPLETED, reason, warning, conditions=changes)
 
 
+def _has_unfinished_job(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    return any(is_requested_by(job, claim.uid) for job in snapshot.unfinished_jobs())
+
+
 def _is_abandoned(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Return whether the claim or its slot has an abandon annotation with the UID of either object."""
     abandoned_uids = (
         claim.metadata.annotations.get(names.ANNOTATION_ABANDON),
         snapshot.slot.metadata.annotations.get(names.ANNOTATION_ABANDON),
@@ -93,20 +107,17 @@ def _is_shutdown_unprovable(deps: ControllerDependencies, snapshot: SlotSnapshot
 
     One attempt is enough if the machine never came up and the shutdown Job could not reach it.
     """
-    if (
-        snapshot.power is PowerState.ON
-        or snapshot.heartbeat not in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}
-        or not snapshot.claim_needs_shutdown(claim)
-    ):
+    if snapshot.power is PowerState.ON or snapshot.heartbeat not in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}:
+        return False
+    if not snapshot.claim_needs_shutdown(claim):
         return False
     if snapshot.never_booted_and_unreachable(claim):
         return True
     out_of_attempts = claim.status.shutdown_attempts >= deps.settings.max_attempts
     last_shutdown_end = snapshot.shutdown_ended_at()
-    has_settled = last_shutdown_end is None or snapshot.now >= last_shutdown_end + timedelta(
-        seconds=deps.settings.off_settle
-    )
-    return out_of_attempts and has_settled
+    settle_time = timedelta(seconds=deps.settings.off_settle)
+    may_be_shutting_down = last_shutdown_end is not None and snapshot.now < last_shutdown_end + settle_time
+    return out_of_attempts and not may_be_shutting_down
 
 
 def reconcile_finished(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
@@ -115,7 +126,9 @@ def reconcile_finished(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
         record_summary(deps, snapshot.slot, claim)
     if claim.committed:
         return _finalize(deps, snapshot, claim)
-    return None if claim.deleting else _delete_after_ttl(deps, snapshot, claim)
+    if claim.deleting:
+        return None
+    return _delete_after_ttl(deps, snapshot, claim)
 
 
 def record_summary(deps: ControllerDependencies, slot: Node, claim: NodeClaim) -> Node:
@@ -132,7 +145,7 @@ def record_summary(deps: ControllerDependencies, slot: Node, claim: NodeClaim) -
 def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
     """Remove a finished claim's finalizer once the claim is no longer responsible for the machine."""
     requeue_at = snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
-    if any(is_requested_by(job, claim.uid) for job in snapshot.unfinished_jobs()):
+    if _has_unfinished_job(snapshot, claim):
         return requeue_at
     if claim.phase is ClaimPhase.COMPLETED or _is_abandoned(snapshot, claim):
         return _clean_up_and_remove_finalizer(deps, snapshot, claim)
@@ -146,9 +159,9 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     confirmed_off = (
         owning_claim is not None and owning_claim.uid == claim.uid and can_finalize_claim(snapshot.decision_input())
     )
-    if not confirmed_off and not _is_shutdown_unprovable(deps, snapshot, claim):
-        return requeue_at
     if not confirmed_off:
+        if not _is_shutdown_unprovable(deps, snapshot, claim):
+            return requeue_at
         _report_power_unknown(deps, snapshot, wording.describe_unconfirmed_shutdown(snapshot.shutdown_record))
     return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=confirmed_off)
 
@@ -156,7 +169,7 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
 def _hand_over(
     deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim, owning_claim: NodeClaim
 ) -> datetime | None:
-    """Pass the pending shutdown to the slot's active claim, once that claim is committed."""
+    """Pass the pending shutdown to the slot's active claim, once that claim has the machine finalizer."""
     if not owning_claim.committed:
         return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
     if snapshot.claim_needs_shutdown(claim) and not owning_claim.status.inherited_debt:
@@ -192,41 +205,41 @@ def _clean_up_and_remove_finalizer(
     Returns:
         When to requeue if the node cannot be deleted yet, or None once the finalizer is removed.
     """
-    if (
-        delete_node
-        and not snapshot.dry_run
-        and snapshot.is_proven_off
-        and can_finalize_claim(snapshot.decision_input())
-    ):
+    may_delete_node = delete_node and not snapshot.dry_run
+    if may_delete_node and snapshot.is_proven_off and can_finalize_claim(snapshot.decision_input()):
         off_at = claim.status.finished_at if claim.phase is ClaimPhase.COMPLETED else snapshot.shutdown_ended_at()
         requeue_at = deps.node_deleter.step(snapshot, off_at)
         if requeue_at is not None:
             return requeue_at
+    _close_pending_shutdown(deps, snapshot, claim)
+    _remove_finalizer(deps, claim)
+    return None
+
+
+def _close_pending_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
+    """Mark the claim's pending shutdown on the slot as completed, or remove it if no shutdown Job completed it."""
     record = PendingShutdown.read(snapshot.slot)
-    if record is not None and record.claim_uid == claim.uid and record.is_pending:
-        # The Job monitor may not have recorded the shutdown yet. Both write the same value, so the order does not
-        # matter.
-        completed_at = max(
-            filter(None, (job_ended_at(job) for job in snapshot.jobs if completes_shutdown(job, claim))),
-            default=None,
-        )
-        annotation_patch = (
-            pending_shutdown.completed_annotation(snapshot.slot, completed_at)
-            if completed_at
-            else pending_shutdown.removed_annotation(snapshot.slot)
-        )
-        patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotation_patch})
+    if record is None or record.claim_uid != claim.uid or not record.is_pending:
+        return
+    # The Job monitor may not have recorded the shutdown yet. Both write the same value, so the order does not matter.
+    end_times = [job_ended_at(job) for job in snapshot.jobs if completes_shutdown(job, claim)]
+    completed_at = max((at for at in end_times if at is not None), default=None)
+    if completed_at is not None:
+        annotation_patch = pending_shutdown.completed_annotation(snapshot.slot, completed_at)
+    else:
+        annotation_patch = pending_shutdown.removed_annotation(snapshot.slot)
+    patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotation_patch})
+
+
+def _remove_finalizer(deps: ControllerDependencies, claim: NodeClaim) -> None:
     finalizers = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_MACHINE]
     metadata = {
         "uid": claim.uid,
         "resourceVersion": claim.metadata.resource_version,
         "finalizers": finalizers or None,
     }
-    try:
+    with suppress(NotFoundError):
         deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))
-    except NotFoundError:
-        return None
-    return None
 
 
 def _delete_after_ttl(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
@@ -236,7 +249,7 @@ def _delete_after_ttl(deps: ControllerDependencies, snapshot: SlotSnapshot, clai
     delete_at = finished_at + timedelta(seconds=ttl)
     if snapshot.now < delete_at:
         return delete_at
-    if any(is_requested_by(job, claim.uid) for job in snapshot.unfinished_jobs()):
+    if _has_unfinished_job(snapshot, claim):
         return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
     delete_claim(deps, claim)
     return None
@@ -250,10 +263,8 @@ def ttl_seconds(deps: ControllerDependencies, claim: NodeClaim) -> float:
 
 def delete_claim(deps: ControllerDependencies, claim: NodeClaim) -> None:
     """Delete the claim unless it is already gone or was replaced."""
-    try:
+    with suppress(NotFoundError, ConflictError):
         deps.client.delete(NodeClaim, claim.name, claim.namespace, uid=claim.uid)
-    except (NotFoundError, ConflictError):
-        return
 
 
 def claims_to_summarize(snapshot: SlotSnapshot) -> list[NodeClaim]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
@@ -24,7 +24,11 @@ from homelab_autoscaler.runtime.controller.predicate import annotations_changed
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Request
+
+_MIN_REQUEUE_DELAY: Final = 0.01
+"""Seconds to wait if the requeue time has already passed."""
 
 
 class ClaimReconciler:
@@ -43,17 +47,18 @@ class ClaimReconciler:
         now = deps.clock.now()
         if snapshot is None:
             requeue_at = _reconcile_without_slot(deps, claim, now)
-        elif claim.spec.unsupported_reason and claim.wants_machine and not (snapshot.reclaim or snapshot.slot.deleting):
+        elif _needs_newer_operator(snapshot, claim):
             # Leave the claim alone, because the fields that this version cannot read may affect how it ends. The slot
             # reports the problem.
             requeue_at = None
         elif claim.active:
-            requeue_at = requeue_by_expiry(deps, claim, reconcile_active(deps, snapshot, claim), now)
+            requeue_at = reconcile_active(deps, snapshot, claim)
+            requeue_at = requeue_by_expiry(deps, claim, requeue_at, now)
         else:
             requeue_at = reconcile_finished(deps, snapshot, claim)
         if requeue_at is None:
             return Result(requeue_after=deps.settings.idle_resync)
-        return Result(requeue_after=max(0.01, (requeue_at - now).total_seconds()))
+        return Result(requeue_after=max(_MIN_REQUEUE_DELAY, (requeue_at - now).total_seconds()))
 
 
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
@@ -67,19 +72,26 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     (
         ControllerBuilder(manager, "claim")
         .for_(NodeClaim, namespace=namespace)
-        .watches(Node, mappers.claims_of_slot, namespace=namespace, quick=True)
-        .watches(CoreNode, mappers.claims_of_node, quick=True)
-        .watches(Job, mappers.claims_of_job, namespace=namespace, quick=True)
-        .watches(NodeReclaim, mappers.claims_of_reclaim, namespace=namespace, quick=True)
+        .watches(Node, mappers.claims_of_slot, namespace=namespace, in_informer_thread=True)
+        .watches(CoreNode, mappers.claims_of_node, in_informer_thread=True)
+        .watches(Job, mappers.claims_of_job, namespace=namespace, in_informer_thread=True)
+        .watches(NodeReclaim, mappers.claims_of_reclaim, namespace=namespace, in_informer_thread=True)
         .watches(Group, mappers.claims_of_group, predicate=annotations_changed, namespace=namespace)
         .with_options(workers=deps.options.workers)
         .complete(deps.with_denial_reporting(ClaimReconciler(deps), "claim", denial_key))
     )
 
 
+def _needs_newer_operator(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Return whether the claim has fields that this version cannot read, and nothing forces the claim to end."""
+    if not claim.spec.unsupported_reason or not claim.wants_machine:
+        return False
+    return snapshot.reclaim is None and not snapshot.slot.deleting
+
+
 def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now: datetime) -> datetime | None:
-    """Handle a claim whose slot is missing. A committed claim keeps its finalizer until it is abandoned."""
-    if _slot_exists_uncached(deps, claim):
+    """Handle a claim whose slot is missing. Its finalizer stays until a user sets the abandon annotation."""
+    if _slot_exists_uncached(deps, claim):  # The cache has not seen the slot yet.
         return now + timedelta(seconds=deps.settings.requeue_delay)
     if claim.active:
         message = (
@@ -89,7 +101,8 @@ def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now:
         slot_never_existed = claim.in_boot_window and all(
             reference.kind != "Node" for reference in claim.metadata.owner_references
         )
-        deps.claim_status.fail(claim, Reason.INVALID_SLOT if slot_never_existed else Reason.SLOT_DELETED, message)
+        reason = Reason.INVALID_SLOT if slot_never_existed else Reason.SLOT_DELETED
+        deps.claim_status.fail(claim, reason, message)
         return None
     if claim.committed:
         if claim.metadata.annotations.get(names.ANNOTATION_ABANDON) == claim.uid:

@@ -51,7 +51,7 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     grace_end = snapshot.timeout_start(lost_at) + boot_window(claim, snapshot.slot, deps.settings)
     if snapshot.now < grace_end:
         return min(grace_end, next_poll)
-    if snapshot.heartbeat_lost is None:
+    if snapshot.heartbeat_lost is None:  # It is unknown whether the kubelet is running.
         return next_poll
     delay_end = _mass_failure_delay(deps, snapshot, claim)
     if delay_end is not None:
@@ -63,7 +63,8 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
 
 def _update_observed_off_condition(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
     """Update MachineObservedOff, whose transition time records when the heartbeat was lost."""
-    is_lost, lost_at = snapshot.heartbeat_lost, heartbeat_lost_at(claim)
+    is_lost = snapshot.heartbeat_lost  # None means unknown.
+    lost_at = heartbeat_lost_at(claim)
     condition_type = ClaimCondition.MACHINE_OBSERVED_OFF
     if is_lost is True and lost_at is None:
         return deps.claim_status.set_conditions(
@@ -95,7 +96,10 @@ def update_kubelet_alive_condition(deps: ControllerDependencies, snapshot: SlotS
 
 
 def _mass_failure_delay(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
-    """Return the time until which a suspected mass failure delays failing this claim, or None."""
+    """Return the time until which a suspected mass failure delays failing this claim, or None.
+
+    If many machines of a pool lose their heartbeat together, the cause is probably the network and not the machines.
+    """
     slots = deps.slots.by_index(INDEX_GROUP, f"{snapshot.slot.namespace}/{snapshot.slot.group}")
     pool = pool_claims(slots, deps.claims)
     waiting = sorted(entry.uid for entry in pool if entry.phase is ClaimPhase.READY and heartbeat_lost_at(entry))

@@ -1,4 +1,7 @@
-"""The agent controller: enables the reclaim agent on nodes with `killIfCommands`, and on no others."""
+"""The agent controller: enables the reclaim agent on nodes with `killIfCommands`, and on no others.
+
+The reclaim agent runs on a machine and requests a reclaim when a process matches one of those patterns.
+"""
 
 from __future__ import annotations
 
@@ -38,6 +41,7 @@ class AgentReconciler:
         if node is None:
             return Result()
         node_slots = self._deps.slots.by_index(INDEX_NODE_NAME, node.name)
+        # If several slots name the node, the oldest one counts.
         slot = next((slot for slot in node_slots if find_older_slot(slot, node_slots) is None), None)
         snapshot = self._deps.snapshots.read(slot.namespace, slot.name) if slot is not None else None
         if slot is not None:
@@ -46,8 +50,11 @@ class AgentReconciler:
         # The validating webhook may not be installed, and a blank pattern would match nearly every command line.
         valid = [pattern for pattern in configured if not any(validate_patterns([pattern]))]
         desired = () if self._deps.protection.protection_reason(node, slot) else valid
-        if self._deps.agent_config.sync(node, desired) or source is None:
-            return Result(requeue_after=self._deps.protection.recheck_after(node.name) if configured else None)
+        synced = self._deps.agent_config.sync(node, desired)
+        if synced or source is None:
+            if not configured:
+                return Result()
+            return Result(requeue_after=self._deps.protection.recheck_after(node.name))
         message = (
             "killIfCommands has no effect: the agent is not installed. `homelab-autoscaler manifests agent` prints it"
         )
@@ -71,7 +78,8 @@ def _desired_patterns(
     A slot takes precedence over a ScheduledMachine that uses Cluster API.
     """
     if snapshot is not None and (snapshot.has_machine_owner or snapshot.is_reclaimed):
-        return snapshot.slot, reclaim_patterns(snapshot) if _should_run_agent(snapshot) else ()
+        patterns = reclaim_patterns(snapshot) if _should_run_agent(snapshot) else ()
+        return snapshot.slot, patterns
     machine_uid = node.metadata.annotations.get(ANNOTATION_MACHINE_UID)
     machine = next((machine for machine in machines if machine.uid == machine_uid), None)
     if machine is None or is_capi_reclaimed(machine) or read_reclaim_request(node) is not None:
@@ -89,11 +97,9 @@ def reclaim_patterns(snapshot: SlotSnapshot) -> tuple[str, ...]:
 
 def _should_run_agent(snapshot: SlotSnapshot) -> bool:
     """Return whether the machine is reclaimable and is in its pool or returning to it."""
-    return (
-        snapshot.has_machine_owner
-        and not snapshot.slot.deleting
-        and (not snapshot.is_reclaimed or snapshot.is_returning)
-    )
+    if not snapshot.has_machine_owner or snapshot.slot.deleting:
+        return False
+    return not snapshot.is_reclaimed or snapshot.is_returning
 
 
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
@@ -102,8 +108,13 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     (
         ControllerBuilder(manager, "agent")
         .for_(CoreNode, predicate=any_of(labels_changed, annotations_changed))
-        .watches(Node, mappers.nodes_of_slot, namespace=namespace, quick=True)
-        .watches(ScheduledMachine, mappers.nodes_of_schedule, namespace=deps.options.schedule_namespace, quick=True)
-        .watches(NodeReclaim, mappers.nodes_of_reclaim, namespace=namespace, quick=True)
+        .watches(Node, mappers.nodes_of_slot, namespace=namespace, in_informer_thread=True)
+        .watches(
+            ScheduledMachine,
+            mappers.nodes_of_schedule,
+            namespace=deps.options.schedule_namespace,
+            in_informer_thread=True,
+        )
+        .watches(NodeReclaim, mappers.nodes_of_reclaim, namespace=namespace, in_informer_thread=True)
         .complete(deps.with_denial_reporting(AgentReconciler(deps), "agent", deps.denial_key_for_node))
     )

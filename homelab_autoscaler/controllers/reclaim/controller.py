@@ -1,5 +1,7 @@
 """The NodeReclaim controller: ejects a machine's pods, keeps the machine reclaimed, then returns it.
 
+To *eject* is to cordon the node and delete its pods at once, without a regular drain.
+
 The current stage depends on whether the slot records the reclaim as carried out, and whether the NodeReclaim is being
 deleted. `status.phase` only reports the stage. This controller sends no power commands. The only Job that it runs is
 the slot's `reclaimPodSpec`.
@@ -19,8 +21,8 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim, ReclaimPhase, ReclaimSource
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
-from homelab_autoscaler.controllers.slot.pending_shutdown import patch_slot_metadata
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.reclaim.eject import Ejector
 from homelab_autoscaler.reclaim.leave_job import LeaveJobRunner
 from homelab_autoscaler.reclaim.request import clear_request
@@ -38,6 +40,8 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _POLL_INTERVAL: Final = 0.5
+_MIN_REQUEUE_DELAY: Final = 0.01
+"""Seconds to wait if the requeue time has already passed."""
 _CLAIM_WAIT: Final = timedelta(seconds=5)
 """How long a returned machine waits for a new claim before its NodeReclaim is removed."""
 _REMINDER_INTERVAL: Final = timedelta(days=1)
@@ -48,7 +52,7 @@ class ReclaimReconciler:
 
     def __init__(self, deps: ControllerDependencies) -> None:
         self._deps = deps
-        self._ejection = Ejector(deps, deps.schedule_disabler, deps.agent_config, deps.protection)
+        self._ejector = Ejector(deps, deps.schedule_disabler, deps.agent_config, deps.protection)
         self._leave_jobs = LeaveJobRunner(deps, deps.options.jobs)
 
     def reconcile(self, request: Request) -> Result:
@@ -57,31 +61,41 @@ class ReclaimReconciler:
         if reclaim is None:
             return Result()
         snapshot = self._deps.snapshots.read(request.namespace, request.name)
-        has_finalizer = names.FINALIZER_RECLAIM in reclaim.metadata.finalizers
-        # The slot is gone. An earlier reconcile may have cordoned the node after the slot's own cleanup, so clean up
-        # again.
         if snapshot is None:
-            if reclaim.deleting and has_finalizer:
-                node = self._deps.nodes.get(reclaim.metadata.annotations.get(names.ANNOTATION_CLOSED_NODE, ""))
-                if node is not None:
-                    self._deps.restorer.clean_up_node(node)
-                self._remove_finalizer(reclaim)
+            self._finalize_without_slot(reclaim)
             return Result()
-        if not has_finalizer:
+        if names.FINALIZER_RECLAIM not in reclaim.metadata.finalizers:
             if reclaim.deleting:
                 return Result()
-            new_annotations = {names.ANNOTATION_CLOSED_NODE: snapshot.node_name}
+            new_annotations = {names.ANNOTATION_CORDONED_NODE: snapshot.node_name}
             reclaim = self._patch_finalizers(
                 reclaim, [*reclaim.metadata.finalizers, names.FINALIZER_RECLAIM], new_annotations
             )
-        if snapshot.node is not None and (
-            protection_reason := snapshot.namespace_conflict
-            or self._deps.protection.protection_reason(snapshot.node, snapshot.slot)
-        ):
-            return self._handle_protected_node(snapshot, reclaim, protection_reason)
+        return self._run_stage(snapshot, reclaim)
+
+    def _finalize_without_slot(self, reclaim: NodeReclaim) -> None:
+        """Remove the finalizer of a deleted NodeReclaim whose slot no longer exists."""
+        if not reclaim.deleting or names.FINALIZER_RECLAIM not in reclaim.metadata.finalizers:
+            return
+        # An earlier reconcile may have cordoned the node after the slot's own cleanup, so clean up again.
+        node = self._deps.nodes.get(reclaim.metadata.annotations.get(names.ANNOTATION_CORDONED_NODE, ""))
+        if node is not None:
+            self._deps.restorer.clean_up_node(node)
+        self._remove_finalizer(reclaim)
+
+    def _run_stage(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> Result:
+        """Run the current stage: eject the pods, keep the machine reclaimed, or return it."""
+        if snapshot.node is not None:
+            protection_reason = snapshot.namespace_conflict or self._deps.protection.protection_reason(
+                snapshot.node, snapshot.slot
+            )
+            if protection_reason:
+                return self._handle_protected_node(snapshot, reclaim, protection_reason)
         if not snapshot.is_reclaim_complete(reclaim):
             return self._eject(snapshot, reclaim)
-        return self._return_machine(snapshot, reclaim) if reclaim.deleting else self._keep_reclaimed(snapshot, reclaim)
+        if reclaim.deleting:
+            return self._return_machine(snapshot, reclaim)
+        return self._keep_reclaimed(snapshot, reclaim)
 
     def _eject(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> Result:
         """Advance the ejection, and record the request as handled on the slot when it is done."""
@@ -90,34 +104,26 @@ class ReclaimReconciler:
             # NodeReclaim.
             self._remove_finalizer(reclaim)
             return Result()
-        if (
-            reclaim.spec.source is ReclaimSource.POWER_BUTTON
-            and snapshot.reclaim_request is not None
-            and not reclaim.deleting
-        ):
+        by_power_button = reclaim.spec.source is ReclaimSource.POWER_BUTTON
+        if by_power_button and snapshot.reclaim_request is not None and not reclaim.deleting:
             # The request controller is about to convert this into an agent reclaim, which does more.
             return Result(requeue_after=_POLL_INTERVAL)
         node_uid, requested_at = _request_to_handle(snapshot, reclaim)
-        progress = self._ejection.eject(
-            snapshot, reclaim, f"{node_uid}/{requested_at}" if requested_at else reclaim.uid
-        )
+        request_identity = f"{node_uid}/{requested_at}"
+        progress = self._ejector.eject(snapshot, reclaim, request_identity if requested_at else reclaim.uid)
         # Write the conditions before recording the request as handled. No reconcile computes them after that, so a
         # crash would lose them.
         self._update_status(reclaim, ReclaimPhase.EJECTING, snapshot, progress.conditions)
         if not progress.done:
             return Result(requeue_after=_POLL_INTERVAL)
-        self._ejection.keep_empty(snapshot, recorded=False)
+        self._ejector.keep_empty(snapshot, recorded=False)
         recorded_time = requested_at or format_time(reclaim.metadata.creation_timestamp or snapshot.now)
         handled = HandledReclaimRequest(node_uid, recorded_time, reclaim.uid).serialize()
         patch_slot_metadata(self._deps.client, snapshot.slot, {"annotations": {names.ANNOTATION_LAST_RECLAIM: handled}})
         reclaim_request = read_reclaim_request(snapshot.node)
-        if (
-            snapshot.node is not None
-            and reclaim_request is not None
-            and reclaim_request.identity == f"{node_uid}/{requested_at}"
-        ):
+        if snapshot.node is not None and reclaim_request is not None and reclaim_request.identity == request_identity:
             clear_request(self._deps.client, snapshot.node)
-        self._ejection.forget(reclaim)
+        self._ejector.forget(reclaim)
         self._update_status(reclaim, ReclaimPhase.HELD, snapshot, progress.conditions)
         message = f"the machine is its owner's: {reclaim.spec.reason or 'no reason given'}"
         self._deps.recorder.event(snapshot.slot, "Warning", events.MACHINE_RECLAIMED, message)
@@ -133,8 +139,8 @@ class ReclaimReconciler:
                 self._deps.client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
             return Result()
         self._clear_handled_request(snapshot)
-        self._ejection.delete_power_jobs(snapshot)
-        self._ejection.keep_empty(snapshot, recorded=True)
+        self._ejector.delete_power_jobs(snapshot)
+        self._ejector.keep_empty(snapshot, recorded=True)
         progress = self._leave_jobs.reconcile(snapshot, reclaim)
         self._update_status(reclaim, ReclaimPhase.HELD, snapshot, progress.conditions)
         reclaimed_at = reclaim.metadata.creation_timestamp or snapshot.now
@@ -150,7 +156,7 @@ class ReclaimReconciler:
             )
         delays = [_REMINDER_INTERVAL.total_seconds()]
         if progress.requeue_at is not None:
-            delays.append(max(0.01, (progress.requeue_at - snapshot.now).total_seconds()))
+            delays.append(max(_MIN_REQUEUE_DELAY, (progress.requeue_at - snapshot.now).total_seconds()))
         return Result(requeue_after=min(delays))
 
     def _return_machine(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> Result:
@@ -243,10 +249,10 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     (
         ControllerBuilder(manager, "reclaim")
         .for_(NodeReclaim, namespace=namespace)
-        .watches(Node, if_reclaimed(mappers.slot), namespace=namespace, quick=True)
-        .watches(CoreNode, if_reclaimed(mappers.slots_of_node), quick=True)
-        .watches(Job, if_reclaimed(mappers.slot_of_job), namespace=namespace, quick=True)
-        .watches(NodeClaim, if_reclaimed(mappers.slot_of_claim), namespace=namespace, quick=True)
+        .watches(Node, if_reclaimed(mappers.slot), namespace=namespace, in_informer_thread=True)
+        .watches(CoreNode, if_reclaimed(mappers.slots_of_node), in_informer_thread=True)
+        .watches(Job, if_reclaimed(mappers.slot_of_job), namespace=namespace, in_informer_thread=True)
+        .watches(NodeClaim, if_reclaimed(mappers.slot_of_claim), namespace=namespace, in_informer_thread=True)
         .with_options(workers=deps.options.workers)
         .complete(deps.with_denial_reporting(ReclaimReconciler(deps), "reclaim", slot_denial_key))
     )

@@ -50,6 +50,7 @@ class ReclaimRequestReconciler:
         if node is None or reclaim_request is None:
             return Result()
         node_slots = self._deps.slots.by_index(INDEX_NODE_NAME, node.name)
+        # If several slots name the node, the oldest one counts.
         slot = next((slot for slot in node_slots if find_older_slot(slot, node_slots) is None), None)
         snapshot = self._deps.snapshots.read(slot.namespace, slot.name) if slot is not None else None
         if snapshot is None or not snapshot.has_machine_owner:
@@ -128,6 +129,6 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     (
         ControllerBuilder(manager, "owner-request")
         .for_(CoreNode, predicate=objects(lambda node: names.ANNOTATION_RECLAIM_REQUESTED in node.metadata.annotations))
-        .watches(NodeReclaim, mappers.nodes_of_reclaim, namespace=namespace, quick=True)
+        .watches(NodeReclaim, mappers.nodes_of_reclaim, namespace=namespace, in_informer_thread=True)
         .complete(deps.with_denial_reporting(ReclaimRequestReconciler(deps), "owner-request", deps.denial_key_for_node))
     )

@@ -8,9 +8,8 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.controllers.slot import pending_shutdown
-from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, restart_if
-from homelab_autoscaler.lifecycle import conditions as waits
-from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, restart
+from homelab_autoscaler.lifecycle import annotation_repair, conditions, events
 from homelab_autoscaler.lifecycle.jobs import tampering
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
@@ -19,6 +18,7 @@ from homelab_autoscaler.lifecycle.node.identity import identity_annotations
 from homelab_autoscaler.lifecycle.node.patches import undrain_patch
 from homelab_autoscaler.lifecycle.power_status.probes import probe_power
 from homelab_autoscaler.lifecycle.shutdown import rollback
+from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.phase import RuleName, matching_rule
 
 if TYPE_CHECKING:
@@ -26,41 +26,46 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 
-def sync_pending_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Keep the slot's pending shutdown and its finalizer consistent."""
-    return restart_if(pending_shutdown.sync(deps, snapshot), deps, snapshot)
-
-
 def finish_missed_return(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Finish returning a machine whose NodeReclaim was force-deleted."""
-    return restart_if(deps.restorer.finish_missed_return(snapshot), deps, snapshot)
+    """Finish returning a machine to the cluster if its NodeReclaim was force-deleted."""
+    return restart(deps, snapshot) if deps.restorer.finish_missed_return(snapshot) else CONTINUE
 
 
 def delete_tampered_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Delete Jobs that someone else has suspended or unsuspended. A reclaim deletes all Jobs by itself."""
-    return restart_if(not snapshot.is_reclaimed and tampering.delete_tampered_jobs(deps, snapshot), deps, snapshot)
+    """Delete Jobs that someone else has suspended or unsuspended."""
+    if snapshot.is_reclaimed:
+        return CONTINUE  # The reclaim controller deletes all Jobs of the slot.
+    return restart(deps, snapshot) if tampering.delete_tampered_jobs(deps, snapshot) else CONTINUE
 
 
 def repair_annotations(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Rewrite the operator's annotations if they cannot be parsed."""
-    return restart_if(pending_shutdown.repair_annotations(deps, snapshot), deps, snapshot)
+    repairs = annotation_repair.find_repairs(snapshot, deps.settings)
+    if not repairs:
+        return CONTINUE
+    patch_slot_metadata(deps.client, snapshot.slot, {"annotations": {repair.key: repair.value for repair in repairs}})
+    for repair in repairs:
+        deps.recorder.event(snapshot.slot, "Warning", events.ANNOTATION_UNREADABLE, repair.message)
+    return restart(deps, snapshot)
 
 
 def record_foreign_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Record when a lock without a usable expiry was first seen, and warn if the lock is unreadable."""
     slot = deps.locks.record_first_seen(snapshot.slot)
+    if slot is snapshot.slot:
+        return CONTINUE  # Nothing was written.
     lock = read_lock(slot)
-    if slot is not snapshot.slot and lock is not None and lock.unreadable:
+    if lock is not None and lock.unreadable:
         message = f"the lock for {lock.describe()}: it holds one lock window; correct its annotations, or remove them"
         deps.recorder.event(slot, "Warning", events.LOCK_UNREADABLE, message)
-    return restart_if(slot is not snapshot.slot, deps, snapshot)
+    return restart(deps, snapshot)
 
 
 def unlock_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Release the lock of an operation that a reclaim interrupted. Nothing else would release it."""
-    ejected = snapshot.reclaim is not None and snapshot.is_reclaim_complete(snapshot.reclaim)
-    unlocked = ejected and not snapshot.unfinished_jobs() and deps.locks.clear_stale(snapshot.slot)
-    return restart_if(unlocked, deps, snapshot)
+    if snapshot.reclaim is None or not snapshot.is_reclaim_complete(snapshot.reclaim) or snapshot.unfinished_jobs():
+        return CONTINUE
+    return restart(deps, snapshot) if deps.locks.clear_stale(snapshot.slot) else CONTINUE
 
 
 def abort_obsolete_drain(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -81,10 +86,13 @@ def clear_stale_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
     result = StepResult(settle_until)
     error = deps.locks.conflict(snapshot.slot)
     if error is not None and node is not None and undrain_patch(node) and _is_drain_obsolete(snapshot):
-        result |= StepResult(conditions=(waits.locked(error),))  # The lock prevents `abort_obsolete_drain`.
+        result |= StepResult(conditions=(conditions.locked(error),))  # The lock prevents `abort_obsolete_drain`.
     # A machine with a ready claim has no operation in progress, even if its last shutdown ended very recently.
     is_serving = claim is not None and claim.wants_machine and claim.phase is ClaimPhase.READY
-    if (is_serving or settle_until is None) and not deps.locks.clear_stale(snapshot.slot) and error is not None:
+    if settle_until is not None and not is_serving:
+        return result  # The machine may still be powering off.
+    was_cleared = deps.locks.clear_stale(snapshot.slot)
+    if error is not None and not was_cleared:
         result |= StepResult(error.until)
     return result
 
@@ -97,12 +105,12 @@ def record_machine_identity(deps: ControllerDependencies, snapshot: SlotSnapshot
     slot, claim, node = snapshot.slot, snapshot.owning_claim, snapshot.node
     if claim is None or claim.phase is not ClaimPhase.READY or node is None or read_lock(slot) is not None:
         return CONTINUE
-    if snapshot.unusable_reason or snapshot.identity.unconfirmed:
+    if snapshot.unusable_reason or snapshot.identity.maybe_wrong_message:
         return CONTINUE
     existing = slot.metadata.annotations
     missing = {key: value for key, value in identity_annotations(slot, node).items() if key not in existing}
     if missing:
-        pending_shutdown.patch_slot_metadata(deps.client, slot, {"annotations": missing})
+        patch_slot_metadata(deps.client, slot, {"annotations": missing})
     return CONTINUE
 
 
@@ -112,12 +120,11 @@ def clean_up_powered_off(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     If the machine only lost its heartbeat, the node is kept until the next startup. A kubelet that was disconnected or
     hung does not register again, so the machine would keep running unnoticed.
     """
-    inputs, result = snapshot.decision_input(), CONTINUE
-    if snapshot.power is PowerState.ON or matching_rule(inputs).name not in {
-        RuleName.UNCLAIMED_OFF,
-        RuleName.ENDED_OFF,
-    }:
-        return result
+    inputs = snapshot.decision_input()
+    is_unused = matching_rule(inputs).name in {RuleName.UNCLAIMED_OFF, RuleName.ENDED_OFF}
+    if snapshot.power is PowerState.ON or not is_unused:
+        return CONTINUE
+    result = CONTINUE
     if snapshot.heartbeat in {Heartbeat.UNKNOWN, Heartbeat.ALIVE} and snapshot.node is not None:
         result = StepResult(snapshot.now + timedelta(seconds=deps.settings.lease_silence))
     if inputs.off_confirmed and snapshot.owning_claim is None and snapshot.is_proven_off:

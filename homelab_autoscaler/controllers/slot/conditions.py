@@ -188,18 +188,18 @@ def node_conditions(snapshot: SlotSnapshot) -> list[Condition]:
 def machine_identity_conditions(snapshot: SlotSnapshot) -> list[Condition]:
     """Return the conditions about the identity of the machine behind the node. WrongMachine comes first."""
     changes = []
-    if snapshot.identity.wrong_machine:
-        message = f"{snapshot.identity.wrong_machine}. {WRONG_MACHINE_HINT}"
+    if snapshot.identity.wrong_machine_message:
+        message = f"{snapshot.identity.wrong_machine_message}. {WRONG_MACHINE_HINT}"
         changes.append(new_condition(SlotCondition.WRONG_MACHINE, True, "OfAnotherSlot", message))
-    if snapshot.identity.shared_ids:
+    if snapshot.identity.shared_ids_message:
         if snapshot.identity.machine_id_shared and snapshot.has_machine_owner:
             message = (
-                f"{snapshot.identity.shared_ids}: an agent that is told the wrong one's name would ask for that "
-                "machine. Give each system an id of its own"
+                f"{snapshot.identity.shared_ids_message}: an agent that is told the wrong one's name would ask for "
+                "that machine. Give each system an id of its own"
             )
             changes.append(new_condition(SlotCondition.SHARED_MACHINE_ID, True, "AgentMayErr", message))
         else:
-            message = f"{snapshot.identity.shared_ids}: it does not tell machines apart, and nothing goes by it"
+            message = f"{snapshot.identity.shared_ids_message}: it does not tell machines apart, and nothing goes by it"
             changes.append(new_condition(SlotCondition.SHARED_MACHINE_ID, True, "SeenTwice", message))
     return changes
 

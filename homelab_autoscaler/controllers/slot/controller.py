@@ -1,9 +1,10 @@
 """The slot controller: powers each slot's machine on or off, as the decision table requires.
 
-One reconcile reads a snapshot, runs the steps listed below and writes the slot's status. `trigger_next_event` is the
+One reconcile reads a snapshot, runs the steps listed below and writes the slot's status. `trigger_due_operation` is the
 step that starts an operation. `lifecycle/fsm.py` shows what a startup and a shutdown consist of.
 
-A reconcile never waits. Slow work continues after a requeue or in the Job monitor. See docs/design/state-machine.md.
+A reconcile never waits. Slow work continues after a requeue. Once a Job runs, the slot is handed to the Job monitor, a
+second controller that follows the operation to its end. See docs/design/state-machine.md.
 """
 
 from __future__ import annotations
@@ -14,9 +15,9 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
-from homelab_autoscaler.controllers.slot import cleanup, finalizer, operations, progress, status
+from homelab_autoscaler.controllers.slot import cleanup, finalizer, operations, pending_shutdown, progress, status
 from homelab_autoscaler.controllers.slot.dry_run import report_dry_run
-from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
+from homelab_autoscaler.controllers.slot.result import CONTINUE, MIN_REQUEUE_SECONDS, StepResult
 from homelab_autoscaler.lifecycle.api_denials import SlotKey, is_persistent_error
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.sleep import update_suspended_condition
@@ -32,7 +33,7 @@ if TYPE_CHECKING:
 Step: TypeAlias = "Callable[[ControllerDependencies, SlotSnapshot], StepResult]"
 
 REPAIR_STEPS: Final[tuple[Step, ...]] = (
-    cleanup.sync_pending_shutdown,
+    pending_shutdown.sync,
     cleanup.finish_missed_return,
     cleanup.delete_tampered_jobs,
 )
@@ -46,9 +47,9 @@ POWER_STEPS: Final[tuple[Step, ...]] = (
     operations.resume_suspended_jobs,
     operations.cancel_unwanted_startup,
     operations.record_finished_job,
-    operations.give_up_unprovable_shutdown,
+    pending_shutdown.give_up_if_unconfirmed,
     # Start or continue the operation that is due. The remaining steps run only if none is.
-    operations.trigger_next_event,
+    operations.trigger_due_operation,
     operations.record_missing_shutdown_job,
     cleanup.abort_obsolete_drain,
     # The remaining steps run only if no operation is in progress either.
@@ -58,7 +59,7 @@ POWER_STEPS: Final[tuple[Step, ...]] = (
     cleanup.clean_up_powered_off,
     cleanup.probe_power_device,
 )
-"""These run for a valid slot that is not reclaimed and has at most one active claim."""
+"""These run in order until a result has `stop` set."""
 
 
 class SlotReconciler:
@@ -79,16 +80,14 @@ class SlotReconciler:
             return self._requeue(snapshot, result | status.write(deps, snapshot, result))
         if snapshot.slot.deleting:
             snapshot = _with_group(snapshot)
-            if finalizer.finalize(deps, snapshot, deps.slots_for_node(snapshot.slot.spec.kubernetes_node_name)):
+            if finalizer.finalize(deps, snapshot):
                 return Result()
         for step in REPAIR_STEPS:
             if (result := step(deps, snapshot)).stop:
                 return self._requeue(snapshot, result)
 
         result = status.check_config(deps, snapshot)
-        if not result.stop and snapshot.is_reclaimed:
-            result = cleanup.unlock_after_reclaim(deps, snapshot)
-        elif not result.stop and not snapshot.extra_claims:
+        if not result.stop:
             result = self._reconcile_power(snapshot)
 
         if result.monitor:
@@ -99,7 +98,12 @@ class SlotReconciler:
 
     def _reconcile_power(self, snapshot: SlotSnapshot) -> StepResult:
         """Run the power steps. A request that the API server keeps denying must not prevent the status update."""
-        deps, result = self._deps, CONTINUE
+        deps = self._deps
+        if snapshot.is_reclaimed:
+            return cleanup.unlock_after_reclaim(deps, snapshot)
+        if snapshot.extra_claims:
+            return CONTINUE  # Wait until the claim controller has reduced the active claims to one.
+        result = CONTINUE
         try:
             for step in POWER_STEPS:
                 result |= step(deps, snapshot)
@@ -116,7 +120,7 @@ class SlotReconciler:
     def _requeue(self, snapshot: SlotSnapshot, result: StepResult) -> Result:
         resync = self._deps.settings.idle_resync
         delay = (result.requeue_at - snapshot.now).total_seconds() if result.requeue_at else resync
-        return Result(requeue_after=max(0.01, min(resync, delay)))
+        return Result(requeue_after=max(MIN_REQUEUE_SECONDS, min(resync, delay)))
 
 
 def _with_group(snapshot: SlotSnapshot) -> SlotSnapshot:
@@ -133,11 +137,11 @@ def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorRec
     (
         ControllerBuilder(manager, "slot")
         .for_(Node, namespace=namespace)
-        .watches(NodeClaim, mappers.slot_of_claim, namespace=namespace, quick=True)
-        .watches(NodeClaim, deps.startup_throttle.slots_to_requeue, namespace=namespace, quick=True)
-        .watches(CoreNode, mappers.slots_of_node_and_duplicates, quick=True)
-        .watches(Job, mappers.slot_of_job_or_probe, namespace=namespace, quick=True)
-        .watches(NodeReclaim, mappers.slot_of_reclaim, namespace=namespace, quick=True)
+        .watches(NodeClaim, mappers.slot_of_claim, namespace=namespace, in_informer_thread=True)
+        .watches(NodeClaim, deps.startup_throttle.slots_to_requeue, namespace=namespace, in_informer_thread=True)
+        .watches(CoreNode, mappers.slots_of_node_and_duplicates, in_informer_thread=True)
+        .watches(Job, mappers.slot_of_job_or_probe, namespace=namespace, in_informer_thread=True)
+        .watches(NodeReclaim, mappers.slot_of_reclaim, namespace=namespace, in_informer_thread=True)
         .watches(Group, mappers.slots_of_group, namespace=namespace)
         .with_options(workers=deps.options.workers)
         .complete(deps.with_denial_reporting(SlotReconciler(deps, monitor), "slot", slot_denial_key))

@@ -1,4 +1,8 @@
-"""Finalize deleted slots, and clean up orphaned NodeReclaims and used `abandon` annotations."""
+"""Finalize deleted slots, and clean up orphaned NodeReclaims and used `abandon` annotations.
+
+The finalizer keeps a deleted slot until its machine is off. A user who no longer wants to wait for that, for example
+because the machine is broken, sets the `abandon` annotation to the slot's UID.
+"""
 
 from __future__ import annotations
 
@@ -11,16 +15,16 @@ import structlog
 from homelab_api import names
 from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.controllers.slot import conditions
-from homelab_autoscaler.controllers.slot.pending_shutdown import patch_slot_metadata
-from homelab_autoscaler.lifecycle import events, pending_shutdown
+from homelab_autoscaler.controllers.slot.result import MIN_REQUEUE_SECONDS
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch
+from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.phase.energy import power_unknown_since
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import ConflictError, NotFoundError, Result
+from homelab_autoscaler.slot import pending_shutdown
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Request
@@ -28,13 +32,10 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 
-def finalize(deps: Dependencies, snapshot: SlotSnapshot, node_slots: Iterable[Node]) -> bool:
-    """Remove a deleted slot's finalizer if nothing depends on the slot. Return True if it is finalized.
-
-    A running machine that belongs to another slot does not block the deletion. That slot will power it off.
-    """
+def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
+    """Remove a deleted slot's finalizer if nothing depends on it. Return True if the slot needs no more reconciling."""
     slot = snapshot.slot
-    has_claims = any(claim.active or claim.committed for claim in snapshot.claims)
+    has_claims = any(claim.holds_machine for claim in snapshot.claims)
     if names.FINALIZER_SLOT not in slot.metadata.finalizers:
         # The finalizer was removed externally. Keep managing the machine for as long as the slot exists.
         return not (has_claims or snapshot.has_pending_shutdown)
@@ -43,16 +44,27 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot, node_slots: Iterable[No
         return True
     if snapshot.reclaim is not None:
         return _finalize_reclaimed(deps, snapshot)
-    inputs = snapshot.decision_input()
     if has_claims or snapshot.unfinished_jobs():
         return False
-    may_be_running = (
-        inputs.counts_as_on or slot.spec.unsupported_reason or (snapshot.node is not None and not inputs.off_confirmed)
-    )
-    if may_be_running and not snapshot.namespace_conflict and conditions.find_older_slot(slot, node_slots) is None:
+    if _may_be_running(snapshot) and not _belongs_to_other_slot(deps, snapshot):
         return False
     _remove_finalizer(deps, slot)
     return True
+
+
+def _may_be_running(snapshot: SlotSnapshot) -> bool:
+    inputs = snapshot.decision_input()
+    if snapshot.slot.spec.unsupported_reason:
+        return True  # The spec is from a newer version, so this operator cannot tell.
+    return inputs.counts_as_on or (snapshot.node is not None and not inputs.off_confirmed)
+
+
+def _belongs_to_other_slot(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
+    """Return whether another slot with the same node name owns the machine, and will therefore power it off."""
+    if snapshot.namespace_conflict:
+        return True
+    slots_with_same_node = deps.slots_for_node(snapshot.slot.spec.kubernetes_node_name)
+    return conditions.find_older_slot(snapshot.slot, slots_with_same_node) is not None
 
 
 def _remove_finalizer(deps: Dependencies, slot: Node) -> None:
@@ -60,7 +72,7 @@ def _remove_finalizer(deps: Dependencies, slot: Node) -> None:
 
 
 def _finalize_reclaimed(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
-    """Finalize a reclaimed slot without a shutdown: delete its Jobs, clean up its node and let it go.
+    """Finalize a reclaimed slot without a shutdown: delete its Jobs, clean up its node and remove the finalizer.
 
     The NodeReclaim is deleted last. Otherwise the slot would briefly have a running, unclaimed machine, and the
     decision table would power it off while its owner is using it. A crash before the last write only leaves an
@@ -73,8 +85,8 @@ def _finalize_reclaimed(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
         if error is not None:
             message = f"node {snapshot.node.name} stays cordoned: {error.message}"
             deps.recorder.event(snapshot.slot, "Warning", events.UNCORDON_REFUSED, message)
-    if snapshot.unfinished_jobs() or any(claim.active or claim.committed for claim in snapshot.claims):
-        return False
+    if snapshot.unfinished_jobs() or any(claim.holds_machine for claim in snapshot.claims):
+        return False  # Wait until a later reconcile finds them gone.
     try:
         reclaim = deps.client.get(NodeReclaim, snapshot.slot.name, snapshot.slot.namespace)
     except NotFoundError:
@@ -98,10 +110,10 @@ def delete_orphaned_reclaim(deps: Dependencies, request: Request) -> Result:
     if orphan is None or orphan.deleting:
         return Result()
     now = deps.clock.now()
-    grace = timedelta(seconds=deps.settings.never_used_wait)
+    grace = timedelta(seconds=deps.settings.never_used_wait)  # The same time that a new slot gets for its claim.
     delete_at = (orphan.metadata.creation_timestamp or now) + grace
     if now < delete_at:
-        return Result(requeue_after=max(0.01, (delete_at - now).total_seconds()))
+        return Result(requeue_after=max(MIN_REQUEUE_SECONDS, (delete_at - now).total_seconds()))
     try:
         deps.client.get(Node, request.name, request.namespace)
     except NotFoundError:
@@ -114,11 +126,11 @@ def delete_orphaned_reclaim(deps: Dependencies, request: Request) -> Result:
 def clear_abandon_annotation(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     """Remove a used `abandon` annotation, so that it does not also apply to the slot's next claim.
 
-    The annotation stays while PowerUnknown is true, or a deleted or finished claim still waits for its shutdown.
+    The annotation is still needed while PowerUnknown is true, and while a claim waits for its machine to shut down.
     """
     slot = snapshot.slot
     if slot.deleting or not conditions.is_abandoned(slot) or power_unknown_since(slot):
         return
-    if any((claim.active and claim.deleting) or (not claim.active and claim.committed) for claim in snapshot.claims):
+    if any(claim.holds_machine and not claim.wants_machine for claim in snapshot.claims):
         return
     patch_slot_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_ABANDON: None}})

@@ -1,8 +1,10 @@
-"""The steps that trigger events of the state machine, and what happens when a guard blocks one."""
+"""The steps that start, resume and end a startup or a shutdown, by triggering the state machine in `lifecycle/fsm.py`.
+
+Each step returns a `StepResult`. `a | b` merges two results: the earlier requeue time wins and the conditions add up.
+"""
 
 from __future__ import annotations
 
-import math
 from typing import TYPE_CHECKING, Final
 
 import structlog
@@ -11,16 +13,14 @@ from homelab_api import names
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.sources import ADOPTION
-from homelab_autoscaler.controllers.slot.pending_shutdown import give_up_if_unprovable
-from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult, restart_if
-from homelab_autoscaler.lifecycle import conditions as waits
-from homelab_autoscaler.lifecycle import events, pending_shutdown
+from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult, restart
+from homelab_autoscaler.lifecycle import conditions, events
 from homelab_autoscaler.lifecycle.fsm import NodeFSM
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
 from homelab_autoscaler.lifecycle.guards import ADOPTING, POWERED_ON_BY_OWNER
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.lock import LockHeldError, LockKind, read_lock
-from homelab_autoscaler.lifecycle.monitor import end_or_requeue, needs_monitor
+from homelab_autoscaler.lifecycle.monitor import end_if_finished, needs_monitor
 from homelab_autoscaler.lifecycle.node.patches import undrain_patch
 from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
 from homelab_autoscaler.lifecycle.shutdown import rollback
@@ -28,133 +28,163 @@ from homelab_autoscaler.lifecycle.startup import launch as startup
 from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import MachineState, Operation, next_event
+from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by, job_type
 
 if TYPE_CHECKING:
     from homelab_api.core import Job
+    from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 log = structlog.get_logger(__name__)
 
-_ALSO_ON_CLAIM: Final = (SlotCondition.NEEDS_HUMAN, SlotCondition.PROTECTED)
+_CONDITIONS_KEPT_ON_CLAIM: Final = (SlotCondition.NEEDS_HUMAN, SlotCondition.PROTECTED)
 """Conditions that stay on the claim after the block has ended, as a record of why it took so long."""
 
 
-def trigger_next_event(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+def trigger_due_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Start or continue the operation that the decision table requests, if there is one."""
     operation = next_event(snapshot.decision_input())
     if operation is None:
         return CONTINUE
-    deps.denials.keep_pod_denial()
+    deps.denials.keep_pod_denial()  # If the last Job's pod was denied, report that until a new Job has a pod.
     return _trigger(deps, TransitionContext(deps, snapshot), operation) | STOP
 
 
 def resume_suspended_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Continue from each suspended Job that is still needed, and delete the others."""
-    result, claim = CONTINUE, snapshot.owning_claim
+    result = CONTINUE
+    requester = snapshot.owning_claim or snapshot.slot
     for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN):
         if not job.suspended or job.deleting:
             continue
         operation = Operation.START_NODE if job_type(job) == names.JOB_TYPE_STARTUP else Operation.SHUTDOWN_NODE
+        # Would the operation be due if this Job did not exist?
         is_due = next_event(snapshot.decision_input(unsuspending=job.uid)) is operation
-        if is_due and is_requested_by(job, (claim or snapshot.slot).uid):
+        if is_due and is_requested_by(job, requester.uid):
             result |= _trigger(deps, TransitionContext(deps, snapshot, job), operation) | STOP
         else:
             _delete_obsolete_job(deps, snapshot, job)
-            result |= StepResult(deps.soon(snapshot.now), stop=True)
+            result |= restart(deps, snapshot)
     return result
 
 
 def cancel_unwanted_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Delete the running startup Job of a claim that no longer wants its machine."""
     if deps.startup_canceller.step(snapshot):
-        return StepResult(deps.soon(snapshot.now), stop=True)
+        return restart(deps, snapshot)
     return StepResult(deps.startup_canceller.next_check_at(snapshot))
 
 
 def record_finished_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Record the end of a Job that the Job monitor does not follow, for example after a restart."""
-    claim, startup_job, shutdown_job = (
-        snapshot.owning_claim,
-        snapshot.unrecorded_startup_job,
-        snapshot.unrecorded_shutdown_job,
-    )
-    match snapshot.unrecorded_operation():
-        case Operation.SHUTDOWN_NODE if shutdown_job and shutdown_job.finished and snapshot.settle_until() is None:
-            if not snapshot.shutdown_record.in_progress or not was_unsuspended_by_operator(shutdown_job):
-                return CONTINUE
-            end_or_requeue(deps, snapshot, shutdown_monitor.check_finished_job(deps, snapshot, shutdown_job))
-        case Operation.START_NODE if claim and startup_job and not claim.wants_machine:
-            if (error := deps.locks.conflict(snapshot.slot)) is not None:
-                return _report_lock(deps, snapshot, error) | STOP
-            if not deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
-                deps.locks.acquire(snapshot.slot, LockKind.SCALE_UP)  # Only the lock's owner can release it.
-            # With a stale cache, the lock that is released could already be that of the following shutdown.
-            elif read_lock(shutdown_monitor.latest_slot(deps, snapshot)) == read_lock(snapshot.slot):
-                end_or_requeue(deps, snapshot, startup_monitor.check_finished_job(deps, snapshot, claim, startup_job))
-        case _:
-            return CONTINUE
-    return StepResult(deps.soon(snapshot.now), stop=True)
+    operation = snapshot.unrecorded_operation()
+    if operation is Operation.SHUTDOWN_NODE and snapshot.unrecorded_shutdown_job:
+        return _record_finished_shutdown(deps, snapshot, snapshot.unrecorded_shutdown_job)
+    if operation is Operation.START_NODE and snapshot.unrecorded_startup_job and snapshot.owning_claim:
+        return _record_finished_startup(deps, snapshot, snapshot.unrecorded_startup_job, snapshot.owning_claim)
+    return CONTINUE
+
+
+def _record_finished_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) -> StepResult:
+    if not job.finished or snapshot.settle_until() is not None:
+        return CONTINUE  # The machine may still be powering off.
+    if not snapshot.shutdown_record.in_progress or not was_unsuspended_by_operator(job):
+        return CONTINUE
+    end_if_finished(deps, snapshot, shutdown_monitor.check_finished_job(deps, snapshot, job))
+    return restart(deps, snapshot)
+
+
+def _record_finished_startup(
+    deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job, claim: NodeClaim
+) -> StepResult:
+    if claim.wants_machine:
+        return CONTINUE  # The Job monitor follows this startup.
+    lock_error = deps.locks.conflict(snapshot.slot)
+    if lock_error is not None:
+        return _report_lock(deps, snapshot, lock_error) | STOP
+    if not deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
+        # Only the lock's owner can release it. Take it now, and record the result in the next reconcile.
+        deps.locks.acquire(snapshot.slot, LockKind.SCALE_UP)
+        return restart(deps, snapshot)
+    if read_lock(shutdown_monitor.latest_slot(deps, snapshot)) != read_lock(snapshot.slot):
+        return restart(deps, snapshot)  # The cache is stale. The lock could already belong to the next shutdown.
+    end_if_finished(deps, snapshot, startup_monitor.check_finished_job(deps, snapshot, claim, job))
+    return restart(deps, snapshot)
 
 
 def record_missing_shutdown_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """End a shutdown whose Job has disappeared."""
     if not snapshot.missing_shutdown_job:
         return CONTINUE
-    end_or_requeue(deps, snapshot, shutdown_monitor.check_missing_job(deps, snapshot))
-    return StepResult(deps.soon(snapshot.now), stop=True)
-
-
-def give_up_unprovable_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Stop trying to shut down an unclaimed machine that is unreachable and has used up its attempts."""
-    is_due = next_event(snapshot.decision_input()) is Operation.SHUTDOWN_NODE
-    return restart_if(is_due and give_up_if_unprovable(deps, snapshot), deps, snapshot)
+    end_if_finished(deps, snapshot, shutdown_monitor.check_missing_job(deps, snapshot))
+    return restart(deps, snapshot)
 
 
 def _trigger(deps: ControllerDependencies, ctx: TransitionContext, operation: Operation) -> StepResult:
-    """Trigger the operation, and turn each way in which it can end into a result."""
-    fsm, keep_queue_position = NodeFSM(ctx), False
+    """Trigger the operation, and convert each possible outcome to a result.
+
+    Startups wait for the boot throttle in a queue. A slot that waits for anything else must leave that queue, or it
+    would hold up the slots behind it.
+    """
+    fsm = NodeFSM(ctx)
+    stays_in_queue = False
     try:
         if fsm.trigger(operation):
-            keep_queue_position = True  # Until the cache shows the Job, so that other startups count this one.
+            stays_in_queue = True  # Until the cache shows the Job, so that other startups count this one.
             return StepResult(monitor=fsm.state in {MachineState.STARTINGUP, MachineState.SHUTTINGDOWN})
         assert ctx.blocked is not None
-        keep_queue_position = ctx.blocked.extends_deadline
+        stays_in_queue = ctx.blocked.is_throttled
         return _handle_blocked(deps, ctx, operation, ctx.blocked)
     except RequeueError as wait:
-        keep_queue_position = not wait.conditions
+        stays_in_queue = not wait.conditions  # Only a long wait is reported as a condition.
         return StepResult(wait.requeue_at, wait.conditions)
     except LockHeldError as error:
         return _report_lock(deps, ctx.snapshot, error)
     finally:
-        if not keep_queue_position:
+        if not stays_in_queue:
             deps.startup_throttle.dequeue(ctx.snapshot)
 
 
 def _handle_blocked(
     deps: ControllerDependencies, ctx: TransitionContext, operation: Operation, blocked: Blocked
 ) -> StepResult:
-    """Carry out the block's effect and report it."""
-    snapshot, node = ctx.snapshot, ctx.snapshot.node
+    """Undo as much of the operation as the guard's `Effect` requires, and report the block."""
+    snapshot = ctx.snapshot
     result = StepResult(blocked.until, blocked.conditions)
     if blocked.condition_type == SlotCondition.LOCKED:
-        return result | _report_deferred(deps, snapshot, blocked.message)
-    if ctx.job is not None:
-        if blocked.effect is not Effect.PAUSE and not _may_discard(deps, snapshot, ctx.job):
-            return StepResult(deps.soon(snapshot.now), monitor=True)
-        (startup.discard_job if operation is Operation.START_NODE else rollback.discard_job)(ctx, blocked)
-    elif operation is Operation.SHUTDOWN_NODE and blocked.effect is Effect.PAUSE:
-        rollback.pause_drain(deps, snapshot)
-    elif operation is Operation.SHUTDOWN_NODE and blocked.effect is Effect.CANCEL and node and undrain_patch(node):
-        rollback.abort(deps, snapshot, blocked.message)
+        return result | _report_deferred(deps, snapshot, blocked.message)  # Undo nothing without the lock.
 
-    if blocked.reason == ADOPTING:
-        result |= _adopt(deps, snapshot)
-    elif blocked.reason == POWERED_ON_BY_OWNER and not deps.schedules.is_claim_due(snapshot.slot):
-        deps.manual_power_on.reclaim_for_owner(snapshot.slot, "the machine came on by itself")
+    if ctx.job is None:
+        if operation is Operation.SHUTDOWN_NODE:
+            _interrupt_drain(deps, snapshot, blocked)
+    elif blocked.effect is not Effect.PAUSE:
+        if not _may_discard(deps, snapshot, ctx.job):
+            return StepResult(deps.soon(snapshot.now), monitor=True)
+        discard_job = startup.discard_job if operation is Operation.START_NODE else rollback.discard_job
+        discard_job(ctx, blocked)
+
+    result |= _act_instead_of_shutdown(deps, snapshot, blocked)
     _report_block(deps, ctx, blocked)
     return result
+
+
+def _interrupt_drain(deps: ControllerDependencies, snapshot: SlotSnapshot, blocked: Blocked) -> None:
+    """Pause or abort the drain, if one has begun. After `Effect.DELAY`, the Node stays cordoned."""
+    if blocked.effect is Effect.PAUSE:
+        rollback.pause_drain(deps, snapshot)
+    elif blocked.effect is Effect.CANCEL and snapshot.node and undrain_patch(snapshot.node):
+        rollback.abort(deps, snapshot, blocked.message)
+
+
+def _act_instead_of_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot, blocked: Blocked) -> StepResult:
+    """Create the claim or the reclaim that keeps the machine on, if a guard blocked its shutdown for that purpose."""
+    if blocked.reason == ADOPTING:
+        return _adopt(deps, snapshot)
+    if blocked.reason == POWERED_ON_BY_OWNER and not deps.schedules.is_claim_due(snapshot.slot):
+        deps.manual_power_on.reclaim_for_owner(snapshot.slot, "the machine came on by itself")
+    return CONTINUE
 
 
 def _report_block(deps: ControllerDependencies, ctx: TransitionContext, blocked: Blocked) -> None:
@@ -162,10 +192,11 @@ def _report_block(deps: ControllerDependencies, ctx: TransitionContext, blocked:
     claim = ctx.claim
     if blocked.warning:
         needs_human = blocked.condition_type == SlotCondition.NEEDS_HUMAN
-        deps.recorder.event(claim if claim and needs_human else ctx.slot, "Warning", blocked.warning, blocked.message)
-    if claim is not None and blocked.condition_type in _ALSO_ON_CLAIM:
+        subject = claim if claim and needs_human else ctx.slot
+        deps.recorder.event(subject, "Warning", blocked.warning, blocked.message)
+    if claim is not None and blocked.condition_type in _CONDITIONS_KEPT_ON_CLAIM:
         deps.claim_status.set_conditions(claim, *blocked.conditions)
-    if claim is not None and blocked.extends_deadline:
+    if claim is not None and blocked.is_throttled:
         deps.claim_status.extend_deadline(claim, ctx.slot, deps.settings)
 
 
@@ -173,7 +204,7 @@ def _may_discard(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job)
     """Return whether the API server confirms that the Job is still suspended and is not another manager's."""
     uncached = deps.uncached_snapshots.read(*snapshot.key)
     if uncached is None:
-        return True
+        return True  # The slot is gone.
     is_suspended = any(entry.uid == job.uid and entry.suspended for entry in uncached.jobs)
     return is_suspended and deps.locks.conflict(uncached.slot) is None
 
@@ -181,10 +212,10 @@ def _may_discard(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job)
 def _adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Create a claim for a running machine whose slot was never used."""
     if snapshot.power is PowerState.OFF:
-        return CONTINUE  # The machine runs but is not Ready, so a claim would send a power-on command.
+        return CONTINUE  # The Node is not Ready, which counts as off. A claim would send a power-on command.
     try:
         # Adoption is rare, so always have the slot read again.
-        claim = deps.claim_factory.create(snapshot.slot, ClaimRequest(ADOPTION), read_at=-math.inf)
+        claim = deps.claim_factory.create(snapshot.slot, ClaimRequest(ADOPTION), read_at=None)
         log.info("adopted running machine", slot=snapshot.slot.name, claim=claim.name)
     except SlotUnavailableError as error:
         log.info("could not adopt running machine", slot=snapshot.slot.name, because=str(error))
@@ -192,7 +223,7 @@ def _adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
 
 
 def _report_lock(deps: ControllerDependencies, snapshot: SlotSnapshot, error: LockHeldError) -> StepResult:
-    return StepResult(error.until, (waits.locked(error),)) | _report_deferred(deps, snapshot, str(error))
+    return StepResult(error.until, (conditions.locked(error),)) | _report_deferred(deps, snapshot, str(error))
 
 
 def _report_deferred(deps: ControllerDependencies, snapshot: SlotSnapshot, message: str) -> StepResult:

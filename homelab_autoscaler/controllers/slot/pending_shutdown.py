@@ -1,8 +1,8 @@
-"""Maintain a slot's pending shutdown record and finalizer outside of power operations.
+"""The steps that maintain a slot's pending shutdown and finalizer outside of power operations.
 
-Operations write and complete the record together with the lock. This module handles the remaining cases: restoring a
-removed finalizer, repairing annotations, giving up on a shutdown that cannot be proven, and cleaning up once the
-machine is off.
+A pending shutdown records that the operator may have left the machine on. Operations write and complete it together
+with the lock. These steps restore a removed finalizer, give up on a shutdown that cannot be confirmed, and clean up
+once the machine is off. See docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
@@ -14,83 +14,58 @@ from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.conditions import SlotConditionWriter
-from homelab_autoscaler.lifecycle import annotation_repair, events, pending_shutdown
+from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, restart
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes
 from homelab_autoscaler.lifecycle.power_status import wording
+from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.runtime import Client
 
 _RECLAIMED_WARNING: Final = (
     "its owner took the machine while a shutdown was owed, and nobody saw it going off; look at it"
 )
 
 
-def sync(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
-    """Drop the pending shutdown of a reclaimed or abandoned machine, or add a missing finalizer.
-
-    Call this before evaluating the decision table.
-
-    Returns:
-        True if the slot was patched and must be reconciled again.
-    """
-    slot, record = snapshot.slot, PendingShutdown.read(snapshot.slot)
+def sync(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Drop the pending shutdown of a reclaimed or abandoned machine, or add a missing finalizer."""
+    slot = snapshot.slot
+    record = PendingShutdown.read(slot)
     if record is not None and record.is_pending:
         if snapshot.reclaim is not None:
-            return _drop_pending_shutdown(
-                deps, snapshot, _RECLAIMED_WARNING if snapshot.power is PowerState.OFF else ""
-            )
+            warning = _RECLAIMED_WARNING if snapshot.power is PowerState.OFF else ""
+            return _drop_pending_shutdown(deps, snapshot, warning)
         if snapshot.slot_pending_shutdown is not None and conditions.is_abandoned(slot) and not slot.deleting:
-            return _drop_pending_shutdown(deps, snapshot, "")
+            return _drop_pending_shutdown(deps, snapshot, warning="")
     finalizers = pending_shutdown.with_finalizer(slot)
-    if finalizers is not None and _needs_finalizer(snapshot, record):
-        patch_slot_metadata(deps.client, slot, {"finalizers": finalizers})
-        return True
-    return False
+    if finalizers is None or not _needs_finalizer(snapshot, record):
+        return CONTINUE
+    patch_slot_metadata(deps.client, slot, {"finalizers": finalizers})
+    return restart(deps, snapshot)
 
 
-def repair_annotations(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
-    """Rewrite the operator's annotations if they are unreadable. Return True if the slot was patched.
-
-    Raises:
-        ConflictError: The slot has changed since it was read.
-    """
-    repairs = annotation_repair.find_repairs(snapshot, deps.settings)
-    if not repairs:
-        return False
-    patch_slot_metadata(deps.client, snapshot.slot, {"annotations": {repair.key: repair.value for repair in repairs}})
-    for repair in repairs:
-        deps.recorder.event(snapshot.slot, "Warning", events.ANNOTATION_UNREADABLE, repair.message)
-    return True
-
-
-def give_up_if_unprovable(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
-    """Drop a pending shutdown that has no claim, no attempts left and no heartbeat. Return True if dropped.
+def give_up_if_unconfirmed(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Stop trying to shut down an unclaimed machine that has no attempts left and no heartbeat.
 
     As with a claim's pending shutdown, the node is kept and PowerUnknown asks a user to check the machine.
     """
-    out_of_attempts = snapshot.shutdown_record.attempts >= deps.settings.max_attempts
-    has_no_heartbeat = snapshot.power is PowerState.OFF and snapshot.heartbeat in {
-        Heartbeat.STOPPED,
-        Heartbeat.NOT_FOUND,
-    }
-    if (
-        snapshot.owning_claim is not None
-        or snapshot.slot_pending_shutdown is None
-        or not (out_of_attempts and has_no_heartbeat)
-    ):
-        return False
-    return _drop_pending_shutdown(
-        deps, snapshot, f"{wording.describe_unconfirmed_shutdown(snapshot.shutdown_record)}; look at it"
-    )
+    if next_event(snapshot.decision_input()) is not Operation.SHUTDOWN_NODE:
+        return CONTINUE
+    if snapshot.owning_claim is not None or snapshot.slot_pending_shutdown is None:
+        return CONTINUE
+    if snapshot.shutdown_record.attempts < deps.settings.max_attempts:
+        return CONTINUE
+    if snapshot.power is not PowerState.OFF or snapshot.heartbeat not in {Heartbeat.STOPPED, Heartbeat.NOT_FOUND}:
+        return CONTINUE
+    warning = f"{wording.describe_unconfirmed_shutdown(snapshot.shutdown_record)}; look at it"
+    return _drop_pending_shutdown(deps, snapshot, warning)
 
 
 def clean_up(deps: Dependencies, snapshot: SlotSnapshot) -> None:
@@ -101,7 +76,7 @@ def clean_up(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     slot = snapshot.slot
     annotations: dict[str, str | None] = {}
     if snapshot.shutdown_record.attempts:
-        annotations[names.ANNOTATION_SHUTDOWN_LEDGER] = snapshot.shutdown_record.with_attempts_reset().serialize()
+        annotations[names.ANNOTATION_SHUTDOWN_RECORD] = snapshot.shutdown_record.with_attempts_reset().serialize()
     metadata: dict[str, object] = {}
     if _is_idle(snapshot):
         annotations |= pending_shutdown.removed_annotation(slot)
@@ -115,19 +90,15 @@ def clean_up(deps: Dependencies, snapshot: SlotSnapshot) -> None:
 
 def _is_idle(snapshot: SlotSnapshot) -> bool:
     """Return whether the machine is confirmed off, with no claim, Job, lock, drain or pending shutdown."""
-    has_claims = any(claim.active or claim.committed for claim in snapshot.claims)
-    busy = (
-        has_claims
+    if (
+        any(claim.holds_machine for claim in snapshot.claims)
         or snapshot.unfinished_jobs()
-        or snapshot.shutdown_record.in_progress
-        or read_lock(snapshot.slot) is not None
-    )
-    return (
-        not busy
-        and snapshot.decision_input().off_confirmed
-        and not snapshot.has_pending_shutdown
-        and not has_drain_changes(snapshot.node)
-    )
+        or snapshot.has_pending_shutdown
+    ):
+        return False
+    if snapshot.shutdown_record.in_progress or read_lock(snapshot.slot) is not None:
+        return False
+    return snapshot.decision_input().off_confirmed and not has_drain_changes(snapshot.node)
 
 
 def _needs_finalizer(snapshot: SlotSnapshot, record: PendingShutdown | None) -> bool:
@@ -137,8 +108,8 @@ def _needs_finalizer(snapshot: SlotSnapshot, record: PendingShutdown | None) -> 
     return any(claim.committed for claim in snapshot.claims) or (record is not None and record.is_pending)
 
 
-def _drop_pending_shutdown(deps: Dependencies, snapshot: SlotSnapshot, warning: str) -> bool:
-    """Remove the pending shutdown without proof that the machine is off. Always return True.
+def _drop_pending_shutdown(deps: Dependencies, snapshot: SlotSnapshot, warning: str) -> StepResult:
+    """Remove the pending shutdown without proof that the machine is off.
 
     A non-empty `warning` is written to PowerUnknown first, so that a crash between the two writes cannot lose it.
     """
@@ -148,18 +119,8 @@ def _drop_pending_shutdown(deps: Dependencies, snapshot: SlotSnapshot, warning: 
         )
     annotations = {
         **pending_shutdown.removed_annotation(snapshot.slot),
-        names.ANNOTATION_SHUTDOWN_LEDGER: snapshot.shutdown_record.with_attempts_reset().serialize(),
+        names.ANNOTATION_SHUTDOWN_RECORD: snapshot.shutdown_record.with_attempts_reset().serialize(),
     }
     body = {"metadata": {"annotations": annotations}}
     deps.client.patch(Node, snapshot.slot.name, snapshot.slot.namespace, MergePatch(body))
-    return True
-
-
-def patch_slot_metadata(client: Client, slot: Node, metadata: Mapping[str, object]) -> None:
-    """Patch a slot's metadata, requiring the resourceVersion that was read.
-
-    Raises:
-        ConflictError: The slot has changed since it was read.
-    """
-    body = {"metadata": {**metadata, "resourceVersion": slot.metadata.resource_version}}
-    client.patch(Node, slot.name, slot.namespace, MergePatch(body))
+    return restart(deps, snapshot)

@@ -10,8 +10,7 @@ from homelab_autoscaler import phase
 from homelab_autoscaler.claim.deadlines import stuck_timeout
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.controllers.slot.status import publish_if_changed
-from homelab_autoscaler.lifecycle import conditions as waits
-from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle import conditions, events
 from homelab_autoscaler.lifecycle.fsm import end_operation
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.shutdown import rollback
@@ -32,7 +31,7 @@ def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
     deps.denials.keep_pod_denial()
     result = StepResult(rollback.roll_back_if_pod_denied(deps, snapshot), stop=True, monitor=True)
     if (predecessor_job := takeover.running_predecessor_job(snapshot)) is not None:
-        result |= StepResult(conditions=(waits.predecessor_starting(predecessor_job.name),))
+        result |= StepResult(conditions=(conditions.predecessor_starting(predecessor_job.name),))
     result |= _report_already_on_wait(deps, snapshot)
     result |= _fail_stuck_startup(deps, snapshot)
     return result | _report_blocked_jobs(deps, snapshot)
@@ -48,9 +47,9 @@ def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot
         return CONTINUE
     until = startup_monitor.running_machine_wait_until(deps, snapshot, claim)
     if until is not None:
-        return CONTINUE if snapshot.unfinished_jobs() else StepResult(until, (waits.lock_window(until),))
+        return CONTINUE if snapshot.unfinished_jobs() else StepResult(until, (conditions.lock_window(until),))
     error = deps.locks.conflict(snapshot.slot)
-    return StepResult(error.until, (waits.locked(error),)) if error else CONTINUE
+    return StepResult(error.until, (conditions.locked(error),)) if error else CONTINUE
 
 
 def _fail_stuck_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -73,7 +72,7 @@ def _report_blocked_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -
         cause, recheck_at = deps.pods.check_start_problem(job, snapshot.now)
         result |= StepResult(recheck_at)
         if cause:
-            cannot_start = waits.job_cannot_start(job.name, cause)
+            cannot_start = conditions.job_cannot_start(job.name, cause)
             publish_if_changed(deps, snapshot, cannot_start, events.JOB_CANNOT_START)
             result |= StepResult(conditions=(cannot_start,))
     return result

@@ -31,18 +31,22 @@ class StepResult:
 
     def __or__(self, other: StepResult) -> StepResult:
         conditions = {entry.type: entry for entry in (*self.conditions, *other.conditions)}
+        requeue_times = [at for at in (self.requeue_at, other.requeue_at) if at is not None]
         return StepResult(
-            min((at for at in (self.requeue_at, other.requeue_at) if at is not None), default=None),
-            tuple(conditions.values()),
-            self.stop or other.stop,
-            self.monitor or other.monitor,
+            requeue_at=min(requeue_times, default=None),
+            conditions=tuple(conditions.values()),
+            stop=self.stop or other.stop,
+            monitor=self.monitor or other.monitor,
         )
 
+
+MIN_REQUEUE_SECONDS: Final = 0.01
+"""The delay for a requeue time that has already passed. A delay of zero would mean "do not requeue"."""
 
 CONTINUE: Final = StepResult()
 STOP: Final = StepResult(stop=True)
 
 
-def restart_if(changed: bool, deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:  # noqa: FBT001
-    """Stop and reconcile again shortly if a step has changed something, because the snapshot is now outdated."""
-    return StepResult(deps.soon(snapshot.now), stop=True) if changed else CONTINUE
+def restart(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Skip the remaining steps and reconcile again shortly. Use this after a write has made the snapshot outdated."""
+    return StepResult(deps.soon(snapshot.now), stop=True)

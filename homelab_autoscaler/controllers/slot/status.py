@@ -8,7 +8,7 @@ from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.status import cleared_wait_conditions, publish_condition_warnings
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
-from homelab_autoscaler.lifecycle import conditions as waits
+from homelab_autoscaler.lifecycle.conditions import for_claim, last_job_failure
 from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_condition
 from homelab_autoscaler.phase import next_history_expiry
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
@@ -54,7 +54,7 @@ def check_config(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepRe
 
 def report_last_job_failure(_deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Report why the slot's last Job failed."""
-    return StepResult(conditions=tuple(waits.last_job_failure(snapshot)))
+    return StepResult(conditions=tuple(last_job_failure(snapshot)))
 
 
 def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
@@ -62,7 +62,7 @@ def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, re
     claim = snapshot.owning_claim
     if claim is None or not claim.active:
         return CONTINUE
-    copied = waits.for_claim(result.conditions)
+    copied = for_claim(result.conditions)
     copied_types = {entry.type for entry in copied}
     cleared = [entry for entry in cleared_wait_conditions(claim) if entry.type not in copied_types]
     try:
@@ -76,7 +76,7 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     """Write the slot's phase, the conditions of the steps and the conditions that every slot can have."""
     slot, soon = snapshot.slot, deps.soon(snapshot.now)
     identity = conditions.machine_identity_conditions(snapshot)
-    if snapshot.identity.wrong_machine:
+    if snapshot.identity.wrong_machine_message:
         publish_if_changed(deps, snapshot, identity[0], identity[0].type)
     changes = [
         *result.conditions,
@@ -87,14 +87,14 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     if renamed is not None and all(entry.type != renamed.type for entry in changes):
         changes.append(renamed)
     changes += deps.startup_throttle.limit_mismatch_conditions(slot)
-    changes += [
-        entry for entry in (deps.power_status.current_condition(snapshot), power_mismatch_condition(slot)) if entry
-    ]
+    power_conditions = (deps.power_status.current_condition(snapshot), power_mismatch_condition(slot))
+    changes += [entry for entry in power_conditions if entry]
 
     reported = {entry.type for entry in changes}
     managed = _MANAGED_CONDITIONS if slot.spec.power else (*_MANAGED_CONDITIONS, SlotCondition.POWER)
     publish_condition_warnings(deps.recorder, slot, changes)
-    if not deps.slot_status.write_reconciled(snapshot, changes, [kind for kind in managed if kind not in reported]):
+    obsolete = [condition_type for condition_type in managed if condition_type not in reported]
+    if not deps.slot_status.write_reconciled(snapshot, changes, obsolete):
         return StepResult(soon)
     expiry = next_history_expiry(slot.status, deps.settings)
     return StepResult(max(expiry, soon) if expiry else None)

@@ -31,6 +31,10 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, Clock
     from homelab_autoscaler.settings import Settings
 
+_MAX_DELETE_ATTEMPTS: Final = 4
+_TOKEN_PARTS: Final = 3
+"""An unsuspend token is `<Lease UID>/<leaseTransitions>/<UID of the claim or slot>`."""
+
 
 class JobNameConflictError(Exception):
     """Another Job already has the required name. The operation waits until that Job is gone."""
@@ -113,9 +117,12 @@ class JobClient:
         suspends the Job again, only the token shows that it may have sent its command. A Job with a token is never
         unsuspended a second time.
         """
-        if names.ANNOTATION_RELEASED in template_annotations(job):
+        if names.ANNOTATION_UNSUSPEND_TOKEN in template_annotations(job):
             return False
-        stamp = {names.ANNOTATION_RELEASED: token, names.ANNOTATION_RELEASED_AT: format_time(self._clock.now())}
+        stamp = {
+            names.ANNOTATION_UNSUSPEND_TOKEN: token,
+            names.ANNOTATION_UNSUSPENDED_AT: format_time(self._clock.now()),
+        }
         annotations = {**template_annotations(job), **stamp}
         patch = JsonPatch(
             [
@@ -190,25 +197,24 @@ class JobClient:
         owners = (pod.metadata.controller_owner() for pod in running)
         jobs = list_slot_jobs(self._client, slot, [owner.name for owner in owners if owner])
         active_job_uids = {job.uid for job in jobs if not job.finished and not job.deleting}
-        orphans = [pod for pod in running if not any(_is_controlled_by(pod, uid) for uid in active_job_uids)]
+        orphans = [pod for pod in running if not any(is_controlled_by(pod, uid) for uid in active_job_uids)]
         for pod in orphans:
             self._stop_pod(pod)
         return bool(orphans)
 
     def _stop_pod(self, pod: Pod) -> None:
+        """Delete the pod with a grace period of one second, or force-delete it if it is overdue."""
         deletion_time = pod.metadata.deletion_timestamp
-        force = deletion_time is not None and self._clock.now() >= deletion_time + timedelta(
-            seconds=self._settings.job_pod_force
-        )
-        if deletion_time is not None and not force:
-            return
+        if deletion_time is None:
+            grace_period = 1
+        elif self._clock.now() >= deletion_time + timedelta(seconds=self._settings.job_pod_force):
+            grace_period = 0
+        else:
+            return  # The pod is terminating and still has time.
         try:
-            self._client.delete(Pod, pod.name, pod.namespace, uid=pod.uid, grace_period=0 if force else 1)
+            self._client.delete(Pod, pod.name, pod.namespace, uid=pod.uid, grace_period=grace_period)
         except (NotFoundError, ConflictError):
             return
-
-
-_MAX_DELETE_ATTEMPTS: Final = 4
 
 
 def _raw_template_annotations(job: Job) -> object:
@@ -223,16 +229,21 @@ def template_annotations(job: Job) -> dict[str, str]:
     return {str(key): str(value) for key, value in raw.items()} if isinstance(raw, dict) else {}
 
 
+def runs_power_driver(job: Job) -> bool:
+    """Return whether the Job runs a built-in power driver, and not a user's script."""
+    return names.ANNOTATION_POWER_REQUEST in template_annotations(job)
+
+
 def was_unsuspended_by_operator(job: Job) -> bool:
-    """Return whether the Job has an unsuspend token that matches its requester.
+    """Return whether the Job has the token that `JobClient.unsuspend` writes for the Job's claim or slot.
 
     Jobs from older versions, which wrote neither a token nor an identity, are assumed to be the operator's.
     """
     job_id = identify_job(job)
     if job_id is None or not job_id.from_env:
         return True
-    token = template_annotations(job).get(names.ANNOTATION_RELEASED, "")
-    return token.count("/") == _TOKEN_PARTS - 1 and token.rpartition("/")[2] == job_id.requester_uid
+    parts = template_annotations(job).get(names.ANNOTATION_UNSUSPEND_TOKEN, "").split("/")
+    return len(parts) == _TOKEN_PARTS and parts[-1] == job_id.requester_uid
 
 
 def job_timeout_start(job: Job, now: datetime) -> datetime:
@@ -246,21 +257,20 @@ def job_timeout_start(job: Job, now: datetime) -> datetime:
         return created
     if job.status.start_time is not None:
         return job.status.start_time
-    unsuspended_at = annotation_values.read_time(template_annotations(job).get(names.ANNOTATION_RELEASED_AT))
-    return created if unsuspended_at is None else min(max(created, unsuspended_at), now)
+    unsuspended_at = annotation_values.read_time(template_annotations(job).get(names.ANNOTATION_UNSUSPENDED_AT))
+    if unsuspended_at is None:
+        return created
+    return min(max(created, unsuspended_at), now)  # The annotation could hold any time, so clamp it.
 
 
 def is_awaiting_unsuspend(job: Job) -> bool:
     """Return whether the Job is suspended and has never been unsuspended."""
     status = job.status
     never_started = status.start_time is None and not (status.active or status.succeeded or status.failed)
-    return job.suspended and never_started and names.ANNOTATION_RELEASED not in template_annotations(job)
+    return job.suspended and never_started and names.ANNOTATION_UNSUSPEND_TOKEN not in template_annotations(job)
 
 
-_TOKEN_PARTS: Final = 3
-
-
-def _is_controlled_by(pod: Pod, uid: str) -> bool:
+def is_controlled_by(pod: Pod, uid: str) -> bool:
     """Return whether the Job with this UID is the pod's controller."""
     owner = pod.metadata.controller_owner()
     return owner is not None and owner.uid == uid
@@ -288,7 +298,7 @@ def list_slot_jobs(client: Client, slot: Node, known_names: Iterable[str]) -> li
 
 
 def recorded_job_names(slot: Node, claims: Iterable[NodeClaim]) -> list[str]:
-    """Return the Job names recorded on active or committed claims and in the slot's shutdown record."""
-    relevant = [claim for claim in claims if claim.active or claim.committed]
+    """Return the Job names in the slot's shutdown record and on claims that are active or still have the finalizer."""
+    relevant = [claim for claim in claims if claim.holds_machine]
     from_claims = [name for claim in relevant for name in (claim.status.job_name, claim.status.shutdown_job_name)]
     return [name for name in (*from_claims, ShutdownRecord.read(slot).job_name) if name]

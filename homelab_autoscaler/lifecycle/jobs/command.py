@@ -15,8 +15,9 @@ from itertools import count
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
+from homelab_api.driver_catalog import PROBE_DRIVERS, SHUTDOWN_DRIVERS, STARTUP_DRIVERS, TWO_WAY_DRIVERS
 from homelab_api.v2alpha1 import MinimalPodSpec
-from homelab_api.v2alpha1.power import SHUTDOWN_DRIVERS, STARTUP_DRIVERS, TWO_WAY_DRIVERS, Placement, PowerOn
+from homelab_api.v2alpha1.power import Placement, PowerOn
 from homelab_autoscaler.power.request import (
     COMMAND,
     ENV_MESSAGE,
@@ -40,8 +41,6 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1.pod import ContainerSpec
 
 _PROBE_TIMEOUT_SECONDS: Final = 120
-_STATUS_DRIVERS: Final = ("redfish", "ipmi", "proxmox", "plug", "mqtt", "snmp")
-"""Drivers that can report the power state. Those that see the machine itself come before those that see a relay."""
 _DRIVER_RESOURCES: Final = {"requests": {"cpu": "10m", "memory": "128Mi"}, "limits": {"memory": "128Mi"}}
 
 
@@ -67,9 +66,8 @@ class PowerCommand:
         """Return a hash of the command and the operator version, used to detect outdated Jobs."""
         containers = [spec.to_json() if spec else None for spec in (self.pod, self.before, self.after)]
         request = self.request.to_json() if self.request else ""
-        return hashlib.sha256(
-            json.dumps([_operator_version(), containers, request], sort_keys=True).encode()
-        ).hexdigest()[:16]
+        text = json.dumps([_operator_version(), containers, request], sort_keys=True)
+        return hashlib.sha256(text.encode()).hexdigest()[:16]
 
 
 @cache
@@ -124,7 +122,7 @@ def build_status_command(slot: Node, image: str) -> PowerCommand | None:
     if power is None:
         return None
     by_driver = {step.driver: step for action in (Action.ON, Action.OFF) for step in driver_steps(power, action)}
-    step = next((by_driver[driver] for driver in _STATUS_DRIVERS if driver in by_driver), None)
+    step = next((by_driver[driver] for driver in PROBE_DRIVERS if driver in by_driver), None)
     return None if step is None else _probe_command(step, power.shutdown or power.startup, image)
 
 
@@ -188,25 +186,25 @@ def configure_driver_container(
     Returns:
         The volumes to add to the pod.
     """
-    secret_paths = {
-        name: f"{SECRETS_PATH}/{name}" for name in sorted({n for step in request.steps for _, n in step.secrets()})
-    }
-    free_names = (name for name in map(f"{_SECRET_VOLUME_PREFIX}-{{}}".format, count()) if name not in used_names)
-    volumes = dict(zip(secret_paths, free_names, strict=False))
+    secret_names = sorted({name for step in request.steps for _, name in step.secrets()})
+    secret_paths = {name: f"{SECRETS_PATH}/{name}" for name in secret_names}
+    numbered_names = (f"{_SECRET_VOLUME_PREFIX}-{number}" for number in count())
+    free_names = (name for name in numbered_names if name not in used_names)
+    volume_by_secret = {name: next(free_names) for name in secret_names}
     container["env"] += [
-        _env_from_annotation(ENV_REQUEST, names.ANNOTATION_POWER_ORDER),
-        _env_from_annotation(ENV_RELEASED, names.ANNOTATION_RELEASED),
+        _env_from_annotation(ENV_REQUEST, names.ANNOTATION_POWER_REQUEST),
+        _env_from_annotation(ENV_RELEASED, names.ANNOTATION_UNSUSPEND_TOKEN),
         {"name": ENV_SECRETS, "value": ":".join(secret_paths.values())},
         {"name": ENV_MESSAGE, "value": MESSAGE_PATH},
     ]
     # The image registry may run on the machine that is being powered on.
     container["imagePullPolicy"] = "IfNotPresent"
     container["volumeMounts"] = [
-        {"name": volume, "mountPath": secret_paths[name], "readOnly": True} for name, volume in volumes.items()
+        {"name": volume, "mountPath": secret_paths[name], "readOnly": True} for name, volume in volume_by_secret.items()
     ]
     return [
         {"name": volume, "secret": {"secretName": name, "defaultMode": _SECRET_FILE_MODE}}
-        for name, volume in volumes.items()
+        for name, volume in volume_by_secret.items()
     ]
 
 
@@ -222,6 +220,7 @@ WAKE_ON_LAN: Final = "wakeOnLan"
 INDEX_LAN: Final = "lan"
 """Index of Kubernetes Nodes by the LAN that their Wake-on-LAN packets reach."""
 _DEFAULT_LAN: Final = "true"
+"""The value of the Node's LAN label that a slot uses if it names no LAN."""
 
 
 def uses_wake_on_lan(slot: Node) -> bool:

@@ -19,9 +19,8 @@ from datetime import timedelta
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
-from homelab_api import names
 from homelab_api.core import CoreNode, Job, Pod
-from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start, template_annotations
+from homelab_autoscaler.lifecycle.jobs.client import is_controlled_by, job_timeout_start, runs_power_driver
 from homelab_autoscaler.power.request import CONTAINER, NOTHING_SENT_CODES, UNREACHABLE_CODE, Action
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
@@ -35,6 +34,11 @@ if TYPE_CHECKING:
 
 _MAX_TRACKED_JOBS: Final = 256
 _FAILED_CREATE_PREFIX: Final = "Error creating: "
+
+# When to poll a pod that is not running yet, as divisors of `JobPodInspector.pod_timeout`.
+_FIRST_POLL_DIVISOR: Final = 10
+_STARTING_POLL_DIVISOR: Final = 4
+_PROBLEM_POLL_DIVISOR: Final = 2
 
 
 class RunStatus(StrEnum):
@@ -59,6 +63,12 @@ class _PodObservation:
     may_have_started: bool = False
     status_is_final: bool = False
     driver_exit: DriverExit | None = None
+
+    @property
+    def may_have_sent_command(self) -> bool:
+        if self.driver_exit is not None and self.driver_exit.sent_nothing:
+            return False
+        return self.may_have_started
 
 
 @dataclass(slots=True)
@@ -95,13 +105,10 @@ class JobPodInspector:
         check_at = self.missing_pod_check_at(job, now)
         if check_at is None or now < check_at:
             return ""
-        try:
-            fresh_job = self._client.get(Job, job.name, job.namespace)
-        except NotFoundError:
+        fresh_job = self._reread_if_without_pod(job)
+        if fresh_job is None:
             return ""
-        if fresh_job.uid != job.uid or fresh_job.deleting or fresh_job.finished or not _has_no_pod_yet(fresh_job):
-            return ""
-        message = "" if self._list_pods(job) else self._pod_denial_message(job)
+        message = self._pod_denial_message(job)
         if not message:
             return ""
         version = fresh_job.metadata.resource_version
@@ -112,6 +119,16 @@ class JobPodInspector:
         except (NotFoundError, ConflictError):
             return ""
         return "" if self._list_pods(job) else message
+
+    def _reread_if_without_pod(self, job: Job) -> Job | None:
+        """Return the Job from the API server if it is still waiting for its first pod, otherwise None."""
+        try:
+            fresh_job = self._client.get(Job, job.name, job.namespace)
+        except NotFoundError:
+            return None
+        if fresh_job.uid != job.uid or fresh_job.deleting or not _has_no_pod_yet(fresh_job):
+            return None
+        return None if self._list_pods(job) else fresh_job
 
     def _pod_denial_message(self, job: Job) -> str:
         """Return the Job's last `FailedCreate` message, or "" if there is none or a pod was created."""
@@ -133,20 +150,21 @@ class JobPodInspector:
         """
         if job.status.ready or not job.status.active:
             return "", None
-        first_check_at = (
-            job_timeout_start(job, now) + self.pod_timeout / 10
-        )  # Most pods are running by then, which saves a request.
+        # Most pods are running by the first check, which saves a request.
+        first_check_at = job_timeout_start(job, now) + self.pod_timeout / _FIRST_POLL_DIVISOR
         if now < first_check_at:
             return "", first_check_at
         pod = next((pod for pod in self._list_pods(job) if not pod.deleting), None)
         if pod is None or pod.ended or pod.status.phase == "Running":
             return "", None
-        problem = problem_from_status(pod) or ("" if pod.ever_ran else problem_from_events(self._list_events(pod)))
+        problem = problem_from_status(pod)
+        if not problem and not pod.ever_ran:
+            problem = problem_from_events(self._list_events(pod))
         if not problem:
-            return "", now + self.pod_timeout / 4
+            return "", now + self.pod_timeout / _STARTING_POLL_DIVISOR
         with self._lock:
             self._observations.setdefault(job.uid, _JobObservation()).problem = problem
-        return problem, now + self.pod_timeout / 2
+        return problem, now + self.pod_timeout / _PROBLEM_POLL_DIVISOR
 
     def last_problem(self, job: Job) -> str:
         """Return the last observed reason that the Job's pod failed or did not start, or ""."""
@@ -167,11 +185,11 @@ class JobPodInspector:
             observation = self._observations.setdefault(job.uid, _JobObservation())
             for pod in pods:
                 previous = observation.pods.get(pod.uid, _PodObservation())
-                node = pod.spec.node_name
-                started = previous.may_have_started or pod.ever_ran or not node_ready.get(node, True)
-                exit_status = read_driver_exit(job, pod) or previous.driver_exit
+                is_status_trusted = node_ready.get(pod.spec.node_name, True)  # An unscheduled pod has no Node.
                 observation.pods[pod.uid] = _PodObservation(
-                    started, status_is_final=_is_status_final(pod, self.pod_timeout), driver_exit=exit_status
+                    may_have_started=previous.may_have_started or pod.ever_ran or not is_status_trusted,
+                    status_is_final=_is_status_final(pod, self.pod_timeout),
+                    driver_exit=read_driver_exit(job, pod) or previous.driver_exit,
                 )
                 # The status of a terminating pod soon shows only that it was killed.
                 problem = "" if pod.deleting else problem_from_status(pod)
@@ -183,9 +201,9 @@ class JobPodInspector:
     def run_status(self, job: Job, ended: datetime, now: datetime) -> RunStatus:
         """Return whether a Job that ended at `ended` ever ran. Call again while the result is UNDETERMINED."""
         status = self._classify(job, self._observe(job))
-        return (
-            RunStatus.MAY_HAVE_RUN if status is RunStatus.UNDETERMINED and now >= ended + self.pod_timeout else status
-        )
+        if status is RunStatus.UNDETERMINED and now >= ended + self.pod_timeout:
+            return RunStatus.MAY_HAVE_RUN
+        return status
 
     def driver_message(self, job: Job) -> str:
         """Return the power driver's termination message, or "". Call `observe` or `run_status` first."""
@@ -218,7 +236,7 @@ class JobPodInspector:
 
     def driver_exit(self, job: Job) -> DriverExit | None:
         """Return how a finished Job's power driver exited. None for a script, or if its pod was never seen."""
-        if names.ANNOTATION_POWER_ORDER not in template_annotations(job):
+        if not runs_power_driver(job):
             return None
         results = [pod.driver_exit for pod in self._observe(job).pods.values()]
         return next((result for result in results if result is not None), None)
@@ -230,31 +248,28 @@ class JobPodInspector:
         return bool(results) and all(result is not None and result.unreachable for result in results)
 
     def _classify(self, job: Job, observation: _JobObservation) -> RunStatus:
-        if any(
-            pod.may_have_started and not (pod.driver_exit and pod.driver_exit.sent_nothing)
-            for pod in observation.pods.values()
-        ):
+        if any(pod.may_have_sent_command for pod in observation.pods.values()):
             return RunStatus.MAY_HAVE_RUN
         if not observation.pods:
             return RunStatus.NEVER_RAN if self._never_had_pod(job) else RunStatus.MAY_HAVE_RUN
         if observation.unfinished_pods:
             return RunStatus.UNDETERMINED
-        return (
-            RunStatus.NEVER_RAN
-            if all(pod.status_is_final for pod in observation.pods.values())
-            else RunStatus.MAY_HAVE_RUN
-        )
+        if all(pod.status_is_final for pod in observation.pods.values()):
+            return RunStatus.NEVER_RAN
+        return RunStatus.MAY_HAVE_RUN
 
     def _never_had_pod(self, job: Job) -> bool:
         """Return whether the Job never had a pod: it failed without one, or every create was denied."""
         if job.status.succeeded or job.status.failed or job.status.active:
             return False
-        return not _pod_was_created(self._list_events(job)) if job.failed else bool(self._pod_denial_message(job))
+        if job.failed:
+            return not _pod_was_created(self._list_events(job))
+        return bool(self._pod_denial_message(job))
 
     def _list_pods(self, job: Job) -> list[Pod]:
         """List the Job's pods, uncached. The API server sets the `controller-uid` label."""
         pods = self._client.list(Pod, job.namespace, label_selector=f"controller-uid={job.uid}").items
-        return [pod for pod in pods if (owner := pod.metadata.controller_owner()) and owner.uid == job.uid]
+        return [pod for pod in pods if is_controlled_by(pod, job.uid)]
 
     def _list_events(self, obj: Job | Pod) -> list[CoreEvent]:
         return self._client.list(CoreEvent, obj.namespace, field_selector=f"involvedObject.uid={obj.uid}").items
@@ -287,7 +302,8 @@ def _is_status_final(pod: Pod, pod_timeout: timedelta) -> bool:
 def _has_no_pod_yet(job: Job) -> bool:
     """Return whether the Job is unsuspended and unfinished, and its status shows no pod."""
     status = job.status
-    return not (job.suspended or job.finished or status.active or status.succeeded or status.failed)
+    has_or_had_pod = status.active or status.succeeded or status.failed
+    return not (job.suspended or job.finished or has_or_had_pod)
 
 
 def _pod_was_created(job_events: list[CoreEvent]) -> bool:
@@ -308,6 +324,7 @@ _IGNORED_WARNINGS: Final = frozenset(
 )
 """Warning events that do not stop a pod from starting, or whose problem also shows in the pod's status."""
 _COMMAND_LINE_AS_EXECUTABLE: Final = re.compile(r"""(exec: \\?"|executable file `)[^\s"`\\=]*(?=[\s=]|\\+[nt])""")
+"""Matches the "executable not found" error of runc or crun up to the first word, if more words follow in the name."""
 _MAX_PROBLEM_LENGTH: Final = 600
 
 
@@ -318,15 +335,15 @@ def problem_from_status(pod: Pod) -> str:
         return _format_problem(status.reason, status.message)
     # Check init containers last to first. Sidecars are among them and are killed at the end, which is not the cause.
     statuses = (*status.container_statuses, *reversed(status.init_container_statuses))
+    # Containers that the kubelet lost come last, because their exit code is made up.
     for entry in sorted(statuses, key=lambda entry: entry.termination_reason == CONTAINER_STATUS_UNKNOWN):
         location = f" in container {entry.name}" if len(statuses) > 1 else ""
         code, message = entry.terminated or (0, "")
         if code:
             return _format_problem(f"{entry.termination_reason or 'Error'} (exit code {code}){location}", message)
         if entry.waiting_reason and entry.waiting_reason not in STARTING_REASONS:
-            return _format_problem(
-                entry.waiting_reason + location, str((entry.state["waiting"] or {}).get("message") or "")
-            )
+            waiting = entry.state["waiting"] or {}
+            return _format_problem(entry.waiting_reason + location, str(waiting.get("message") or ""))
     unschedulable = (entry for entry in status.conditions if (entry.type, entry.status) == ("PodScheduled", "False"))
     return next((_format_problem(entry.reason, entry.message) for entry in unschedulable), "")
 
@@ -349,8 +366,9 @@ def redact_command_line(message: str) -> str:
 
 
 def _format_problem(reason: str, message: str) -> str:
-    text = " ".join((f"{reason}: {redact_command_line(message)}" if message else reason).split())
-    return "".join(c for c in text if c.isprintable())[:_MAX_PROBLEM_LENGTH]
+    text = f"{reason}: {redact_command_line(message)}" if message else reason
+    one_line = " ".join(text.split())
+    return "".join(c for c in one_line if c.isprintable())[:_MAX_PROBLEM_LENGTH]
 
 
 _MAX_DRIVER_MESSAGE_LENGTH: Final = 400
@@ -376,7 +394,7 @@ class DriverExit:
     @property
     def reported_power(self) -> Action | None:
         """The power state that the device reported (on or off), or None."""
-        prefix = self.message.partition(":")[0]
+        prefix, _, _ = self.message.partition(":")  # A driver starts its message with "on:" or "off:".
         return Action(prefix) if self.code == 0 and prefix in {Action.ON, Action.OFF} else None
 
     @property
@@ -390,7 +408,7 @@ def read_driver_exit(job: Job, pod: Pod) -> DriverExit | None:
 
     The result is also None for a user script, whose exit codes have no defined meaning.
     """
-    if names.ANNOTATION_POWER_ORDER not in template_annotations(job):
+    if not runs_power_driver(job):
         return None
     statuses = (*pod.status.container_statuses, *pod.status.init_container_statuses)
     driver = next((entry for entry in statuses if entry.name == CONTAINER), None)

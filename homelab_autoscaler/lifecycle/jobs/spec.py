@@ -33,6 +33,7 @@ _BEFORE_CONTAINER: Final = "before"
 _AFTER_CONTAINER: Final = "after"
 _MAX_EXCLUDED_NODES: Final = 256
 _NODE_NAME_PATTERN: Final = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
+"""A DNS subdomain name (RFC 1123), as Kubernetes requires for Nodes."""
 _MAX_NODE_NAME_LENGTH: Final = 253
 _CONTROL_PLANE_TOLERATIONS: Final = tuple(
     {"key": key, "operator": "Exists", "effect": effect}
@@ -95,19 +96,19 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
             Node does not have it yet.
     """
     pod = command.pod
-    annotations = {names.ANNOTATION_SAFE_TO_EVICT: "false", names.ANNOTATION_MADE_FROM: command.digest()}
+    annotations = {names.ANNOTATION_SAFE_TO_EVICT: "false", names.ANNOTATION_COMMAND_DIGEST: command.digest()}
     if command.request is not None:
-        annotations[names.ANNOTATION_POWER_ORDER] = command.request.to_json()
-    labels = {
-        **slot_labels(slot),
-        names.LABEL_JOB_TYPE: operation,
-        **({names.LABEL_NODECLAIM: label_value(claim.name, claim.uid)} if claim else {}),
-    }
-    owners = (
-        [claim.owner_reference(controller=True), slot.owner_reference()]
-        if claim
-        else [slot.owner_reference(controller=True)]
-    )
+        annotations[names.ANNOTATION_POWER_REQUEST] = command.request.to_json()
+    labels = {**slot_labels(slot), names.LABEL_JOB_TYPE: operation}
+    if claim is None:
+        owners = [slot.owner_reference(controller=True)]
+    else:
+        labels[names.LABEL_NODECLAIM] = label_value(claim.name, claim.uid)
+        owners = [claim.owner_reference(controller=True), slot.owner_reference()]
+    pod_spec = _pod_spec(name, operation, slot, claim, command, options)
+    lan_labels = lan_affinity(command.lan, options.lans()) if command.lan else []
+    preferred_node = options.image_node if command.request else ""  # Only a power driver uses the operator's image.
+    pod_spec["affinity"] = _node_affinity(slot.spec.kubernetes_node_name, pool_nodes, lan_labels, preferred_node)
     return {
         "metadata": {
             "name": name,
@@ -122,15 +123,7 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
             "ttlSecondsAfterFinished": pod.ttl_seconds_after_finished,
             "template": {
                 "metadata": {"labels": labels, "annotations": annotations},
-                "spec": {
-                    **_pod_spec(name, operation, slot, claim, command, options),
-                    "affinity": _node_affinity(
-                        slot.spec.kubernetes_node_name,
-                        pool_nodes,
-                        lan_affinity(command.lan, options.lans()) if command.lan else [],
-                        options.image_node if command.request else "",
-                    ),
-                },
+                "spec": pod_spec,
             },
         },
     }
@@ -153,7 +146,8 @@ def _pod_spec(  # noqa: PLR0917 - see build_job
     container = _container(CONTAINER, pod, job_env)
     volumes = _volumes(pod)
     hook = command.before or command.after
-    volumes += _volumes(hook) if hook else []
+    if hook is not None:
+        volumes += _volumes(hook)
     if command.request is not None:
         volumes += configure_driver_container(container, command.request, {volume["name"] for volume in volumes})
     init_containers, containers = [], [container]
@@ -168,13 +162,15 @@ def _pod_spec(  # noqa: PLR0917 - see build_job
         "serviceAccountName": pod.service_account or options.service_account,
         "automountServiceAccountToken": False,
         "enableServiceLinks": False,
-        **({"hostNetwork": True} if command.lan else {}),
-        **({"initContainers": init_containers} if init_containers else {}),
         "containers": containers,
         "volumes": volumes,
         "nodeSelector": pod.node_selector,
         "tolerations": [*_CONTROL_PLANE_TOLERATIONS, *pod.tolerations],
     }
+    if command.lan:
+        spec["hostNetwork"] = True
+    if init_containers:
+        spec["initContainers"] = init_containers
     if pod.service_account and token_not_mounted_reason(pod, options.token_accounts) is None:
         mount_service_account_token(spec, pod)
     if options.priority_class:
@@ -220,7 +216,7 @@ def _node_affinity(
     one value, so each name gets its own requirement.
 
     At most 256 Nodes are named: the slot's own and then the others in sorted order. This makes the manifest
-    deterministic and limits its size (about 20 KiB, at most 90). Further Nodes are excluded only by their group label.
+    deterministic and limits its size to 90 KiB. Further Nodes are excluded only by their group label.
 
     Args:
         own_node: The slot's own Node name.
@@ -229,9 +225,8 @@ def _node_affinity(
         preferred_node: The Node to prefer, or "".
     """
     nodes = dict.fromkeys([own_node, *sorted(set(pool_nodes))])
-    excluded = [name for name in nodes if len(name) <= _MAX_NODE_NAME_LENGTH and _NODE_NAME_PATTERN.fullmatch(name)][
-        :_MAX_EXCLUDED_NODES
-    ]
+    valid = [name for name in nodes if len(name) <= _MAX_NODE_NAME_LENGTH and _NODE_NAME_PATTERN.fullmatch(name)]
+    excluded = valid[:_MAX_EXCLUDED_NODES]
     term = {
         "matchExpressions": [{"key": names.LABEL_GROUP, "operator": "DoesNotExist"}, *required_labels],
         "matchFields": [{"key": "metadata.name", "operator": "NotIn", "values": [name]} for name in excluded],
@@ -244,15 +239,13 @@ def _node_affinity(
 
 
 def _volumes(spec: ContainerSpec) -> list[JsonObject]:
-    return [
-        {"name": volume.name}
-        | (
-            {"secret": {"secretName": volume.secret_name}}
-            if volume.secret_name
-            else {"configMap": {"name": volume.config_map_name}}
-        )
-        for volume in spec.volumes
-    ]
+    volumes: list[JsonObject] = []
+    for volume in spec.volumes:
+        if volume.secret_name:
+            volumes.append({"name": volume.name, "secret": {"secretName": volume.secret_name}})
+        else:
+            volumes.append({"name": volume.name, "configMap": {"name": volume.config_map_name}})
+    return volumes
 
 
 _TOKEN_VOLUME: Final = "service-account-token"  # noqa: S105 - a name, not a credential
@@ -270,11 +263,8 @@ def mount_service_account_token(spec: JsonObject, pod: MinimalPodSpec) -> None:
         pod: The slot's pod settings, which mount nothing else at that path.
     """
     used_names = {volume.name for volume in pod.volumes}
-    name = next(
-        name
-        for name in (_TOKEN_VOLUME, *(f"{_TOKEN_VOLUME}-{number}" for number in range(len(used_names))))
-        if name not in used_names
-    )
+    candidates = [_TOKEN_VOLUME, *(f"{_TOKEN_VOLUME}-{number}" for number in range(len(used_names)))]
+    name = next(candidate for candidate in candidates if candidate not in used_names)
     namespace_item = {"fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.namespace"}, "path": "namespace"}
     spec["volumes"] = [
         *spec["volumes"],

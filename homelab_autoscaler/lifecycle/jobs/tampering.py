@@ -10,7 +10,7 @@ pending.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase
@@ -30,33 +30,44 @@ if TYPE_CHECKING:
 _ADVICE: Final = "exempt lifecycle Jobs from what did that"
 
 
+class _Tampering(NamedTuple):
+    """The reason and message of the warning event about a tampered Job."""
+
+    reason: str
+    message: str
+
+
 def delete_tampered_jobs(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     """Report and delete the slot's tampered Jobs. Return True if there were any."""
-    tampered = [(job, finding) for job in snapshot.jobs if not job.deleting and (finding := _detect_tampering(job))]
-    for job, (reason, message) in tampered:
-        if job_type(job) == names.JOB_TYPE_SHUTDOWN:
-            if snapshot.unrecorded_operation() is Operation.SHUTDOWN_NODE:
-                end_operation(deps, snapshot, OperationEnd(EndEvent.FORCE_CLEANUP, job.name, reason, message))
-        else:
-            _report(deps, snapshot, job, reason, message)
+    found = False
+    for job in snapshot.jobs:
+        tampering = None if job.deleting else _detect_tampering(job)
+        if tampering is None:
+            continue
+        found = True
+        if job_type(job) != names.JOB_TYPE_SHUTDOWN:
+            _report(deps, snapshot, job, tampering)
+        elif snapshot.unrecorded_operation() is Operation.SHUTDOWN_NODE:
+            end = OperationEnd(EndEvent.FORCE_CLEANUP, job.name, tampering.reason, tampering.message)
+            end_operation(deps, snapshot, end)
         deps.jobs.delete(job)
-    return bool(tampered)
+    return found
 
 
-def _report(deps: Dependencies, snapshot: SlotSnapshot, job: Job, reason: str, message: str) -> None:
+def _report(deps: Dependencies, snapshot: SlotSnapshot, job: Job, tampering: _Tampering) -> None:
     claim = next((entry for entry in snapshot.claims if is_requested_by(job, entry.uid)), None)
-    deps.recorder.event(claim or snapshot.slot, "Warning", reason, message)
+    deps.recorder.event(claim or snapshot.slot, "Warning", tampering.reason, tampering.message)
     if claim is not None and claim.phase in {ClaimPhase.PENDING, ClaimPhase.BOOTING}:
-        deps.claim_status.set_conditions(claim, job_lost_condition(reason, message))
+        deps.claim_status.set_conditions(claim, job_lost_condition(tampering.reason, tampering.message))
 
 
-def _detect_tampering(job: Job) -> tuple[str, str] | None:
-    """Return the event reason and message if the Job was tampered with, otherwise None."""
+def _detect_tampering(job: Job) -> _Tampering | None:
     if job.suspended:
-        has_token = names.ANNOTATION_RELEASED in template_annotations(job)
-        if job.finished or not (has_token and was_unsuspended_by_operator(job)):
-            return None
-        return events.JOB_SUSPENDED, f"Job {job.name} was suspended by somebody after it had been released ({_ADVICE})"
-    if was_unsuspended_by_operator(job):
-        return None
-    return events.RELEASED_BY_OTHERS, f"Job {job.name} was let run by somebody else than this manager ({_ADVICE})"
+        has_token = names.ANNOTATION_UNSUSPEND_TOKEN in template_annotations(job)
+        if has_token and was_unsuspended_by_operator(job) and not job.finished:
+            message = f"Job {job.name} was suspended by somebody after it had been released ({_ADVICE})"
+            return _Tampering(events.JOB_SUSPENDED, message)
+    elif not was_unsuspended_by_operator(job):
+        message = f"Job {job.name} was let run by somebody else than this manager ({_ADVICE})"
+        return _Tampering(events.RELEASED_BY_OTHERS, message)
+    return None

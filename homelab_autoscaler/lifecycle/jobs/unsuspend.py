@@ -38,6 +38,12 @@ _LOCK_KINDS: Final = {Operation.START_NODE: LockKind.SCALE_UP, Operation.SHUTDOW
 _DEFERRED: Final = {Operation.START_NODE: events.SCALE_UP_DEFERRED, Operation.SHUTDOWN_NODE: events.SCALE_DOWN_DEFERRED}
 
 
+def stop_orphaned_pods(ctx: TransitionContext) -> None:
+    """Stop the pods of deleted Jobs before a new Job is created. They could still send their power command."""
+    if ctx.job is None and ctx.deps.jobs.stop_orphaned_pods(ctx.slot):
+        raise RequeueError(ctx.deps.soon(ctx.snapshot.now))
+
+
 def check_guards(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot | None) -> Blocked | None:
     """Evaluate the operation's guards on an uncached snapshot, which is None if the slot is gone."""
     if uncached is None:
@@ -65,37 +71,50 @@ def try_unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | Non
 
 
 def _unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | None:
-    deps, uid = ctx.deps, ctx.require_job().uid
-    before = deps.uncached_snapshots.read(*ctx.snapshot.key)
-    job = next((entry for entry in before.jobs if entry.uid == uid), None) if before else None
+    deps = ctx.deps
+    job_uid = ctx.require_job().uid
+    uncached = deps.uncached_snapshots.read(*ctx.snapshot.key)
+    if uncached is None:
+        return check_guards(ctx, operation, uncached)  # Reports that the slot is gone.
+    job = next((entry for entry in uncached.jobs if entry.uid == job_uid), None)
     ctx.job = job or ctx.job
     if job is not None and not job.suspended:
         # A newer leader, or a request whose response was lost, has unsuspended it. A finished Job is kept as evidence
         # of the command, which would otherwise be sent again.
-        return None if job.finished else _recall_if_obsolete(ctx, operation, before)
-    blocked = check_guards(ctx, operation, before)
-    if before is None or (blocked is not None and blocked.effect is Effect.CANCEL):
+        return None if job.finished else _recall_if_obsolete(ctx, operation, uncached)
+    blocked = _check_preconditions(ctx, operation, uncached)
+    if blocked is not None:
         return blocked
-    if not deps.locks.holds(before.slot, _LOCK_KINDS[operation]):
-        # This process was paused and lost the lock. The new holder finds the Job and decides.
-        return Blocked.unreported("LockLost", "another manager has taken the slot's lock over", Effect.PAUSE)
-    if blocked := blocked or _check_work(ctx, operation, before):
-        return blocked
-    if job is None or not deps.jobs.unsuspend(job, deps.locks.unsuspend_token(ctx.claim_uid or before.slot.uid)):
+    if job is None or not deps.jobs.unsuspend(job, deps.locks.unsuspend_token(ctx.claim_uid or uncached.slot.uid)):
         return Blocked.unreported("JobChanged", "the Job changed while it was being released", Effect.PAUSE)
     log.info("unsuspended power Job", slot=ctx.slot.name, job=job.name, operation=operation, claim=ctx.claim_uid)
     ctx.job = job.model_copy(update={"spec": job.spec.model_copy(update={"suspend": False})})
     return _recall_if_obsolete(ctx, operation, deps.uncached_snapshots.read(*ctx.snapshot.key))
 
 
-def _check_work(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot) -> Blocked | None:
+def _check_preconditions(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot) -> Blocked | None:
+    """Check the guards, the lock, the drain and the Job. Without the lock, only a guard that cancels takes effect."""
+    blocked = check_guards(ctx, operation, uncached)
+    if blocked is not None and blocked.effect is Effect.CANCEL:
+        return blocked
+    if not ctx.deps.locks.holds(uncached.slot, _LOCK_KINDS[operation]):
+        # This process was paused and lost the lock. The new holder finds the Job and decides.
+        return Blocked.unreported("LockLost", "another manager has taken the slot's lock over", Effect.PAUSE)
+    if blocked is not None:
+        return blocked
+    return _check_drain_and_job(ctx, operation, uncached)
+
+
+def _check_drain_and_job(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot) -> Blocked | None:
     """Check that the earlier callbacks' work is still valid: the Node is drained and the Job is up to date."""
     remaining = ctx.deps.drainer.remaining_work(uncached) if operation is Operation.SHUTDOWN_NODE else ""
     if remaining:
         return Blocked.unreported("DrainIncomplete", remaining, Effect.DELAY)
-    digest = template_annotations(ctx.require_job()).get(names.ANNOTATION_MADE_FROM)
-    image = ctx.deps.job_options.driver_image
-    if digest and digest != build_power_command(uncached.slot, _POWER_ACTIONS[operation], image()).digest():
+    digest = template_annotations(ctx.require_job()).get(names.ANNOTATION_COMMAND_DIGEST)
+    if not digest:
+        return None  # An older version created the Job.
+    command = build_power_command(uncached.slot, _POWER_ACTIONS[operation], ctx.deps.job_options.driver_image())
+    if digest != command.digest():
         return Blocked.unreported("JobOutdated", "its slot or this manager changed: it is made anew", Effect.DELAY)
     return None
 
@@ -127,11 +146,9 @@ def _obsolete_reason(snapshot: SlotSnapshot | None, operation: Operation, claim_
         return "the machine is in its owner's hands"
     if has_duplicate_claims(snapshot.claims):
         return "more than one claim of the slot is live"
-    is_claimed = any(claim.wants_machine for claim in snapshot.claims)
-    if operation is Operation.START_NODE and not any(
-        claim.uid == claim_uid and claim.wants_machine for claim in snapshot.claims
-    ):
+    requesting_uids = {claim.uid for claim in snapshot.claims if claim.wants_machine}
+    if operation is Operation.START_NODE and claim_uid not in requesting_uids:
         return "its claim wants the machine no more"
-    if operation is Operation.SHUTDOWN_NODE and is_claimed:
+    if operation is Operation.SHUTDOWN_NODE and requesting_uids:
         return "a claim wants the machine"
     return ""

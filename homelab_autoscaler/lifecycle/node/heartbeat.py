@@ -27,6 +27,9 @@ if TYPE_CHECKING:
 
 
 _RECENT_FRACTION: Final = 0.3
+"""A kubelet renews its Lease every quarter of `lease_silence`. This is that quarter plus a margin."""
+_NO_LEASE: Final = ""
+"""The version of a Lease that does not exist."""
 
 
 class Heartbeat(StrEnum):
@@ -40,6 +43,8 @@ class Heartbeat(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class _LeaseSample:
+    """The last read of a Ready Node's Lease. Times are monotonic seconds."""
+
     version: str
     read_at: float
     renewed_at: float | None
@@ -52,6 +57,16 @@ _PRUNE_AFTER_SECONDS: Final = 3600.0
 
 @dataclass(slots=True)
 class _LeaseHistory:
+    """What has been observed about the Lease of a Node that is not Ready. Times are monotonic seconds.
+
+    Attributes:
+        version: `<UID>/<resourceVersion>` of the Lease, or `_NO_LEASE`.
+        unchanged_since: When that version was first seen.
+        renewal_seen: Whether that version replaced an earlier one while this history was kept.
+        node_unknown: Whether the Node was Ready=Unknown at the last read.
+        read_at: When the last response arrived.
+    """
+
     version: str
     unchanged_since: float
     renewal_seen: bool
@@ -98,7 +113,7 @@ class HeartbeatTracker:
         try:
             lease = self._client.get(Lease, node.name, names.NODE_LEASE_NAMESPACE)
         except NotFoundError:
-            result = self._evaluate(node.name, "", requested_at, node_unknown=node_unknown)
+            result = self._evaluate(node.name, _NO_LEASE, requested_at, node_unknown=node_unknown)
             return Heartbeat.STOPPED if node_unknown or result is Heartbeat.STOPPED else Heartbeat.NOT_FOUND
         except ApiError as error:
             if not error.refused:
@@ -115,31 +130,34 @@ class HeartbeatTracker:
         than one already processed is ignored.
         """
         now = self._clock.monotonic()
+        # If the Lease shows nothing yet, the node lifecycle controller's verdict counts.
+        without_evidence = Heartbeat.STOPPED if node_unknown else Heartbeat.UNKNOWN
         with self._lock:
             history = self._history.get(name)
             if history is None:
                 self._prune(now)
-            elif requested_at < history.read_at and _is_older_version(version, history.version):
+                self._history[name] = _LeaseHistory(
+                    version, unchanged_since=now, renewal_seen=False, node_unknown=node_unknown, read_at=now
+                )
+                return without_evidence
+            if requested_at < history.read_at and _is_older_version(version, history.version):
                 return Heartbeat.ALIVE if history.renewal_seen else Heartbeat.UNKNOWN
-            else:
-                history.read_at = now
-            if history is None or (node_unknown and not history.node_unknown):
-                since = now if history is None or history.version != version else history.unchanged_since
-                self._history[name] = _LeaseHistory(
-                    version, since, renewal_seen=False, node_unknown=node_unknown, read_at=now
-                )
-                return Heartbeat.STOPPED if node_unknown else Heartbeat.UNKNOWN
+            has_changed = version != history.version
+            became_unknown = node_unknown and not history.node_unknown
+            history.read_at = now
             history.node_unknown = node_unknown
-            if history.version != version:
-                self._history[name] = _LeaseHistory(
-                    version, now, renewal_seen=bool(version), node_unknown=node_unknown, read_at=now
-                )
-                return Heartbeat.ALIVE if version else Heartbeat.UNKNOWN
+            if has_changed:
+                history.version = version
+                history.unchanged_since = now
+            if became_unknown:
+                history.renewal_seen = False
+                return Heartbeat.STOPPED
+            if has_changed:
+                history.renewal_seen = version != _NO_LEASE
+                return Heartbeat.ALIVE if history.renewal_seen else Heartbeat.UNKNOWN
             if requested_at - history.unchanged_since >= self._lease_silence:
                 return Heartbeat.STOPPED
-            if history.renewal_seen:
-                return Heartbeat.ALIVE
-            return Heartbeat.STOPPED if node_unknown else Heartbeat.UNKNOWN
+            return Heartbeat.ALIVE if history.renewal_seen else without_evidence
 
     def _prune(self, now: float) -> None:
         """Drop Nodes that have not been read for a long time, because no slot refers to them any more."""
@@ -166,7 +184,8 @@ class HeartbeatTracker:
             if not error.refused:
                 raise
             return False
-        version, now = f"{lease.uid}/{lease.metadata.resource_version}", self._clock.monotonic()
+        version = f"{lease.uid}/{lease.metadata.resource_version}"
+        now = self._clock.monotonic()
         with self._lock:
             self._recent_samples = {
                 name: sample
@@ -174,7 +193,12 @@ class HeartbeatTracker:
                 if now - sample.read_at <= 2 * self.recent_seconds
             }
             previous = self._recent_samples.get(node.name)
-            renewed_at = now if previous and previous.version != version else previous.renewed_at if previous else None
+            if previous is None:
+                renewed_at = None
+            elif previous.version != version:
+                renewed_at = now
+            else:
+                renewed_at = previous.renewed_at
             self._recent_samples[node.name] = _LeaseSample(version, now, renewed_at)
         return renewed_at is not None and now - renewed_at <= self.recent_seconds
 

@@ -1,9 +1,11 @@
 """Detects when a Node name is used by the wrong physical machine, for example through DHCP or a cloned disk.
 
-The kubelet reports two IDs: `systemUUID` from the mainboard and `machineID` from the OS installation. They are recorded
-on the slot when its machine becomes ready. A Node is the wrong machine if both IDs match another slot's record, and
-that slot's own Node is missing, has no heartbeat or is a third slot's machine. Unknown IDs mean new hardware or a
+The kubelet reports two IDs: `systemUUID` from the mainboard and `machineID` from the OS installation. Together they are
+the machine's "pair", which is recorded on the slot when the machine becomes ready. Unknown IDs mean new hardware or a
 reinstall, and are accepted.
+
+For example, slot A's Node reports the pair that slot B recorded. That Node is the wrong machine if B's machine is not
+running under its own name, that is, if B's Node is missing, has no heartbeat or is yet another slot's machine.
 
 An ID is ignored if it is empty, a single repeated digit, a known vendor placeholder, or reported by two Ready Nodes. A
 pair recorded by two slots is ignored too, so pools of clones work. However, two clones that share both IDs and have
@@ -15,6 +17,7 @@ from __future__ import annotations
 import json
 import re
 import threading
+import uuid
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
@@ -44,7 +47,9 @@ WRONG_MACHINE_HINT: Final = (
 _MACHINE_ID_FIELD: Final = "machineID"
 _MAX_ID_LENGTH: Final = 128
 _UUID: Final = re.compile(r"[0-9a-f]{32}")
+"""A UUID after its separators are removed."""
 _SEPARATORS: Final = re.compile(r"[\s{}:-]")
+"""Whitespace, braces, colons and dashes."""
 _PLACEHOLDER_IDS: Final = frozenset(
     {
         "00020003000400050006000700080009",
@@ -71,15 +76,20 @@ class MachineIdentity:
         return f"{self.system_uuid}/{self.machine_id}" if self.system_uuid and self.machine_id else ""
 
     @property
-    def values(self) -> tuple[str, ...]:
-        """Each usable ID, as `<field name> <value>`."""
-        ids = (("systemUUID", self.system_uuid), (_MACHINE_ID_FIELD, self.machine_id))
-        return tuple(f"{kind} {value}" for kind, value in ids if value)
+    def id_keys(self) -> tuple[str, ...]:
+        """Each usable ID as `<field name> <value>`, which is its key in `INDEX_REPORTED_ID`."""
+        ids = {"systemUUID": self.system_uuid, _MACHINE_ID_FIELD: self.machine_id}
+        return tuple(f"{field} {value}" for field, value in ids.items() if value)
+
+    @property
+    def system_uuid_key(self) -> str:
+        """The entry of `id_keys` for the mainboard."""
+        return f"systemUUID {self.system_uuid}"
 
     def serialize(self) -> str:
         """Return the annotation value, or "" if there is nothing to record."""
         body = {"systemUUID": self.system_uuid, "machineID": self.machine_id}
-        return json.dumps(body, separators=(",", ":")) if self.values else ""
+        return json.dumps(body, separators=(",", ":")) if self.id_keys else ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,17 +97,17 @@ class IdentityCheck:
     """The result of checking which machine is behind a slot's Node. Each message is "" if it does not apply.
 
     Attributes:
-        wrong_machine: A message that names the other slot whose machine this is.
-        unconfirmed: A message if the IDs match another slot whose own Node still appears to be alive.
-        shared_ids: A message that lists the IDs that another Ready Node reports too.
-        machine_id_shared: `machineID` is one of them. The reclaim agent relies on it to identify its Node.
+        wrong_machine_message: Set if the Node is another slot's machine. Names that slot.
+        maybe_wrong_message: Set if the IDs match another slot whose own Node still appears to be alive.
+        shared_ids_message: Set if another Ready Node reports some of the same IDs. Lists those IDs.
+        machine_id_shared: Whether `machineID` is a shared ID. The reclaim agent relies on it to identify its Node.
         other_node_name: The only Ready Node with this slot's recorded IDs, while the slot's own Node is missing or has
             no heartbeat.
     """
 
-    wrong_machine: str = ""
-    unconfirmed: str = ""
-    shared_ids: str = ""
+    wrong_machine_message: str = ""
+    maybe_wrong_message: str = ""
+    shared_ids_message: str = ""
     machine_id_shared: bool = False
     other_node_name: str = ""
 
@@ -133,17 +143,16 @@ def _normalize_id(value: object, *, is_uuid: bool = False) -> str:
     Before SMBIOS 2.6, firmware reported the first three UUID fields in the opposite byte order. A firmware or kernel
     update can therefore change the UUID of the same mainboard.
     """
-    normalized = _SEPARATORS.sub("", value.lower())[:_MAX_ID_LENGTH] if isinstance(value, str) else ""
+    if not isinstance(value, str):
+        return ""
+    normalized = _SEPARATORS.sub("", value.lower())[:_MAX_ID_LENGTH]
     if is_uuid and _UUID.fullmatch(normalized):
-        first, second, third = (
-            bytes.fromhex(part)[::-1].hex() for part in (normalized[:8], normalized[8:12], normalized[12:16])
-        )
-        normalized = min(normalized, f"{first}{second}{third}{normalized[16:]}")
-    return (
-        ""
-        if len(set(normalized)) <= 1 or normalized in _PLACEHOLDER_IDS or not normalized.isprintable()
-        else normalized
-    )
+        # Both byte orders normalize to the one that sorts first.
+        normalized = min(normalized, uuid.UUID(normalized).bytes_le.hex())
+    is_empty_or_repeated_digit = len(set(normalized)) <= 1
+    if is_empty_or_repeated_digit or normalized in _PLACEHOLDER_IDS or not normalized.isprintable():
+        return ""
+    return normalized
 
 
 def identity_of_slot(slot: Node) -> Iterable[str]:
@@ -154,11 +163,11 @@ def identity_of_slot(slot: Node) -> Iterable[str]:
 
 def ids_of_node(node: CoreNode) -> Iterable[str]:
     """Return a Node's `INDEX_REPORTED_ID` keys."""
-    return reported_identity(node).values
+    return reported_identity(node).id_keys
 
 
-class MachineIdentifier:
-    """Identifies the machine behind a slot's Node by comparing it with all slots and Nodes.
+class IdentityChecker:
+    """Checks which machine is behind a slot's Node, by comparing its IDs with those of all slots and Nodes.
 
     Args:
         slots_with_pair: Returns the slots that recorded an ID pair.
@@ -177,8 +186,8 @@ class MachineIdentifier:
         self.get_node = get_node
 
     @classmethod
-    def from_cache(cls, cache: Cache) -> MachineIdentifier:
-        """Build an identifier from the informer caches, which must have both identity indexes."""
+    def from_cache(cls, cache: Cache) -> IdentityChecker:
+        """Build a checker from the informer caches, which must have both identity indexes."""
         slots, nodes = cache.lister(Node), cache.lister(CoreNode)
         return cls(
             lambda pair: slots.by_index(INDEX_RECORDED_IDENTITY, pair),
@@ -187,8 +196,8 @@ class MachineIdentifier:
         )
 
     @classmethod
-    def from_lists(cls, slots: Sequence[Node], nodes: Sequence[CoreNode]) -> MachineIdentifier:
-        """Build an identifier from lists, for one-off use."""
+    def from_lists(cls, slots: Sequence[Node], nodes: Sequence[CoreNode]) -> IdentityChecker:
+        """Build a checker from lists, for one-off use."""
         by_name = {node.name: node for node in nodes}
         return cls(
             lambda pair: [slot for slot in slots if pair in identity_of_slot(slot)],
@@ -198,62 +207,63 @@ class MachineIdentifier:
 
     def check(self, slot: Node, node: CoreNode | None) -> IdentityCheck:
         """Check whether the Node is the slot's own machine."""
-        result = IdentityCheck() if node is None else self._check_node(slot, node)
-        other_node_name = self._find_under_other_name(slot) if node is None or _has_no_heartbeat(node) else ""
-        return replace(result, other_node_name=other_node_name) if other_node_name else result
+        if node is None:
+            return IdentityCheck(other_node_name=self._find_under_other_name(slot))
+        result = self._check_node(slot, node)
+        if _has_no_heartbeat(node):
+            return replace(result, other_node_name=self._find_under_other_name(slot))
+        return result
 
     def _find_under_other_name(self, slot: Node) -> str:
-        expected = recorded_identity(slot)
-        if self.slot_with_pair(expected.pair) is None:
-            return ""
-        ready = self.ready_nodes_with_id(expected.values[0], exclude=slot.spec.kubernetes_node_name)
-        return ready[0].name if len(ready) == 1 and reported_identity(ready[0]).pair == expected.pair else ""
+        """Return the name of the only other Ready Node that is this slot's machine, or ""."""
+        recorded = recorded_identity(slot)
+        if self.slot_with_pair(recorded.pair) is None:
+            return ""  # No record, or one shared by clones.
+        ready = self.ready_nodes_with_id(recorded.system_uuid_key, exclude=slot.spec.kubernetes_node_name)
+        if len(ready) == 1 and reported_identity(ready[0]).pair == recorded.pair:
+            return ready[0].name
+        return ""
 
     def _check_node(self, slot: Node, node: CoreNode) -> IdentityCheck:
         reported = reported_identity(node)
-        duplicates = {id_key: self.ready_nodes_with_id(id_key, exclude=node.name) for id_key in reported.values}
-        duplicated_ids = [id_key for id_key, others in duplicates.items() if others]
-        shared_message = ""
-        if duplicated_ids and observed_power(node) is PowerState.ON:
-            shared_message = f"{' and '.join(duplicated_ids)} of node {node.name} stands on another Ready node as well"
-        machine_id_shared = bool(shared_message) and any(
-            id_key.startswith(_MACHINE_ID_FIELD) for id_key in duplicated_ids
-        )
-        matching_slot = self.slot_with_pair(reported.pair)
-        if matching_slot is None or matching_slot.uid == slot.uid:
-            return IdentityCheck(shared_ids=shared_message, machine_id_shared=machine_id_shared)
-        matching_slot_node = self.get_node(matching_slot.spec.kubernetes_node_name)
-        message = (
-            f"node {node.name} is the machine of slot {matching_slot.namespace}/{matching_slot.name}, by "
-            f"{' and '.join(reported.values)}"
-        )
-        state = "is silent" if matching_slot_node is not None else "is not there"
-        if matching_slot_node is not None and not _has_no_heartbeat(matching_slot_node):
-            third_slot = self._other_slot_using(matching_slot_node, matching_slot)
-            if not third_slot:
-                same_identity = reported_identity(matching_slot_node).pair == reported.pair
-                return IdentityCheck(
-                    unconfirmed=f"{message}, whose own node {matching_slot_node.name} still looks alive"
-                    if same_identity
-                    else "",
-                    shared_ids=shared_message,
-                    machine_id_shared=machine_id_shared,
-                )
-            state = f"is answered for by the machine of slot {third_slot}"
-        if duplicated_ids:
-            return IdentityCheck(shared_ids=shared_message, machine_id_shared=machine_id_shared)
-        return IdentityCheck(
-            wrong_machine=f"{message}, whose own node {matching_slot.spec.kubernetes_node_name} {state}"
-        )
+        shared_ids = [id_key for id_key in reported.id_keys if self.ready_nodes_with_id(id_key, exclude=node.name)]
+        accepted = _accepted_result(node, shared_ids)
+        other_slot = self._other_slot_of_machine(node, slot)
+        if other_slot is None:
+            return accepted
 
-    def _other_slot_using(self, node: CoreNode, slot: Node) -> str:
-        """Return `namespace/name` of the other slot whose machine is using this slot's Node, or ""."""
-        matching_slot = self.slot_with_pair(reported_identity(node).pair)
-        return (
-            f"{matching_slot.namespace}/{matching_slot.name}"
-            if matching_slot is not None and matching_slot.uid != slot.uid
-            else ""
+        # The Node has the IDs of another slot. What that means depends on the other slot's own Node.
+        other_node = self.get_node(other_slot.spec.kubernetes_node_name)
+        message = (
+            f"node {node.name} is the machine of slot {other_slot.namespace}/{other_slot.name}, by "
+            f"{' and '.join(reported.id_keys)}, whose own node {other_slot.spec.kubernetes_node_name}"
         )
+        absence = self._describe_absence(other_slot, other_node)
+        if absence:
+            # IDs that two running machines share prove nothing.
+            return accepted if shared_ids else IdentityCheck(wrong_machine_message=f"{message} {absence}")
+        if other_node is not None and reported_identity(other_node).pair == reported.pair:
+            # Either a clone, or the same machine was renamed and its old Node has not become Unknown yet.
+            return replace(accepted, maybe_wrong_message=f"{message} still looks alive")
+        return accepted
+
+    def _describe_absence(self, slot: Node, node: CoreNode | None) -> str:
+        """Return the evidence that the slot's machine is not running as this Node, or "" if it may be."""
+        if node is None:
+            return "is not there"
+        if _has_no_heartbeat(node):
+            return "is silent"
+        other_slot = self._other_slot_of_machine(node, slot)
+        if other_slot is not None:
+            return f"is answered for by the machine of slot {other_slot.namespace}/{other_slot.name}"
+        return ""
+
+    def _other_slot_of_machine(self, node: CoreNode, slot: Node) -> Node | None:
+        """Return the slot that recorded the Node's IDs. None if there is none or it is the given slot."""
+        matching_slot = self.slot_with_pair(reported_identity(node).pair)
+        if matching_slot is None or matching_slot.uid == slot.uid:
+            return None
+        return matching_slot
 
     def slot_with_pair(self, pair: str) -> Node | None:
         """Return the slot that recorded this ID pair, or None unless there is exactly one."""
@@ -269,57 +279,70 @@ class MachineIdentifier:
         ]
 
 
-class DuplicateIdTracker:
-    """Finds the other Nodes whose identity check is affected by a change to one Node.
+class IdentityChangeTracker:
+    """Finds the Nodes whose identity must be checked again because another Node changed.
 
-    This happens when an ID starts or stops being shared by two Ready Nodes, or when a machine appears or disappears
-    under another slot's Node name. Each change is reported once and with at most one Node per ID, so that a large pool
-    of clones causes no extra work.
+    The identity check of one Node depends on other Nodes. Its result can change when an ID starts or stops being shared
+    by two Ready Nodes, or when a machine appears or disappears under another slot's Node name. The tracker remembers
+    the IDs of each Ready Node to notice these changes. It returns at most one Node per ID, so that a large pool of
+    clones causes no extra work.
     """
 
-    def __init__(self, identifier: MachineIdentifier, slots_for_node: Callable[[str], Sequence[Node]]) -> None:
-        self._identifier = identifier
+    def __init__(self, checker: IdentityChecker, slots_for_node: Callable[[str], Sequence[Node]]) -> None:
+        self._checker = checker
         self._slots_for_node = slots_for_node
-        self._reported_ids: dict[str, frozenset[str]] = {}
+        self._ids_by_ready_node: dict[str, frozenset[str]] = {}
         self._lock = threading.Lock()
 
     def affected_nodes(self, node: CoreNode) -> set[str]:
         """Return the names of the other Nodes to reconcile after this Node changed or was deleted."""
-        cached_node = self._identifier.get_node(node.name)
-        current_ids = (
-            frozenset(ids_of_node(cached_node))
-            if cached_node and observed_power(cached_node) is PowerState.ON
-            else frozenset()
-        )
+        cached_node = self._checker.get_node(node.name)
+        current_ids: frozenset[str] = frozenset()
+        if cached_node is not None and observed_power(cached_node) is PowerState.ON:
+            current_ids = frozenset(ids_of_node(cached_node))
         with self._lock:
-            previous_ids = self._reported_ids.pop(node.name, frozenset())
+            previous_ids = self._ids_by_ready_node.pop(node.name, frozenset())
             if current_ids:
-                self._reported_ids[node.name] = current_ids
+                self._ids_by_ready_node[node.name] = current_ids
+        changed_ids = current_ids.symmetric_difference(previous_ids)
+        if not changed_ids:
+            return set()
         affected: set[str] = set()
-        for id_key in current_ids ^ previous_ids:
-            others = self._identifier.ready_nodes_with_id(id_key, exclude=node.name)
-            if len(others) == 1:
+        for id_key in changed_ids:
+            others = self._checker.ready_nodes_with_id(id_key, exclude=node.name)
+            if len(others) == 1:  # With two or more, the ID is shared with or without this Node.
                 affected.add(others[0].name)
-        if current_ids != previous_ids:
-            affected |= self._swapped_nodes(node.name, reported_identity(cached_node or node).pair)
-        return affected
+        return affected | self._swapped_nodes(cached_node or node)
 
-    def _swapped_nodes(self, name: str, pair: str) -> set[str]:
-        """Return the Node of the slot that recorded `pair`, and any Node with the IDs of this Node's slot."""
-        matching_slot = self._identifier.slot_with_pair(pair)
-        affected = {matching_slot.spec.kubernetes_node_name} if matching_slot is not None else set()
-        for slot in self._slots_for_node(name):
-            expected = recorded_identity(slot)
-            if self._identifier.slot_with_pair(expected.pair) is None:
+    def _swapped_nodes(self, node: CoreNode) -> set[str]:
+        """Return the names of the Nodes that this Node may have swapped machines with.
+
+        These are the Node of the slot that recorded this Node's IDs, and the Node that reports the IDs recorded by this
+        Node's slot.
+        """
+        swapped: set[str] = set()
+        matching_slot = self._checker.slot_with_pair(reported_identity(node).pair)
+        if matching_slot is not None:
+            swapped.add(matching_slot.spec.kubernetes_node_name)
+        for slot in self._slots_for_node(node.name):
+            recorded = recorded_identity(slot)
+            if self._checker.slot_with_pair(recorded.pair) is None:
                 continue  # No record, or one shared by clones.
-            matching_nodes = [
-                node
-                for node in self._identifier.nodes_with_id(expected.values[0])
-                if reported_identity(node).pair == expected.pair
-            ]
+            candidates = self._checker.nodes_with_id(recorded.system_uuid_key)
+            matching_nodes = [other for other in candidates if reported_identity(other).pair == recorded.pair]
             if len(matching_nodes) == 1:
-                affected.add(matching_nodes[0].name)
-        return affected - {name}
+                swapped.add(matching_nodes[0].name)
+        return swapped - {node.name}
+
+
+def _accepted_result(node: CoreNode, shared_ids: Sequence[str]) -> IdentityCheck:
+    """Return the result for a Node that is accepted as its slot's machine. Shared IDs are reported if it is Ready."""
+    if not shared_ids or observed_power(node) is not PowerState.ON:
+        return IdentityCheck()
+    return IdentityCheck(
+        shared_ids_message=f"{' and '.join(shared_ids)} of node {node.name} stands on another Ready node as well",
+        machine_id_shared=any(id_key.startswith(_MACHINE_ID_FIELD) for id_key in shared_ids),
+    )
 
 
 def _has_no_heartbeat(node: CoreNode) -> bool:

@@ -94,7 +94,6 @@ def ready_patch(node: CoreNode, slot: Node, group: Group, claim: NodeClaim, *, s
     `scheduled`). It removes the operator's own cordon, the draining and returning taints, the autoscaler's leftover
     deletion taints and the slot's `taintsToRemove`.
     """
-    patch: JsonObject = {}
     labels = _changed_entries(node.metadata.labels, _desired_labels(node, slot, group))
     annotations = _scale_down_annotations(node, disable=should_disable_scale_down(claim, scheduled=scheduled))
     spec: JsonObject = {}
@@ -106,17 +105,14 @@ def ready_patch(node: CoreNode, slot: Node, group: Group, claim: NodeClaim, *, s
     if taints != node.spec.taints:
         spec["taints"] = [taint.to_json() for taint in taints]
     if _should_set_provider_id(node, taints) and not _should_set_provider_id(node, node.spec.taints):
-        spec["providerID"] = claim_provider_id(
-            claim
-        )  # This patch removes the taint that made `identity_patch` skip it.
-    if labels or annotations:
-        patch["metadata"] = {
-            **({"labels": labels} if labels else {}),
-            **({"annotations": annotations} if annotations else {}),
-        }
-    if spec:
-        patch["spec"] = spec
-    return patch
+        # This patch removes the taint that made `identity_patch` skip the providerID.
+        spec["providerID"] = claim_provider_id(claim)
+    metadata = _without_empty({"labels": labels, "annotations": annotations})
+    return _without_empty({"metadata": metadata, "spec": spec})
+
+
+def _without_empty(sections: JsonObject) -> JsonObject:
+    return {key: value for key, value in sections.items() if value}
 
 
 def is_unschedulable(node: CoreNode) -> bool:
@@ -159,8 +155,9 @@ def drain_patch_with_fallbacks(node: CoreNode, since: datetime) -> list[JsonObje
     spec = patch.get("spec", {})
     if not {"unschedulable", "taints"} <= spec.keys():
         return [patch]
-    cordon = {**patch, "spec": {"unschedulable": spec["unschedulable"]}}
-    return [patch, cordon, {"spec": {"taints": spec["taints"]}}]
+    only_cordon = {**patch, "spec": {"unschedulable": spec["unschedulable"]}}
+    only_taint = {"spec": {"taints": spec["taints"]}}
+    return [patch, only_cordon, only_taint]
 
 
 def undrain_patch(node: CoreNode) -> JsonObject:
@@ -174,7 +171,7 @@ def undrain_patch(node: CoreNode) -> JsonObject:
     other_taints = [taint for taint in node.spec.taints if taint.key != names.TAINT_DRAINING]
     if other_taints != node.spec.taints:
         spec["taints"] = [taint.to_json() for taint in other_taints]
-    return {**patch, **({"spec": spec} if spec else {})}
+    return _without_empty({**patch, "spec": spec})
 
 
 def reclaim_patch(node: CoreNode, effect: str) -> JsonObject:
@@ -198,15 +195,16 @@ def reclaim_patch(node: CoreNode, effect: str) -> JsonObject:
     taints = [*_without_lifecycle_taints(node), desired]
     if [(taint.key, taint.effect) for taint in taints] != [(taint.key, taint.effect) for taint in node.spec.taints]:
         spec["taints"] = [taint.to_json() for taint in taints]
-    return {**patch, **({"spec": spec} if spec else {})}
+    return _without_empty({**patch, "spec": spec})
 
 
 def returning_patch(node: CoreNode) -> JsonObject:
     """Return a patch that replaces the reclaim taint with the NoSchedule returning taint. The cordon stays."""
     kept = _without_lifecycle_taints(node)
     taints = [*kept, Taint(key=names.TAINT_RETURNING, effect="NoSchedule")]
-    if len(kept) + 1 == len(node.spec.taints) and node.spec.taints[-1].key == names.TAINT_RETURNING:
-        return {}
+    has_one_lifecycle_taint = len(node.spec.taints) == len(kept) + 1
+    if has_one_lifecycle_taint and node.spec.taints[-1].key == names.TAINT_RETURNING:
+        return {}  # The patch has already been applied.
     return {"spec": {"taints": [taint.to_json() for taint in taints]}}
 
 
@@ -262,7 +260,7 @@ class NodeWriter:
         except (ConflictError, NotFoundError):
             raise
         except ApiError as error:
-            if not error.status:
+            if not error.status:  # There was no HTTP response.
                 raise
             return node, error
 
@@ -273,9 +271,10 @@ class NodeWriter:
         """
         try:
             node = self._client.get(CoreNode, name)
-            return self.try_apply(node, undrain_patch(node))[1]
+            _, error = self.try_apply(node, undrain_patch(node))
         except (NotFoundError, ConflictError):
             return None
+        return error
 
     def may_delete(self, node: CoreNode, slot: Node, group: Group | None) -> bool:
         """Return whether the slot, the Group and the Node's role allow deleting the Node after a power-off."""
@@ -347,13 +346,11 @@ def _ready_taints(node: CoreNode, slot: Node, group: Group) -> list[Taint]:
 
 
 def _merge_taints(current: list[Taint], desired: Iterable[Taint]) -> list[Taint]:
+    """Add the desired taints. Each replaces a taint with the same key and effect but another value."""
     result = list(current)
     for taint in desired:
-        if not any(
-            (existing.key, existing.effect, existing.value) == (taint.key, taint.effect, taint.value)
-            for existing in result
-        ):
-            result = [
-                existing for existing in result if (existing.key, existing.effect) != (taint.key, taint.effect)
-            ] + [taint]
+        conflicting = [existing for existing in result if (existing.key, existing.effect) == (taint.key, taint.effect)]
+        if all(existing.value != taint.value for existing in conflicting):
+            result = [existing for existing in result if existing not in conflicting]
+            result.append(taint)
     return result

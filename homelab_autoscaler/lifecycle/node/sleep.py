@@ -31,16 +31,18 @@ def update_suspended_condition(deps: Dependencies, snapshot: SlotSnapshot) -> No
     A denied write does not fail the reconcile. It is reported like any other denial.
     """
     node = snapshot.node
-    if node is None or node.deleting or snapshot.identity.wrong_machine or is_control_plane(node):
+    if node is None or node.deleting:
+        return
+    if snapshot.identity.wrong_machine_message or is_control_plane(node):
         return
     current = node.condition(SUSPENDED)
     was_suspended = current is not None and current.status == "True"
     if was_suspended == _is_asleep(snapshot, was_suspended=was_suspended):
         return
-    values = (
-        ("False", "Awake", "its kubelet speaks") if was_suspended else ("True", "SwitchedOff", "a shutdown Job did it")
-    )
-    change = dict(zip(("status", "reason", "message"), values, strict=True))
+    if was_suspended:
+        change = {"status": "False", "reason": "Awake", "message": "its kubelet speaks"}
+    else:
+        change = {"status": "True", "reason": "SwitchedOff", "message": "a shutdown Job did it"}
     entry = {"type": SUSPENDED, **change, "lastTransitionTime": format_time(snapshot.now)}
     patch = StrategicMergePatch({"metadata": {"uid": node.uid}, "status": {"conditions": [entry]}})
     try:

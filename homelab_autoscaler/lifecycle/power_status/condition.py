@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.lifecycle.jobs.client import template_annotations
+from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver, template_annotations
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.power.request import Action, PowerRequest
 
@@ -42,7 +42,6 @@ class DeviceAnswer(NamedTuple):
 
 NOT_QUERIED_MESSAGE: Final = "no Job has asked the machine's device yet"
 """The condition's message before the first answer."""
-_STATUS_AND_REASON = {Action.ON: (True, "DeviceSaysOn"), Action.OFF: (False, "DeviceSaysOff")}
 
 
 class PowerConditionTracker:
@@ -51,14 +50,14 @@ class PowerConditionTracker:
     def __init__(self, pods: JobPodInspector) -> None:
         self._pods = pods
         self._lock = threading.Lock()
+        # Both are keyed by the slot's (namespace, name).
         self._conditions: dict[tuple[str, str], Condition] = {}
         self._recorded_job_uids: dict[tuple[str, str], str] = {}
 
     def record_once(self, snapshot: SlotSnapshot, job: Job) -> None:
         """Call `record` unless this Job's result was already recorded."""
-        if self._recorded_job_uids.get(
-            snapshot.key
-        ) != job.uid and names.ANNOTATION_POWER_ORDER in template_annotations(job):
+        is_new = self._recorded_job_uids.get(snapshot.key) != job.uid
+        if is_new and runs_power_driver(job):
             self._recorded_job_uids[snapshot.key] = job.uid
             self.record(snapshot, job)
 
@@ -71,12 +70,15 @@ class PowerConditionTracker:
         """
         if snapshot.key in self._recorded_job_uids or snapshot.slot.spec.power is None:
             return
-        finished_jobs = [(end, job) for job in snapshot.jobs if job.finished and (end := job_ended_at(job)) is not None]
-        if finished_jobs:
-            end, latest = max(finished_jobs, key=lambda entry: entry[0])
-            if since is None or end > since:
-                self.record_once(snapshot, latest)
-        self._recorded_job_uids.setdefault(snapshot.key, "")
+        latest: Job | None = None
+        latest_end = since
+        for job in snapshot.jobs:
+            ended_at = job_ended_at(job) if job.finished else None
+            if ended_at is not None and (latest_end is None or ended_at > latest_end):
+                latest, latest_end = job, ended_at
+        if latest is not None:
+            self.record_once(snapshot, latest)
+        self._recorded_job_uids.setdefault(snapshot.key, "")  # Catch up only once, even if there was no Job.
 
     def check_pending_probe(self, snapshot: SlotSnapshot, job: Job) -> datetime | None:
         """Record why an unfinished probe Job cannot start, if so. Return when to check again, or None."""
@@ -99,11 +101,12 @@ class PowerConditionTracker:
         if result is None:
             return None
         message = result.message or "it was ended before its driver could speak"
-        status, reason = (
-            _STATUS_AND_REASON[result.reported_power]
-            if result.reported_power
-            else (None, "NotAsked" if result.sent_nothing else "NotProvable")
-        )
+        status: bool | None = None
+        if result.reported_power is None:
+            reason = "NotAsked" if result.sent_nothing else "NotProvable"
+        else:
+            status = result.reported_power is Action.ON
+            reason = "DeviceSaysOn" if status else "DeviceSaysOff"
         with self._lock:
             self._conditions[snapshot.key] = new_condition(
                 SlotCondition.POWER, status, reason, f"Job {job.name}: {message}"
@@ -127,7 +130,7 @@ INDEX_DEVICE: Final = "device"
 
 def devices_of_job(job: Job) -> Iterable[str]:
     """Return a Job's `INDEX_DEVICE` keys. A Job that runs a script has none."""
-    raw = template_annotations(job).get(names.ANNOTATION_POWER_ORDER)
+    raw = template_annotations(job).get(names.ANNOTATION_POWER_REQUEST)
     if not raw:
         return ()
     try:
@@ -154,8 +157,9 @@ class DeviceCooldown:
     def available_at(self, job: Job, now: datetime) -> datetime | None:
         """Return when the cooldown of the Job's devices ends, or None if they are available now."""
         others = [other for address in devices_of_job(job) for other in self._jobs.by_index(INDEX_DEVICE, address)]
-        end_times = [
-            end for other in others if other.finished and (end := job_ended_at(other)) is not None and end <= now
-        ]
-        available_at = max(end_times) + self._pause if end_times else now
+        end_times = [job_ended_at(other) for other in others if other.finished]
+        last_end = max((end for end in end_times if end is not None and end <= now), default=None)
+        if last_end is None:
+            return None
+        available_at = last_end + self._pause
         return available_at if now < available_at else None

@@ -49,28 +49,33 @@ MAC_PROBE_PREFIX: Final = "mac-"
 _NO_DEVICE_MESSAGE: Final = "nothing under power of this slot can tell whether its machine is on"
 _MISMATCH_THRESHOLD: Final = 2
 """The number of consecutive contradictions that sets `PowerMismatch`."""
+_MAX_ANSWER_LENGTH: Final = 400
+_RECENT_CHANGE_FACTOR: Final = 3
+"""A power change that is older than this multiple of the probe delay is no longer probed."""
 
 
 def slot_of_probe(job: Job) -> Iterable[str]:
     """Return a probe Job's `INDEX_PROBE_SLOT` key. Other Jobs have none."""
     owner = job.metadata.controller_owner()
     is_probe = job.metadata.labels.get(names.LABEL_JOB_TYPE) == names.JOB_TYPE_PROBE
-    return (f"{job.namespace}/{owner.name}",) if is_probe and owner is not None and owner.kind == "Node" else ()
+    if is_probe and owner is not None and owner.kind == "Node":
+        return (f"{job.namespace}/{owner.name}",)
+    return ()
 
 
 @dataclass(frozen=True, slots=True)
 class ProbeRecord:
-    """The state of a slot's probes, stored in its `probed` annotation.
+    """The state of a slot's probes, stored in its `probed` annotation. `serialize` shows the JSON keys.
 
     Attributes:
-        request: The last value of the `probe` annotation for which a probe was started.
+        trigger: The last value of the `probe` annotation for which a probe was started.
         started_at: When the latest probe was created.
         job_uid: The last Job whose answer was read.
         answer: That answer as text for users, or "" while a probe is running.
         contradictions: How many consecutive answers contradicted the cluster's view.
     """
 
-    request: str = ""
+    trigger: str = ""
     started_at: datetime | None = None
     job_uid: str = ""
     answer: str = ""
@@ -81,20 +86,26 @@ class ProbeRecord:
         """Return the slot's record, or an empty one if the annotation is missing or unparsable."""
         try:
             body = annotation_values.parse_json(slot.metadata.annotations.get(names.ANNOTATION_PROBED, "{}"))
-            strings = [str(body.get(key, "")) for key in ("asked", "job", "answer")]
-            started_at, contradictions = (
-                annotation_values.read_time(body.get("at")),
-                annotation_values.read_count(body.get("against", 0)),
+            return cls(
+                trigger=str(body.get("asked", "")),
+                started_at=annotation_values.read_time(body.get("at")),
+                job_uid=str(body.get("job", "")),
+                answer=str(body.get("answer", "")),
+                contradictions=annotation_values.read_count(body.get("against", 0)) or 0,
             )
         except (ValueError, TypeError, AttributeError):
             return cls()
-        return cls(strings[0], started_at, strings[1], strings[2], contradictions or 0)
 
     def serialize(self) -> str:
-        """Return the annotation value."""
-        fields = {"asked": self.request, "job": self.job_uid, "answer": self.answer, "against": self.contradictions}
-        at = {"at": format_time(self.started_at)} if self.started_at else {}
-        return json.dumps({**at, **{key: value for key, value in fields.items() if value}}, separators=(",", ":"))
+        """Return the annotation value. Empty fields are left out."""
+        fields = {
+            "at": format_time(self.started_at) if self.started_at else None,
+            "asked": self.trigger,
+            "job": self.job_uid,
+            "answer": self.answer,
+            "against": self.contradictions,
+        }
+        return json.dumps({key: value for key, value in fields.items() if value}, separators=(",", ":"))
 
 
 def power_mismatch_condition(slot: Node) -> Condition | None:
@@ -119,46 +130,60 @@ def probe_power(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
     Raises:
         ConflictError: The slot changed since it was read. No Job was created.
     """
-    slot, record = snapshot.slot, ProbeRecord.read(snapshot.slot)
+    slot = snapshot.slot
+    record = ProbeRecord.read(slot)
     deps.power_status.catch_up(snapshot, record.started_at)
-    job = next(iter(deps.cache.lister(Job).by_index(INDEX_PROBE_SLOT, f"{slot.namespace}/{slot.name}")), None)
-    if job is not None:
-        if not job.finished:
-            return deps.power_status.check_pending_probe(snapshot, job)
-        _record_answer(deps, snapshot, record, job)
-        return None
-    request = slot.metadata.annotations.get(names.ANNOTATION_PROBE, "")
-    user_requested = bool(request) and request != record.request
-    probe_at = snapshot.now if user_requested else _next_probe_at(deps, snapshot, record)
-    if probe_at is None or snapshot.now < probe_at:
-        return probe_at
+    probe_jobs = deps.cache.lister(Job).by_index(INDEX_PROBE_SLOT, f"{slot.namespace}/{slot.name}")
+    job = next(iter(probe_jobs), None)
+    if job is None:
+        return _start_probe_if_due(deps, snapshot, record)
+    if not job.finished:
+        return deps.power_status.check_pending_probe(snapshot, job)
+    _record_answer(deps, snapshot, record, job)
+    return None
+
+
+def _start_probe_if_due(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeRecord) -> datetime | None:
+    """Start a probe that a user requested or that is scheduled for now. Return the time of a later probe, or None."""
+    slot = snapshot.slot
+    trigger = slot.metadata.annotations.get(names.ANNOTATION_PROBE, "")
+    user_requested = bool(trigger) and trigger != record.trigger
+    if not user_requested:
+        probe_at = _next_probe_at(deps, snapshot, record)
+        if probe_at is None or snapshot.now < probe_at:
+            return probe_at
     if snapshot.unfinished_jobs() or read_lock(slot) is not None:
         return None  # The end of the operation triggers another reconcile.
-    build_command = (
-        build_mac_lookup_command if user_requested and request.startswith(MAC_PROBE_PREFIX) else build_status_command
-    )
-    command = build_command(slot, deps.job_options.driver_image())
-    _start_probe(deps, slot, command, replace(record, request=request, started_at=snapshot.now, answer=""))
+    image = deps.job_options.driver_image()
+    if user_requested and trigger.startswith(MAC_PROBE_PREFIX):
+        command = build_mac_lookup_command(slot, image)
+    else:
+        command = build_status_command(slot, image)
+    _start_probe(deps, slot, command, replace(record, trigger=trigger, started_at=snapshot.now, answer=""))
     return None
 
 
 def _next_probe_at(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeRecord) -> datetime | None:
     """Return when to probe after a power change or a first contradiction, or None if no probe is due."""
     delay = timedelta(seconds=deps.settings.probe_after)
-    if not delay or build_status_command(snapshot.slot, "") is None:
-        return None
-    if record.contradictions and record.contradictions < _MISMATCH_THRESHOLD and record.started_at is not None:
+    if not delay or build_status_command(snapshot.slot, image="") is None:
+        return None  # Automatic probes are turned off, or no driver can report the power state.
+    if 0 < record.contradictions < _MISMATCH_THRESHOLD and record.started_at is not None:
         return record.started_at + delay
+    changed_at = _last_power_change(snapshot)
+    if changed_at is None or snapshot.now >= changed_at + _RECENT_CHANGE_FACTOR * delay:
+        return None
+    probe_at = changed_at + delay
+    already_probed = record.started_at is not None and record.started_at >= probe_at
+    return None if already_probed else probe_at
+
+
+def _last_power_change(snapshot: SlotSnapshot) -> datetime | None:
+    """Return when the machine became ready or a shutdown Job powered it off. None if it is in neither state."""
     claim = snapshot.owning_claim
-    ready_at = claim.status.ready_at if claim is not None and claim.phase is ClaimPhase.READY else None
-    power_changed_at = ready_at or (snapshot.shutdown_ended_at() if snapshot.is_proven_off else None)
-    if (
-        power_changed_at is None
-        or snapshot.now >= power_changed_at + 3 * delay
-        or (record.started_at and record.started_at >= power_changed_at + delay)
-    ):
-        return None  # No recent power change, or it was already probed.
-    return power_changed_at + delay
+    if claim is not None and claim.phase is ClaimPhase.READY and claim.status.ready_at is not None:
+        return claim.status.ready_at
+    return snapshot.shutdown_ended_at() if snapshot.is_proven_off else None
 
 
 def _start_probe(deps: Dependencies, slot: Node, command: PowerCommand | None, record: ProbeRecord) -> None:
@@ -177,8 +202,11 @@ def _record_answer(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeReco
     """Record the answer, then delete the Job. The stored UID prevents double counting after a crash."""
     if record.job_uid != job.uid:
         answer = deps.power_status.record(snapshot, job)
-        contradictions = record.contradictions + 1 if answer and _contradicts_cluster(snapshot, answer.power) else 0
-        message = sanitize_message(answer.message if answer else deps.power_status.no_answer_reason(job), 400)
+        contradictions = 0
+        if answer is not None and _contradicts_cluster(snapshot, answer.power):
+            contradictions = record.contradictions + 1
+        text = deps.power_status.no_answer_reason(job) if answer is None else answer.message
+        message = sanitize_message(text, _MAX_ANSWER_LENGTH)
         _write_record(
             deps, snapshot.slot, replace(record, job_uid=job.uid, answer=message, contradictions=contradictions)
         )
@@ -194,12 +222,14 @@ def _write_record(deps: Dependencies, slot: Node, record: ProbeRecord) -> None:
 
 
 def _contradicts_cluster(snapshot: SlotSnapshot, reported: Action | None) -> bool:
-    """Return whether the answer contradicts a Ready Node or a proven shutdown.
+    """Return whether the answer contradicts a Ready Node or a successful shutdown Job.
 
     "On" is accepted for a machine that may be asleep, because devices report sleep inconsistently.
     """
     if reported is Action.OFF:
         return snapshot.power is PowerState.ON
+    if reported is not Action.ON:
+        return False
     power = snapshot.slot.spec.power
     may_sleep = snapshot.slot.keeps_node(snapshot.group) or (power is not None and power.sleep is not None)
-    return reported is Action.ON and snapshot.is_proven_off and not snapshot.is_kubelet_running and not may_sleep
+    return snapshot.is_proven_off and not snapshot.is_kubelet_running and not may_sleep

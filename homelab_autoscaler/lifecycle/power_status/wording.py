@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 _MAX_MESSAGE_LENGTH: Final = 256
 """The maximum number of characters quoted from a kubelet's message."""
 _NUMBERS_WITH_UNITS: Final = re.compile(r"(\d[\d.,:]*\s?(ns|us|µs|ms|s|m|h|d|%|[KMGT]i?B?)?)+")
+"""Numbers with an optional unit of time, percent or size, such as `3m5s`, `85%` or `1.5GiB`."""
+_MAX_REASON_LENGTH: Final = 128
 
 
 class KnownPower(StrEnum):
@@ -83,23 +85,25 @@ def power_from_snapshot(snapshot: SlotSnapshot) -> KnownPower:
     if snapshot.is_kubelet_running:
         return KnownPower.NOT_READY
     from_node = power_from_node(snapshot.node, powered_off=_is_known_off(snapshot))
-    if from_node is KnownPower.NOT_READY or (
-        from_node is KnownPower.UNKNOWN and snapshot.heartbeat is Heartbeat.STOPPED
-    ):
+    # The kubelet is not running, so Ready=False is only the last status that it reported before it stopped.
+    has_stale_status = from_node is KnownPower.NOT_READY
+    stopped_without_status = from_node is KnownPower.UNKNOWN and snapshot.heartbeat is Heartbeat.STOPPED
+    if has_stale_status or stopped_without_status:
         return KnownPower.OFF if _is_known_off(snapshot) else KnownPower.SILENT
     return from_node
 
 
 def describe_power(snapshot: SlotSnapshot) -> str:
     """Return a sentence that describes the power state of the slot's machine."""
-    name, ready = snapshot.node_name, snapshot.node.condition("Ready") if snapshot.node else None
+    name = snapshot.node_name
+    ready = snapshot.node_ready_condition
     match power_from_snapshot(snapshot):
         case KnownPower.ON:
             return f"node {name} is Ready"
         case KnownPower.NOT_READY:
             return f"on, not usable: {describe_not_ready(snapshot.node, detail=not _is_booting(snapshot))}"
         case KnownPower.SILENT:
-            reason = f" ({sanitize_message(ready.reason, 128)})" if ready and ready.reason else ""
+            reason = f" ({sanitize_message(ready.reason, _MAX_REASON_LENGTH)})" if ready and ready.reason else ""
             return f"node {name} is silent{reason}: its machine is off, hung or cut off"
         case KnownPower.OFF:
             return f"a shutdown Job switched the machine off; node {name} is silent"
@@ -122,7 +126,7 @@ def describe_not_ready(node: CoreNode | None, *, detail: bool = True) -> str:
         return "its kubelet renews its Lease, and the node has no Ready condition"
     if ready.status == "Unknown":
         return "its kubelet renews its Lease, and no status of it arrives"
-    reason = sanitize_message(ready.reason, 128) or "Ready is False"
+    reason = sanitize_message(ready.reason, _MAX_REASON_LENGTH) or "Ready is False"
     message = sanitize_message(ready.message, _MAX_MESSAGE_LENGTH) if detail else ""
     return f"{reason}: {message}" if message else reason
 
@@ -158,10 +162,9 @@ def last_claim_powered_off(slot: Node) -> bool:
 
 def _is_known_off(snapshot: SlotSnapshot) -> bool:
     """Return whether a successful shutdown Job, or else the last claim, shows that the machine is off."""
-    claim = snapshot.owning_claim
-    if claim is not None and claim.wants_machine and not snapshot.is_proven_off:
-        return False
-    return snapshot.is_proven_off or (claim is None and last_claim_powered_off(snapshot.slot))
+    if snapshot.is_proven_off:
+        return True
+    return snapshot.owning_claim is None and last_claim_powered_off(snapshot.slot)
 
 
 def _is_booting(snapshot: SlotSnapshot) -> bool:

@@ -1,4 +1,8 @@
-"""Sequence numbers and attempt counts of shutdowns. Pure."""
+"""Sequence numbers and attempt counts of shutdowns. These functions make no API calls.
+
+The sequence number is a counter on the slot that is part of each shutdown Job's name. The attempt count is the number
+of shutdown Jobs in a row that have not powered the machine off.
+"""
 
 from __future__ import annotations
 
@@ -21,25 +25,28 @@ def next_shutdown_attempt(snapshot: SlotSnapshot, settings: Settings) -> int | d
 
     Attempts are counted on the owning claim, or in the slot's shutdown record if there is no claim.
     """
-    claim, record = snapshot.owning_claim, snapshot.shutdown_record
+    claim = snapshot.owning_claim
+    record = snapshot.shutdown_record
     attempts = claim.status.shutdown_attempts if claim else record.attempts
     last_attempt_at = claim.status.last_shutdown_attempt_at if claim else record.last_attempt_at
     return next_attempt_or_retry_at(attempts, last_attempt_at, snapshot.now, settings)
 
 
 def can_reuse_sequence(snapshot: SlotSnapshot) -> bool:
-    """Return whether the current sequence number is locked for this requester and has no Job yet.
+    """Return whether the current sequence number belongs to the shutdown that is due and has no Job yet.
 
     A Job is counted only after it exists. A Job that was counted and is now missing may have sent its command, so
     it is not created again.
     """
-    claim, record = snapshot.owning_claim, snapshot.shutdown_record
+    claim = snapshot.owning_claim
+    record = snapshot.shutdown_record
     lock = read_lock(snapshot.slot)
     current_sequence = shutdown_sequence(snapshot.slot)
     if lock is None or lock.kind != LockKind.SCALE_DOWN or not current_sequence:
         return False
     name = shutdown_job_name(snapshot.slot, current_sequence)
-    if (record.job_name, record.claim_uid) != (name, claim.uid if claim else ""):
+    claim_uid = claim.uid if claim else ""
+    if record.job_name != name or record.claim_uid != claim_uid:
         return False
     if any(job.name == name for job in snapshot.jobs):
         return False

@@ -43,6 +43,8 @@ if TYPE_CHECKING:
 
 _MAX_LISTED: Final = 3
 """The maximum number of pods or volumes listed in a message."""
+_VOLUME_POLL_FACTOR: Final = 5
+"""Volumes are polled this many times less often than pods, because each poll lists all VolumeAttachments."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,10 +65,12 @@ class DrainWait:
 def current_drain_start(snapshot: SlotSnapshot) -> datetime | None:
     """Return when the drain for the owning claim, or for the unclaimed slot, began. None if it has not.
 
-    The shutdown record is authoritative. The taint's time is a fallback for a record that has no start.
+    The slot's shutdown record (see `record.py`) is authoritative. The taint's time is a fallback for a record that has
+    no start.
     """
     record = ShutdownRecord.read(snapshot.slot)
-    if record.claim_uid != (snapshot.owning_claim.uid if snapshot.owning_claim else ""):
+    claim_uid = snapshot.owning_claim.uid if snapshot.owning_claim else ""
+    if record.claim_uid != claim_uid:
         return None
     started_at = record.drain_started_at
     if started_at is None and record.job_name and snapshot.node is not None:
@@ -77,22 +81,28 @@ def current_drain_start(snapshot: SlotSnapshot) -> datetime | None:
 def claim_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
     """Return the claim's drain timeout, or None if the pool's applies.
 
-    Whoever deletes a claim can set a timeout, and a more urgent request may follow. Once the drain has begun, the
-    timeout stored on the slot can only be shortened.
+    A user can change the claim's timeout at any time. Before the drain, any value applies. Once the drain has begun, a
+    new value applies only if it does not extend the drain.
     """
     requested = snapshot.owning_claim.spec.drain_timeout if snapshot.owning_claim else None
     if current_drain_start(snapshot) is None:
         return requested
-    recorded = snapshot.shutdown_record.drain_timeout
-    current = snapshot.group.spec.drain.timeout if recorded is None and snapshot.group else recorded
-    return requested if requested is not None and (current is None or requested <= current) else recorded
+    recorded = snapshot.shutdown_record.drain_timeout  # None if the drain is using the pool's timeout.
+    if requested is None:
+        return recorded
+    in_effect = recorded
+    if in_effect is None and snapshot.group is not None:
+        in_effect = snapshot.group.spec.drain.timeout
+    would_extend_drain = in_effect is not None and requested > in_effect
+    return recorded if would_extend_drain else requested
 
 
 def effective_drain_spec(snapshot: SlotSnapshot) -> Drain | None:
     """Return the pool's drain settings with the claim's timeout applied, or None without a pool."""
     if snapshot.group is None:
         return None
-    drain_spec, timeout = snapshot.group.spec.drain, claim_drain_timeout(snapshot)
+    drain_spec = snapshot.group.spec.drain
+    timeout = claim_drain_timeout(snapshot)
     return drain_spec if timeout is None else drain_spec.model_copy(update={"timeout": timeout})
 
 
@@ -115,19 +125,17 @@ class ShutdownDrainer:
 
     def remaining_work(self, snapshot: SlotSnapshot) -> str:
         """Return what the drain still has to do, or "" if the machine may be powered off. Writes nothing."""
-        node, drain_spec, started_at = snapshot.node, effective_drain_spec(snapshot), current_drain_start(snapshot)
+        node = snapshot.node
+        drain_spec = effective_drain_spec(snapshot)
+        started_at = current_drain_start(snapshot)
         if not snapshot.needs_drain or node is None or drain_spec is None:
             return ""
         if started_at is not None and snapshot.now >= started_at + drain_spec.timeout:
             return ""
         if not is_unschedulable(node):
             return f"node {node.name} is not cordoned"
-        remaining = self._evictor.remaining_pods(node)
-        return (
-            f"on node {node.name} runs {_summarize([f'{pod.namespace}/{pod.name}' for pod in remaining])}"
-            if remaining
-            else ""
-        )
+        pod_names = [f"{pod.namespace}/{pod.name}" for pod in self._evictor.remaining_pods(node)]
+        return f"on node {node.name} runs {_summarize(pod_names)}" if pod_names else ""
 
     def step(
         self, snapshot: SlotSnapshot, started_at: datetime | None, *, already_reported: bool = False
@@ -142,7 +150,8 @@ class ShutdownDrainer:
         Raises:
             ConflictError: The Node changed since it was read. The next step decides again.
         """
-        node, drain_spec = snapshot.node, effective_drain_spec(snapshot)
+        node = snapshot.node
+        drain_spec = effective_drain_spec(snapshot)
         if not snapshot.needs_drain or node is None or drain_spec is None:
             return None
         started_at = started_at or snapshot.now
@@ -157,30 +166,37 @@ class ShutdownDrainer:
             if not error.refused:
                 raise
             return self._handle_pod_list_denied(snapshot, node, error, deadline, already_reported=already_reported)
-        cordon_problem = (
-            ""
-            if is_unschedulable(node) or cordon_error is None
-            else f"it could not be cordoned: {cordon_error.message}"
-        )
-        wait_for_forced = progress.forced and _waits_for_forced_pods(snapshot, drain_spec)
-        if (progress.forced or cordon_problem) and not already_reported:
-            details = "; ".join(part for part in (cordon_problem, _summarize(progress.blocking_pods, "; ")) if part)
-            dedupe_key = (format_time(started_at),) if wait_for_forced else None
-            self._recorder.event(
-                snapshot.slot, "Warning", events.DRAIN_FORCED, f"node {node.name}: {details}", dedupe=dedupe_key
-            )
-        if (
-            wait_for_forced
-            and not already_reported
-            and snapshot.now < deadline + timedelta(seconds=self._settings.forced_pod_wait)
-        ):
-            return DrainWait(snapshot.now + timedelta(seconds=self._settings.drain_pass))
+        if not already_reported:
+            wait_for_exit = progress.timed_out and _must_wait_for_deleted_pods(snapshot, drain_spec)
+            # Steps repeat during that wait, so the event is limited to one per drain.
+            dedupe_key = (format_time(started_at),) if wait_for_exit else None
+            self._report_if_forced(snapshot, node, progress, cordon_error, dedupe_key)
+            if wait_for_exit and snapshot.now < deadline + timedelta(seconds=self._settings.forced_pod_wait):
+                return DrainWait(snapshot.now + timedelta(seconds=self._settings.drain_pass))
         if progress.done:
             return None
         delay = self._settings.retry_interval if progress.all_denied else self._settings.drain_pass
-        return DrainWait(
-            min(snapshot.now + timedelta(seconds=delay), deadline), _blocked_conditions(progress, drain_spec, deadline)
-        )
+        requeue_at = min(snapshot.now + timedelta(seconds=delay), deadline)
+        return DrainWait(requeue_at, _blocked_conditions(progress, drain_spec, deadline))
+
+    def _report_if_forced(
+        self,
+        snapshot: SlotSnapshot,
+        node: CoreNode,
+        progress: EvictionProgress,
+        cordon_error: ApiError | None,
+        dedupe_key: tuple[str] | None,
+    ) -> None:
+        """Publish a warning if the drain reached its timeout with pods left or without a cordon."""
+        problems = []
+        if cordon_error is not None and not is_unschedulable(node):
+            problems.append(f"it could not be cordoned: {cordon_error.message}")
+        elif not progress.timed_out:
+            return
+        if progress.blocking_pods:
+            problems.append(_summarize(progress.blocking_pods, "; "))
+        message = f"node {node.name}: {'; '.join(problems)}"
+        self._recorder.event(snapshot.slot, "Warning", events.DRAIN_FORCED, message, dedupe=dedupe_key)
 
     def wait_for_volumes(self, snapshot: SlotSnapshot, started_at: datetime | None) -> DrainWait | None:
         """Wait for the evicted pods' volumes to detach. Return None once they have or the wait has timed out.
@@ -197,9 +213,8 @@ class ShutdownDrainer:
         attached = self._volumes.awaiting_detach(node)
         if not attached:
             return None
-        started_at = (
-            started_at if started_at is not None and started_at <= snapshot.now else snapshot.now.replace(microsecond=0)
-        )
+        if started_at is None or started_at > snapshot.now:
+            started_at = snapshot.now.replace(microsecond=0)
         deadline = started_at + timedelta(seconds=self._settings.detach_wait)
         details = f"volumes are attached to node {node.name} whose pods have left: {_summarize(attached)}"
         if snapshot.now >= deadline:
@@ -208,11 +223,15 @@ class ShutdownDrainer:
             return None
         message = f"{details}; waited for until {format_time(deadline)}, then the machine is switched off with them"
         blocked = new_condition(SlotCondition.DRAIN_BLOCKED, True, events.VOLUMES_ATTACHED, message)
-        delay = timedelta(seconds=min(self._settings.drain_pass * 5, self._settings.retry_interval))
-        return DrainWait(min(deadline, snapshot.now + delay), (blocked,), started_at)
+        delay = timedelta(seconds=min(self._settings.drain_pass * _VOLUME_POLL_FACTOR, self._settings.retry_interval))
+        return DrainWait(min(deadline, snapshot.now + delay), (blocked,), detach_started_at=started_at)
 
     def _cordon(self, snapshot: SlotSnapshot, node: CoreNode, started_at: datetime) -> tuple[CoreNode, ApiError | None]:
-        """Cordon and taint the Node. If that is denied, try each alone, because either one is enough."""
+        """Cordon and taint the Node. If that is denied, try each alone, because either one is enough.
+
+        Returns:
+            The latest Node, and the first error if the Node could not be made unschedulable.
+        """
         uncordoned = was_uncordoned_during_drain(node)
         first_error: ApiError | None = None
         for patch in drain_patch_with_fallbacks(node, started_at):
@@ -221,7 +240,9 @@ class ShutdownDrainer:
                 if uncordoned and node.spec.unschedulable:
                     message = f"somebody uncordoned node {node.name} while it is drained: cordoned again"
                     self._recorder.event(snapshot.slot, "Warning", events.CORDON_RESTORED, message)
-                return node, None if first_error is None or is_unschedulable(node) else first_error
+                if is_unschedulable(node):
+                    return node, None
+                break
             first_error = first_error or error
             if not error.refused:
                 break
@@ -259,15 +280,20 @@ class ShutdownDrainer:
         return DrainWait(min(deadline, snapshot.now + timedelta(seconds=self._settings.retry_interval)), (blocked,))
 
 
-def _waits_for_forced_pods(snapshot: SlotSnapshot, drain_spec: Drain) -> bool:
-    """Return whether to wait for force-deleted pods, because a power driver may cut power within a second."""
-    return snapshot.slot.spec.shutdown_pod_spec is None and drain_spec.force and bool(drain_spec.timeout)
+def _must_wait_for_deleted_pods(snapshot: SlotSnapshot, drain_spec: Drain) -> bool:
+    """Return whether the pods that are deleted at the timeout get some time to exit.
+
+    This is needed with a power driver, which may remove power within a second. A timeout of zero requests no waiting.
+    """
+    uses_power_driver = snapshot.slot.spec.shutdown_pod_spec is None
+    return uses_power_driver and drain_spec.force and drain_spec.timeout != timedelta()
 
 
 def _summarize(entries: list[str] | tuple[str, ...], separator: str = ", ") -> str:
     """Join the first few entries and add the number of remaining ones."""
+    listed = separator.join(entries[:_MAX_LISTED])
     more = len(entries) - _MAX_LISTED
-    return separator.join(entries[:_MAX_LISTED]) + (f" and {more} more" if more > 0 else "")
+    return f"{listed} and {more} more" if more > 0 else listed
 
 
 def _describe_deadline_action(drain_spec: Drain) -> str:

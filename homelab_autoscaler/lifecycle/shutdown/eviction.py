@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
 from homelab_api.core import Pod
@@ -47,15 +47,22 @@ class EvictionProgress:
         done: There is nothing more to wait for.
         blocking_pods: Sorted `namespace/name: reason` entries for users. Pods that are terminating normally are left
             out, so the list is stable between steps.
-        forced: The timeout passed while pods remained.
+        timed_out: The timeout passed while pods remained.
         all_denied: Eviction is persistently denied for every pod that is not yet terminating, so frequent retries are
             pointless.
     """
 
     done: bool
     blocking_pods: tuple[str, ...] = ()
-    forced: bool = False
+    timed_out: bool = False
     all_denied: bool = False
+
+
+class _PodBlocker(NamedTuple):
+    """The reason that a pod does not leave the Node, and whether that reason is a persistent API denial."""
+
+    reason: str
+    is_denied: bool = False
 
 
 def needs_eviction(pod: Pod) -> bool:
@@ -103,16 +110,19 @@ class PodEvictor:
         blocking = []
         denied_count = 0
         # Start at a different pod each time, so that pods blocked by a PodDisruptionBudget do not use up every step.
-        offset = int((self._clock.now() - started_at).total_seconds() / self._step_seconds) % len(remaining)
+        step_number = int((self._clock.now() - started_at).total_seconds() / self._step_seconds)
+        offset = step_number % len(remaining)
         for pod in [*remaining[offset:], *remaining[:offset]]:
             if self._clock.monotonic() >= step_deadline:
                 break
-            reason, is_denied = (self._stuck_reason(pod), False) if pod.deleting else self._evict(pod)
-            if reason:
-                blocking.append(f"{pod.namespace}/{pod.name}: {reason}")
-            denied_count += is_denied
-        terminating_count = sum(pod.deleting for pod in remaining)
-        all_denied = 0 < denied_count == len(remaining) - terminating_count
+            blocker = self._check_terminating(pod) if pod.deleting else self._evict(pod)
+            if blocker is None:
+                continue
+            blocking.append(f"{pod.namespace}/{pod.name}: {blocker.reason}")
+            if blocker.is_denied:
+                denied_count += 1
+        evictable_count = sum(not pod.deleting for pod in remaining)
+        all_denied = denied_count > 0 and denied_count == evictable_count
         return EvictionProgress(done=False, blocking_pods=tuple(sorted(blocking)), all_denied=all_denied)
 
     def eject(self, node: CoreNode, keep: Callable[[Pod], bool], force_after: timedelta) -> list[str]:
@@ -131,8 +141,9 @@ class PodEvictor:
         """
         remaining = [pod for pod in self.remaining_pods(node) if not keep(pod)]
         ready = node.condition("Ready")
-        now, may_force = self._clock.now(), ready is not None and ready.status == "True"
-        deletions: list[tuple[Pod, int]] = []
+        may_force = ready is not None and ready.status == "True"
+        now = self._clock.now()
+        deletions: list[tuple[Pod, int]] = []  # Each pod with its grace period in seconds.
         for pod in remaining:
             deletion_time = pod.metadata.deletion_timestamp
             # An earlier drain may have evicted the pod with its full grace period. A second delete shortens it.
@@ -141,16 +152,18 @@ class PodEvictor:
             elif may_force and now >= deletion_time + force_after:
                 deletions.append((pod, 0))
         if deletions:
-            with ThreadPoolExecutor(
-                min(_MAX_CONCURRENT_DELETES, len(deletions)), thread_name_prefix="eject"
-            ) as executor:
-                # Copy the context so that API denials are attributed to this reconcile's slot.
-                futures = [
-                    executor.submit(copy_context().run, self._delete_with_grace, pod, grace) for pod, grace in deletions
-                ]
-                for future in futures:
-                    future.result()
+            self._delete_concurrently(deletions)
         return [f"{pod.namespace}/{pod.name}" for pod in remaining]
+
+    def _delete_concurrently(self, deletions: list[tuple[Pod, int]]) -> None:
+        workers = min(_MAX_CONCURRENT_DELETES, len(deletions))
+        with ThreadPoolExecutor(workers, thread_name_prefix="eject") as executor:
+            # Copy the context so that API denials are attributed to this reconcile's slot.
+            futures = [
+                executor.submit(copy_context().run, self._delete_with_grace, pod, grace) for pod, grace in deletions
+            ]
+            for future in futures:
+                future.result()
 
     def _delete_with_grace(self, pod: Pod, grace: int) -> None:
         """Delete one pod. An error response is ignored, so that it does not affect the other pods."""
@@ -159,36 +172,36 @@ class PodEvictor:
         except (NotFoundError, ConflictError):
             return
         except ApiError as error:
-            if not error.status:
+            if not error.status:  # There was no HTTP response.
                 raise
 
-    def _evict(self, pod: Pod) -> tuple[str, bool]:
-        """Request the pod's eviction. Return the failure reason ("" if none) and whether it is persistent."""
+    def _evict(self, pod: Pod) -> _PodBlocker | None:
+        """Request the pod's eviction. Return None if it was accepted or the pod is gone."""
         try:
             self._client.evict(pod)
         except (NotFoundError, ConflictError):
-            return "", False
+            return None
         except ApiError as error:
             if _is_pdb_violation(error):
-                return "a disruption budget does not allow its eviction yet", False
-            return f"its eviction failed: {error.message}", error.refused
-        return "", False
+                return _PodBlocker("a disruption budget does not allow its eviction yet")
+            return _PodBlocker(f"its eviction failed: {error.message}", is_denied=error.refused)
+        return None
 
-    def _stuck_reason(self, pod: Pod) -> str:
-        """Return why a terminating pod is overdue, or "" if it is not."""
+    def _check_terminating(self, pod: Pod) -> _PodBlocker | None:
+        """Return a blocker if a terminating pod is overdue, otherwise None."""
         deletion_time = pod.metadata.deletion_timestamp
         if deletion_time is None or self._clock.now() < deletion_time + _STUCK_AFTER:
-            return ""
+            return None
         finalizer_note = f", held by finalizers {', '.join(pod.metadata.finalizers)}" if pod.metadata.finalizers else ""
-        return f"it should have ended by {format_time(deletion_time)}{finalizer_note}"
+        return _PodBlocker(f"it should have ended by {format_time(deletion_time)}{finalizer_note}")
 
     def _finish_on_timeout(self, remaining: list[Pod], *, force: bool) -> EvictionProgress:
         """Finish the drain at its timeout: list the remaining pods, and delete them if `force` is set."""
-        entries = [
-            f"{pod.namespace}/{pod.name}: past the drain limit{self._delete_after_timeout(pod) if force else ''}"
-            for pod in remaining
-        ]
-        return EvictionProgress(done=True, blocking_pods=tuple(entries), forced=True)
+        entries = []
+        for pod in remaining:
+            suffix = self._delete_after_timeout(pod) if force else ""
+            entries.append(f"{pod.namespace}/{pod.name}: past the drain limit{suffix}")
+        return EvictionProgress(done=True, blocking_pods=tuple(entries), timed_out=True)
 
     def _delete_after_timeout(self, pod: Pod) -> str:
         """Delete a pod that remains after the timeout. Return a suffix for its entry in the message.
@@ -196,13 +209,14 @@ class PodEvictor:
         An error response affects only this pod. A connection error aborts the step, and the next step retries.
         """
         if pod.deleting:
-            return f", {reason}" if (reason := self._stuck_reason(pod)) else ""
+            blocker = self._check_terminating(pod)
+            return "" if blocker is None else f", {blocker.reason}"
         try:
             self._client.delete(Pod, pod.name, pod.namespace, uid=pod.uid)
         except (NotFoundError, ConflictError):
             return ""
         except ApiError as error:
-            if not error.status:
+            if not error.status:  # There was no HTTP response.
                 raise
             return f", and its deletion was refused: {error.message}"
         return ""

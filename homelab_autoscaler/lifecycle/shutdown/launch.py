@@ -1,8 +1,12 @@
 """The callbacks of the ShutdownNode transition, which drains a machine and launches its shutdown Job.
 
 `fsm` lists them in order. They run in every reconcile until the drain is finished. All progress is stored on API
-objects, so any process can continue after a crash. Each shutdown Job has a sequence number, a counter on the slot that
-is part of the Job's name. See docs/design/crash-safety.md.
+objects, so any process can continue after a crash. Two slot annotations hold most of it:
+
+- The sequence number is a counter that is part of the Job's name. Each new shutdown increments it.
+- The shutdown record (see `record.py`) has the current Job's name, the drain's start and the attempts so far.
+
+See docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
@@ -15,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.lifecycle import events, pending_shutdown
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
@@ -31,11 +35,13 @@ from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionCont
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.power.request import Action
 from homelab_autoscaler.runtime import ApiError, ForbiddenError
+from homelab_autoscaler.slot import pending_shutdown
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from homelab_api.meta import JsonObject
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 _NAMESPACE_TERMINATING: Final = "NamespaceTerminating"
 """The API server's cause for rejecting a create, also used as the reason of the `NeedsHuman` condition."""
@@ -44,12 +50,6 @@ _NAMESPACE_TERMINATING: Final = "NamespaceTerminating"
 def has_suspended_job(ctx: TransitionContext) -> bool:
     """Return whether an interrupted shutdown has already created its Job."""
     return ctx.job is not None
-
-
-def stop_orphaned_pods(ctx: TransitionContext) -> None:
-    """Stop the pods of deleted Jobs first. They could still send their power command."""
-    if ctx.deps.jobs.stop_orphaned_pods(ctx.slot):
-        raise RequeueError(ctx.deps.soon(ctx.snapshot.now))
 
 
 def check_guards_uncached(ctx: TransitionContext) -> None:
@@ -66,17 +66,19 @@ def check_guards_uncached(ctx: TransitionContext) -> None:
 
 def dry_run_job(ctx: TransitionContext) -> None:
     """Create the Job with server-side dry run, so that no Node is drained for a Job that would be denied."""
-    reuse_sequence = can_reuse_sequence(ctx.snapshot)
-    if reuse_sequence and not ctx.snapshot.shutdown_record.lost_reason:
-        return  # Once per sequence number is enough.
-    name = shutdown_job_name(ctx.slot, shutdown_sequence(ctx.slot) + (0 if reuse_sequence else 1))
+    sequence = shutdown_sequence(ctx.slot)
+    if not can_reuse_sequence(ctx.snapshot):
+        sequence += 1
+    elif not ctx.snapshot.shutdown_record.lost_reason:
+        return  # An earlier reconcile has done the dry run for this sequence number, and it passed.
+    name = shutdown_job_name(ctx.slot, sequence)
     try:
-        ctx.deps.jobs.dry_run_create(_job_manifest(ctx, name), (ctx.claim or ctx.slot).uid)
+        ctx.deps.jobs.dry_run_create(_job_manifest(ctx, name), _requester_uid(ctx))
     except JobNameConflictError as error:
         raise job_name_conflict(ctx, error) from error
     except ForbiddenError as error:
         if error.namespace_terminating:
-            raise _namespace_terminating(ctx) from error
+            raise _report_namespace_terminating(ctx) from error
         raise
 
 
@@ -86,7 +88,8 @@ def lock_slot(ctx: TransitionContext) -> None:
     The same patch records the drain's start and the claim's drain timeout. After that, neither a crash nor a manual
     change to the Node can postpone the drain's deadline.
     """
-    snapshot, record = ctx.snapshot, ctx.snapshot.shutdown_record
+    snapshot = ctx.snapshot
+    record = snapshot.shutdown_record
     drain_start = current_drain_start(snapshot)
     annotations = {}
     if not can_reuse_sequence(snapshot):
@@ -100,30 +103,31 @@ def lock_slot(ctx: TransitionContext) -> None:
         drain_start = snapshot.now.replace(microsecond=0)
     record = record.with_drain(drain_start, claim_drain_timeout(snapshot))
     if annotations or record != snapshot.shutdown_record:
-        annotations[names.ANNOTATION_SHUTDOWN_LEDGER] = record.serialize()
+        annotations[names.ANNOTATION_SHUTDOWN_RECORD] = record.serialize()
     _acquire_lock(ctx, annotations)
 
 
 def lock_slot_for_job(ctx: TransitionContext) -> None:
     """Acquire the lock for a suspended Job, and add the Job to the shutdown record if it is missing there."""
-    snapshot, name = ctx.snapshot, ctx.require_job().name
+    snapshot = ctx.snapshot
+    name = ctx.require_job().name
     annotations = {}
     if snapshot.shutdown_record.job_name != name:
         record = _started_record(ctx, name).with_drain(current_drain_start(snapshot), claim_drain_timeout(snapshot))
-        annotations[names.ANNOTATION_SHUTDOWN_LEDGER] = record.serialize()
+        annotations[names.ANNOTATION_SHUTDOWN_RECORD] = record.serialize()
     _acquire_lock(ctx, annotations)
 
 
 def cordon_and_drain_node(ctx: TransitionContext) -> None:
     """Cordon the Node and evict its pods, without waiting for them to exit."""
-    record = ShutdownRecord.read(ctx.slot)
-    reported = record.detach_started_at is not None
-    _requeue_for(ctx, ctx.deps.drainer.step(ctx.snapshot, record.drain_started_at, already_reported=reported))
+    _run_drain_step(ctx, ctx.snapshot, ShutdownRecord.read(ctx.slot))
 
 
 def wait_for_volumes(ctx: TransitionContext) -> None:
     """Wait until the Node's volumes are detached."""
-    _requeue_for(ctx, ctx.deps.drainer.wait_for_volumes(ctx.snapshot, ShutdownRecord.read(ctx.slot).detach_started_at))
+    record = ShutdownRecord.read(ctx.slot)
+    wait = ctx.deps.drainer.wait_for_volumes(ctx.snapshot, record.detach_started_at)
+    _requeue_if_waiting(ctx, wait)
 
 
 def confirm_drain_uncached(ctx: TransitionContext) -> None:
@@ -131,7 +135,8 @@ def confirm_drain_uncached(ctx: TransitionContext) -> None:
 
     Otherwise a stale Node cache would make the operator create Jobs that the final check keeps deleting.
     """
-    deps, snapshot, record = ctx.deps, ctx.snapshot, ShutdownRecord.read(ctx.slot)
+    deps, snapshot = ctx.deps, ctx.snapshot
+    record = ShutdownRecord.read(ctx.slot)
     uncached = deps.uncached_snapshots.read(*snapshot.key)
     if uncached is None or not deps.drainer.remaining_work(uncached):
         return
@@ -139,8 +144,7 @@ def confirm_drain_uncached(ctx: TransitionContext) -> None:
         record = record.with_drain(snapshot.now.replace(microsecond=0), claim_drain_timeout(uncached))
         _write_record(ctx, record)
     refreshed = replace(snapshot, node=uncached.node, heartbeat=uncached.heartbeat)
-    reported = record.detach_started_at is not None
-    _requeue_for(ctx, deps.drainer.step(refreshed, record.drain_started_at, already_reported=reported))
+    _run_drain_step(ctx, refreshed, record)
 
 
 def drain_node_again(ctx: TransitionContext) -> None:
@@ -155,12 +159,12 @@ def create_suspended_job(ctx: TransitionContext) -> None:
     """Create the shutdown Job, or find the one that an earlier try created."""
     name = shutdown_job_name(ctx.slot, shutdown_sequence(ctx.slot))
     try:
-        ctx.job = ctx.deps.jobs.ensure(_job_manifest(ctx, name), (ctx.claim or ctx.slot).uid)
+        ctx.job = ctx.deps.jobs.ensure(_job_manifest(ctx, name), _requester_uid(ctx))
     except JobNameConflictError as error:
         raise job_name_conflict(ctx, error) from error
     except ApiError as error:
         if error.namespace_terminating:
-            raise _namespace_terminating(ctx) from error
+            raise _report_namespace_terminating(ctx) from error
         if error.refused:
             rollback.roll_back(ctx.deps, ctx.snapshot, name, error.message)
         raise
@@ -168,17 +172,24 @@ def create_suspended_job(ctx: TransitionContext) -> None:
 
 def count_attempt(ctx: TransitionContext) -> None:
     """Record the Job before it can run, so that it is assumed to have run if it later disappears."""
-    name, record = ctx.require_job().name, ShutdownRecord.read(ctx.slot)
-    number_or_pause = next_shutdown_attempt(ctx.snapshot, ctx.deps.settings)
-    attempt = 1 if isinstance(number_or_pause, datetime) else number_or_pause  # A pause restarts the count.
+    name = ctx.require_job().name
+    attempt = next_shutdown_attempt(ctx.snapshot, ctx.deps.settings)
+    if isinstance(attempt, datetime):
+        attempt = 1  # The attempts were used up, so the count restarts.
     with _roll_back_if_denied(ctx):
         if ctx.claim is None:
-            if record.job_name == name and record.counted_job != name:
-                _write_record(ctx, record.with_attempt(ctx.snapshot.now, attempt))
+            _count_attempt_on_slot(ctx, name, attempt)
         elif ctx.claim.status.shutdown_job_name != name:
-            counted = ctx.claim = ctx.deps.claim_status.record_shutdown_attempt(ctx.claim, attempt, name)
-            claims = tuple(counted if entry.uid == counted.uid else entry for entry in ctx.snapshot.claims)
+            updated = ctx.deps.claim_status.record_shutdown_attempt(ctx.claim, attempt, name)
+            claims = tuple(updated if claim.uid == updated.uid else claim for claim in ctx.snapshot.claims)
+            ctx.claim = updated
             ctx.snapshot = replace(ctx.snapshot, claims=claims)
+
+
+def _count_attempt_on_slot(ctx: TransitionContext, job_name: str, attempt: int) -> None:
+    record = ShutdownRecord.read(ctx.slot)
+    if record.job_name == job_name and record.counted_job != job_name:
+        _write_record(ctx, record.with_attempt(ctx.snapshot.now, attempt))
 
 
 def unsuspend_job(ctx: TransitionContext) -> None:
@@ -189,7 +200,7 @@ def unsuspend_job(ctx: TransitionContext) -> None:
     if blocked is not None:
         rollback.discard_job(ctx, blocked)
         raise RequeueError(blocked.until or ctx.deps.soon(ctx.snapshot.now))
-    if job.suspended:
+    if job.suspended:  # `job` is the copy from before the call, so this call has unsuspended it.
         message = f"Job {job.name} asked the machine to stop"
         ctx.deps.recorder.event(ctx.slot, "Normal", events.SHUTDOWN_STARTED, message)
 
@@ -206,7 +217,14 @@ def _roll_back_if_denied(ctx: TransitionContext) -> Iterator[None]:
         raise
 
 
-def _requeue_for(ctx: TransitionContext, wait: DrainWait | None) -> None:
+def _run_drain_step(ctx: TransitionContext, snapshot: SlotSnapshot, record: ShutdownRecord) -> None:
+    # The wait for volumes begins only after a step has finished the drain and reported any pods that remained.
+    already_reported = record.detach_started_at is not None
+    wait = ctx.deps.drainer.step(snapshot, record.drain_started_at, already_reported=already_reported)
+    _requeue_if_waiting(ctx, wait)
+
+
+def _requeue_if_waiting(ctx: TransitionContext, wait: DrainWait | None) -> None:
     """Raise `RequeueError` if the drain has to wait."""
     if wait is None:
         return
@@ -218,16 +236,17 @@ def _requeue_for(ctx: TransitionContext, wait: DrainWait | None) -> None:
     raise RequeueError(wait.requeue_at, *wait.conditions)
 
 
-def _namespace_terminating(ctx: TransitionContext) -> RequeueError:
+def _report_namespace_terminating(ctx: TransitionContext) -> RequeueError:
     """Report that no Job can be created, so a person must power the machine off. Return the error to raise."""
-    deps, slot = ctx.deps, latest_slot(ctx.deps, ctx.snapshot)
+    deps = ctx.deps
+    slot = latest_slot(deps, ctx.snapshot)
     message = (
         f"namespace {slot.namespace} is being deleted, so no Job can switch machine {slot.name} off: "
         f"do it by hand, or annotate slot and claim with {names.ANNOTATION_ABANDON} and their uid"
     )
     record = ShutdownRecord.read(slot)
     if record.in_progress and record.claim_uid == ctx.claim_uid:
-        ctx.slot = slot
+        ctx.slot = slot  # This shutdown is already recorded.
     else:
         lock_slot(ctx)
         record = ShutdownRecord.read(ctx.slot)
@@ -238,6 +257,11 @@ def _namespace_terminating(ctx: TransitionContext) -> RequeueError:
     if ctx.claim is not None:
         deps.claim_status.set_conditions(ctx.claim, needs_human)
     return RequeueError(deps.later(ctx.snapshot.now), needs_human)
+
+
+def _requester_uid(ctx: TransitionContext) -> str:
+    """Return the UID that the Job is created for: the claim's, or the slot's if there is no claim."""
+    return (ctx.claim or ctx.slot).uid
 
 
 def _started_record(ctx: TransitionContext, job_name: str) -> ShutdownRecord:
@@ -251,11 +275,12 @@ def _acquire_lock(ctx: TransitionContext, annotations: Mapping[str, str]) -> Non
 
 
 def _write_record(ctx: TransitionContext, record: ShutdownRecord) -> None:
-    annotations = {names.ANNOTATION_SHUTDOWN_LEDGER: record.serialize()}
+    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: record.serialize()}
     ctx.slot = ctx.deps.locks.acquire(ctx.slot, LockKind.SCALE_DOWN, annotations)
 
 
 def _job_manifest(ctx: TransitionContext, name: str) -> JsonObject:
-    options, pool_nodes = ctx.deps.job_options, ctx.deps.pool_node_names()
+    options = ctx.deps.job_options
+    pool_nodes = ctx.deps.pool_node_names()
     command = build_power_command(ctx.slot, Action.OFF, options.driver_image())
     return build_job(name, names.JOB_TYPE_SHUTDOWN, ctx.slot, ctx.claim, command, options, pool_nodes)

@@ -65,11 +65,12 @@ def detect_mass_failure(claims: Sequence[NodeClaim], settings: Settings) -> Mass
     loss_times = _heartbeat_loss_times(ready)
     threshold = _failure_threshold(ready, settings)
     window = timedelta(seconds=settings.mass_failure_window)
-    for index in range(threshold - 1, len(loss_times)):
-        if loss_times[index] - loss_times[index - threshold + 1] <= window:
-            return MassFailure(
-                len(loss_times), len(ready), loss_times[-1], loss_times[-1] + _longest_boot_window(ready, settings)
-            )
+    # Look for `threshold` consecutive losses that all lie within the window.
+    for last in range(threshold - 1, len(loss_times)):
+        first = last - threshold + 1
+        if loss_times[last] - loss_times[first] <= window:
+            until = loss_times[-1] + _longest_boot_window(ready, settings)
+            return MassFailure(lost_count=len(loss_times), ready_count=len(ready), since=loss_times[-1], until=until)
     return None
 
 
@@ -85,18 +86,15 @@ def detect_partial_recovery(claims: Sequence[NodeClaim], settings: Settings) -> 
     threshold = _failure_threshold(ready, settings)
     if not loss_times:
         return None
-    recovery_times = sorted(
-        at for claim in ready if (at := heartbeat_recovered_at(claim)) is not None and at > loss_times[0]
-    )
-    if len(loss_times) >= threshold or len(loss_times) + len(recovery_times) < threshold:
-        return None
-    half_recovered_at = recovery_times[len(loss_times) + len(recovery_times) - threshold]
-    return MassFailure(
-        len(loss_times),
-        len(ready),
-        loss_times[-1],
-        min(half_recovered_at, loss_times[-1] + _longest_boot_window(ready, settings)),
-    )
+    all_recoveries = (heartbeat_recovered_at(claim) for claim in ready)
+    recovery_times = sorted(at for at in all_recoveries if at is not None and at > loss_times[0])
+    failed_count = len(loss_times) + len(recovery_times)
+    if len(loss_times) >= threshold or failed_count < threshold:
+        return None  # Too many machines are still lost, or too few ever were.
+    # This is the recovery that brought the number of lost machines below the threshold.
+    half_recovered_at = recovery_times[failed_count - threshold]
+    until = min(half_recovered_at, loss_times[-1] + _longest_boot_window(ready, settings))
+    return MassFailure(lost_count=len(loss_times), ready_count=len(ready), since=loss_times[-1], until=until)
 
 
 def _ready_claims(claims: Sequence[NodeClaim]) -> list[NodeClaim]:
@@ -104,7 +102,8 @@ def _ready_claims(claims: Sequence[NodeClaim]) -> list[NodeClaim]:
 
 
 def _heartbeat_loss_times(ready: Sequence[NodeClaim]) -> list[datetime]:
-    return sorted(since for claim in ready if (since := heartbeat_lost_at(claim)) is not None)
+    loss_times = (heartbeat_lost_at(claim) for claim in ready)
+    return sorted(at for at in loss_times if at is not None)
 
 
 def _failure_threshold(ready: Sequence[NodeClaim], settings: Settings) -> int:
@@ -140,9 +139,9 @@ def delayed_until(
         previous_at: When the previous delayed operation ran. Finished operations leave the queue, which can end the
             mass failure itself. This keeps the remaining ones spaced out.
     """
-    candidates = (
-        [failure.until + timedelta(seconds=position * settings.mass_failure_pace)] if failure is not None else []
-    )
+    candidates = []
+    if failure is not None:
+        candidates.append(failure.until + timedelta(seconds=position * settings.mass_failure_pace))
     if previous_at is not None and previous_at <= now:
         candidates.append(previous_at + timedelta(seconds=(position + 1) * settings.mass_failure_pace))
     run_at = max(candidates, default=now)

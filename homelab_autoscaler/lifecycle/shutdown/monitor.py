@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.meta import format_duration
-from homelab_autoscaler.lifecycle import events, pending_shutdown
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start, was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
@@ -20,6 +20,7 @@ from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.runtime import NotFoundError
+from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import job_slot_name
 
 if TYPE_CHECKING:
@@ -99,7 +100,9 @@ def _wait_for_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> Opera
         return deadline
     deps.jobs.delete(job)
     problem = deps.pods.last_problem(job)
-    message = f"Job {job.name} did not finish within {format_duration(timeout)}{f': {problem}' if problem else ''}"
+    message = f"Job {job.name} did not finish within {format_duration(timeout)}"
+    if problem:
+        message += f": {problem}"
     return OperationEnd(EndEvent.JOB_TIMEOUT, job.name, events.SHUTDOWN_JOB_TIMEOUT, message, last_error=problem)
 
 
@@ -109,16 +112,20 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
     A Job counts only once. If it is seen again after the next startup, it must not complete that startup's pending
     shutdown.
     """
-    end, slot = ctx.end, latest_slot(ctx.deps, ctx.snapshot)
+    end = ctx.end
+    slot = latest_slot(ctx.deps, ctx.snapshot)
     job = next(entry for entry in ctx.snapshot.jobs if entry.name == end.job_name)
-    lock, record = read_lock(slot), ShutdownRecord.read(slot)
-    if (lock is not None and lock.kind != LockKind.SCALE_DOWN) or (record.in_progress and record.job_name != job.name):
+    lock = read_lock(slot)
+    record = ShutdownRecord.read(slot)
+    locked_for_other_operation = lock is not None and lock.kind != LockKind.SCALE_DOWN
+    other_shutdown_in_progress = record.in_progress and record.job_name != job.name
+    if locked_for_other_operation or other_shutdown_in_progress:
         return  # A later operation has begun.
     at = job_ended_at(job) or ctx.snapshot.now
     annotations: dict[str, str | None] = {}
     if record.in_progress:
         ended = record.ended(at, never_ran=end.never_ran, unreachable=end.unreachable, last_error=end.last_error)
-        annotations[names.ANNOTATION_SHUTDOWN_LEDGER] = ended.serialize()
+        annotations[names.ANNOTATION_SHUTDOWN_RECORD] = ended.serialize()
     if end.event is EndEvent.JOB_COMPLETED and (record.in_progress or pending_shutdown.is_completed_by(slot, job)):
         annotations |= pending_shutdown.completed_annotation(slot, at)
     ctx.deps.locks.release_and_annotate(slot, annotations)
@@ -130,13 +137,14 @@ def report_failure(ctx: TransitionContext) -> None:
 
 
 def unlock_and_record_lost_job(ctx: TransitionContext) -> None:
-    """Record that the Job's result is unknown. The shutdown stays pending and the settle time starts."""
-    deps, end, slot = ctx.deps, ctx.end, latest_slot(ctx.deps, ctx.snapshot)
+    """Record that the Job's result is unknown. The shutdown stays pending, and the machine gets time to go off."""
+    deps, end = ctx.deps, ctx.end
+    slot = latest_slot(deps, ctx.snapshot)
     record = ShutdownRecord.read(slot)
     if not record.in_progress or record.job_name != end.job_name:
         return
-    ended = record.ended(ctx.snapshot.now, end.reason)
-    deps.locks.release_and_annotate(slot, {names.ANNOTATION_SHUTDOWN_LEDGER: ended.serialize()})
+    ended = record.ended(ctx.snapshot.now, lost_reason=end.reason)
+    deps.locks.release_and_annotate(slot, {names.ANNOTATION_SHUTDOWN_RECORD: ended.serialize()})
     settle = format_duration(timedelta(seconds=deps.settings.off_settle))
     message = f"{end.message}: after {settle} it is judged by whether its machine is on"
     deps.recorder.event(ctx.claim or slot, "Warning", end.reason, message)

@@ -47,13 +47,10 @@ class NodeDeleter:
             ConflictError: The Node changed since it was read. The machine may be running again.
         """
         node = snapshot.node
-        if (
-            node is None
-            or node.deleting
-            or snapshot.identity.wrong_machine
-            or not self._nodes.may_delete(node, snapshot.slot, snapshot.group)
-        ):
+        if node is None or node.deleting:
             return None  # A terminating Node is only waiting for other controllers' finalizers.
+        if snapshot.identity.wrong_machine_message or not self._nodes.may_delete(node, snapshot.slot, snapshot.group):
+            return None
         deadline = snapshot.now if off_since is None else off_since + timedelta(seconds=self._settings.node_detach_wait)
         attached = self._volumes.attached(node)
         requeue_at = min(deadline, snapshot.now + timedelta(seconds=self._settings.retry_interval))

@@ -1,7 +1,8 @@
 """The shutdown record: a slot annotation with the current shutdown's progress and recent history.
 
 It outlives operator restarts and claims, and is written together with the lock. Its history limits how often a
-power-off command can be sent. See docs/design/crash-safety.md.
+power-off command can be sent. The "requester" of a shutdown is its claim, or the slot itself if there is no claim.
+"Flapping" means too many shutdowns in a short time. See docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 _TIME_KEYS: Final = ("lastAttemptAt", "endedAt", "drainSince", "leftSince")
+_STRING_KEYS: Final = ("jobName", "asker", "lost", "countedJob", "said")
+"""JSON keys by the type of their value. `ShutdownRecord.serialize` shows which attribute each key stores."""
 
 
 class ShutdownPhase(Enum):
@@ -108,7 +111,7 @@ class ShutdownRecord:
     @classmethod
     def read(cls, slot: Node) -> ShutdownRecord:
         """Return the slot's record. An unparsable record reads as empty until `annotation_repair` fixes it."""
-        return cls.parse(slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_LEDGER, "{}")) or cls()
+        return cls.parse(slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_RECORD, "{}")) or cls()
 
     @classmethod
     def parse(cls, text: str) -> ShutdownRecord | None:
@@ -119,55 +122,54 @@ class ShutdownRecord:
             attempts = annotation_values.read_count(body.get("attempts", 0))
             times = {key: annotation_values.read_time(body.get(key)) for key in _TIME_KEYS}
             timeout = annotation_values.read_duration(body.get("drainLimit"))
-            strings = [body.get(key, "") for key in ("jobName", "asker", "lost", "countedJob", "said")]
+            strings = {key: body.get(key, "") for key in _STRING_KEYS}
         except (ValueError, TypeError, AttributeError):
             return None
-        has_invalid_time = any(
-            at is None and body.get(key) is not None for key, at in [*times.items(), ("drainLimit", timeout)]
-        )
-        if (
-            has_invalid_time
-            or attempts is None
-            or None in start_times
-            or not all(isinstance(value, str) for value in strings)
-        ):
+        if attempts is None or None in start_times:
             return None
-        job_name, claim_uid, lost_reason, counted_job, last_error = strings
+        if any(at is None and body.get(key) is not None for key, at in times.items()):
+            return None
+        if timeout is None and body.get("drainLimit") is not None:
+            return None
+        if not all(isinstance(value, str) for value in strings.values()):
+            return None
         return cls(
             start_times=tuple(at for at in start_times if at is not None),
             attempts=attempts,
             last_attempt_at=times["lastAttemptAt"],
-            job_name=job_name,
-            claim_uid=claim_uid,
+            job_name=strings["jobName"],
+            claim_uid=strings["asker"],
             phase=ShutdownPhase.IN_PROGRESS if body.get("open") is True else ShutdownPhase.IDLE,
             ended_at=times["endedAt"],
-            lost_reason=lost_reason,
+            lost_reason=strings["lost"],
             outcome=ShutdownOutcome.of(never_ran=body.get("idle") is True, unreachable=body.get("nobody") is True),
-            last_error=last_error,
-            counted_job=counted_job,
+            last_error=strings["said"],
+            counted_job=strings["countedJob"],
             drain_started_at=times["drainSince"],
             drain_timeout=timeout,
             detach_started_at=times["leftSince"],
         )
 
     def serialize(self) -> str:
-        """Return the annotation value."""
+        """Return the annotation value. Empty fields are left out, except for the start times."""
+        fields = {
+            "jobName": self.job_name,
+            "asker": self.claim_uid,
+            "open": self.in_progress,
+            "endedAt": _format_optional_time(self.ended_at),
+            "lost": self.lost_reason,
+            "idle": self.never_ran,
+            "nobody": self.unreachable,
+            "said": self.last_error,
+            "attempts": self.attempts,
+            "lastAttemptAt": _format_optional_time(self.last_attempt_at) if self.attempts else None,
+            "countedJob": self.counted_job,
+            "drainSince": _format_optional_time(self.drain_started_at),
+            "drainLimit": None if self.drain_timeout is None else format_duration(self.drain_timeout),
+            "leftSince": _format_optional_time(self.detach_started_at),
+        }
         body: dict[str, object] = {"releases": [format_time(at) for at in self.start_times]}
-        body |= {"jobName": self.job_name} if self.job_name else {}
-        body |= {"asker": self.claim_uid} if self.claim_uid else {}
-        body |= {"open": True} if self.in_progress else {}
-        body |= {"endedAt": format_time(self.ended_at)} if self.ended_at else {}
-        body |= {"lost": self.lost_reason} if self.lost_reason else {}
-        body |= {"idle": True} if self.never_ran else {}
-        body |= {"nobody": True} if self.unreachable else {}
-        body |= {"said": self.last_error} if self.last_error else {}
-        body |= {"attempts": self.attempts} if self.attempts else {}
-        if self.attempts and self.last_attempt_at:
-            body["lastAttemptAt"] = format_time(self.last_attempt_at)
-        body |= {"countedJob": self.counted_job} if self.counted_job else {}
-        body |= {"drainSince": format_time(self.drain_started_at)} if self.drain_started_at else {}
-        body |= {"drainLimit": format_duration(self.drain_timeout)} if self.drain_timeout is not None else {}
-        body |= {"leftSince": format_time(self.detach_started_at)} if self.detach_started_at else {}
+        body.update({key: value for key, value in fields.items() if value})
         return json.dumps(body, separators=(",", ":"))
 
     def started(self, at: datetime, window: timedelta, job_name: str, claim_uid: str) -> ShutdownRecord:
@@ -184,14 +186,13 @@ class ShutdownRecord:
             phase=ShutdownPhase.IN_PROGRESS,
             ended_at=None,
             lost_reason="",
+            drain_started_at=None,
+            drain_timeout=None,
+            detach_started_at=None,
         )
-        same_requester = self.claim_uid == claim_uid  # The last result is kept until this requester's next Job ends.
-        with_last_result = replace(
-            record,
-            outcome=self.outcome if same_requester else ShutdownOutcome.MAY_HAVE_RUN,
-            last_error=self.last_error if same_requester else "",
-        )
-        return replace(with_last_result, drain_started_at=None, drain_timeout=None, detach_started_at=None)
+        if claim_uid == self.claim_uid:
+            return record  # The last result is kept until this requester's next Job ends.
+        return replace(record, outcome=ShutdownOutcome.MAY_HAVE_RUN, last_error="")
 
     def with_drain(self, since: datetime | None, timeout: timedelta | None) -> ShutdownRecord:
         """Set the drain's start and timeout. Without a start, the timeout is cleared too."""
@@ -283,11 +284,18 @@ class ShutdownRecord:
         return until if now < until else None
 
 
+def _format_optional_time(at: datetime | None) -> str | None:
+    return None if at is None else format_time(at)
+
+
 def next_attempt_or_retry_at(
     attempts: int, last_at: datetime | None, now: datetime, settings: Settings
 ) -> int | datetime:
     """Return the next attempt number, or the end of the pause if the attempt limit has been reached."""
     if attempts < settings.max_attempts:
         return attempts + 1
-    until = last_at + timedelta(seconds=settings.shutdown_pause) if last_at and last_at <= now else now
-    return until if now < until else 1
+    if last_at is not None and last_at <= now:
+        pause_end = last_at + timedelta(seconds=settings.shutdown_pause)
+        if now < pause_end:
+            return pause_end
+    return 1  # The pause is over, so the count restarts.

@@ -49,7 +49,7 @@ def delete_and_uncount_job(ctx: TransitionContext) -> None:
     slot = deps.locks.refresh_slot(ctx.slot)
     record = ShutdownRecord.read(slot)
     if record.counted_job == job.name:
-        annotations = {names.ANNOTATION_SHUTDOWN_LEDGER: record.without_attempt().serialize()}
+        annotations = {names.ANNOTATION_SHUTDOWN_RECORD: record.without_attempt().serialize()}
         deps.locks.acquire(slot, LockKind.SCALE_DOWN, annotations)
 
 
@@ -79,10 +79,9 @@ def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     freeze = snapshot.freeze
     if freeze is None or not snapshot.shutdown_record.in_progress or current_drain_start(snapshot) is None:
         return
-    record = snapshot.shutdown_record.with_drain_paused(
-        freeze.until or snapshot.now.replace(microsecond=0) + MAX_FREEZE_DURATION
-    )
-    deps.locks.acquire(snapshot.slot, LockKind.SCALE_DOWN, {names.ANNOTATION_SHUTDOWN_LEDGER: record.serialize()})
+    freeze_end = freeze.until or (snapshot.now.replace(microsecond=0) + MAX_FREEZE_DURATION)
+    record = snapshot.shutdown_record.with_drain_paused(freeze_end)
+    deps.locks.acquire(snapshot.slot, LockKind.SCALE_DOWN, {names.ANNOTATION_SHUTDOWN_RECORD: record.serialize()})
 
 
 def close(deps: Dependencies, snapshot: SlotSnapshot, job_name: str = "") -> None:
@@ -94,9 +93,10 @@ def close(deps: Dependencies, snapshot: SlotSnapshot, job_name: str = "") -> Non
     record = ShutdownRecord.read(slot)
     if job_name and record.in_progress and record.job_name != job_name:
         return
-    deps.locks.release_and_annotate(
-        slot, {names.ANNOTATION_SHUTDOWN_LEDGER: record.aborted().serialize()} if record.in_progress else {}
-    )
+    annotations = {}
+    if record.in_progress:
+        annotations[names.ANNOTATION_SHUTDOWN_RECORD] = record.aborted().serialize()
+    deps.locks.release_and_annotate(slot, annotations)
 
 
 def roll_back_if_pod_denied(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
@@ -121,8 +121,9 @@ def roll_back_if_pod_denied(deps: Dependencies, snapshot: SlotSnapshot) -> datet
         roll_back(deps, snapshot, job.name, denial_message)
         return deps.soon(snapshot.now)
     pod_check_at = deps.pods.missing_pod_check_at(job, snapshot.now)
-    next_poll_at = snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
-    return pod_check_at if pod_check_at is None or pod_check_at > snapshot.now else next_poll_at
+    if pod_check_at is not None and pod_check_at <= snapshot.now:
+        return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)  # The pod is overdue, so keep polling.
+    return pod_check_at
 
 
 def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason: str) -> None:
@@ -150,5 +151,5 @@ def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason:
     except NotFoundError:
         return
     record = ShutdownRecord.read(slot).rolled_back(job_name)
-    deps.locks.release(slot, {names.ANNOTATION_SHUTDOWN_LEDGER: record.serialize()})
+    deps.locks.release(slot, {names.ANNOTATION_SHUTDOWN_RECORD: record.serialize()})
     deps.recorder.event(snapshot.slot, "Normal", events.SHUTDOWN_ABORTED, f"Job {job_name}: {reason}")

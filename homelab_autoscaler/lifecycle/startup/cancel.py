@@ -1,25 +1,25 @@
 """Cancels startups that are no longer needed, before any other operation runs on the slot.
 
-A cancelled startup must be followed by a shutdown, unless it is certain that no power command was sent. That is the
-case if no container of the Job ever ran or the Job was never created. This evidence is kept in memory. After a restart,
-the command is assumed to have been sent.
+Each startup records a pending shutdown on the slot, so that a cancelled startup is followed by a power-off. That
+record is cancelled too if it is certain that no power command was sent: no container of the Job ever ran, or the Job
+was never created. This evidence is kept in memory. After a restart, the command is assumed to have been sent.
 
-The Job of a superseded claim keeps running if the new claim can take it over, unless its container fails to start. See
-docs/design/crash-safety.md.
+If a new claim has replaced the one that created the Job, the Job keeps running for the new claim (see `takeover`),
+unless its container fails to start. See docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
 
 import threading
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import structlog
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle import pending_shutdown
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.startup import takeover
+from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by
 
 if TYPE_CHECKING:
@@ -33,9 +33,19 @@ if TYPE_CHECKING:
 
 log = structlog.get_logger(__name__)
 
+_SlotKey = tuple[str, str]
+"""A slot's (namespace, name)."""
+
+
+class _DeletedJob(NamedTuple):
+    """A startup Job that was deleted before it was known whether it ran."""
+
+    job: Job
+    deleted_at: datetime
+
 
 class StartupCanceller:
-    """Deletes the startup Jobs of claims that no longer want their machine."""
+    """Deletes the startup Jobs of claims that were deleted or have ended."""
 
     def __init__(
         self, jobs: JobClient, locks: SlotLocks, pods: JobPodInspector, unlaunched: UnlaunchedStartups
@@ -44,7 +54,7 @@ class StartupCanceller:
         self._locks = locks
         self._pods = pods
         self._unlaunched = unlaunched
-        self._deleted_jobs: dict[tuple[str, str], tuple[Job, datetime]] = {}
+        self._deleted_jobs: dict[_SlotKey, _DeletedJob] = {}
         self._lock = threading.Lock()
 
     def step(self, snapshot: SlotSnapshot) -> bool:
@@ -61,71 +71,80 @@ class StartupCanceller:
             for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP)
             if job is not job_to_keep and not is_requested_by(job, active_claim_uid)
         ]
-        for job in obsolete_jobs:
+        if obsolete_jobs:
+            self._delete_jobs(snapshot, obsolete_jobs)
+            return True
+        if self._resolve_deleted_job(snapshot):
+            return True
+        return self._resolve_unlaunched(snapshot, active_claim_uid)
+
+    def next_check_at(self, snapshot: SlotSnapshot) -> datetime | None:
+        """Return when to check whether the replaced claim's Job has started a container, or None."""
+        job = takeover.running_predecessor_job(snapshot)
+        if job is None:
+            return None
+        check_at = job_timeout_start(job, snapshot.now) + self._pods.pod_timeout
+        return check_at if snapshot.now < check_at else None
+
+    def _job_to_keep(self, snapshot: SlotSnapshot) -> Job | None:
+        """Return the replaced claim's Job if it may still power the machine on for the new claim."""
+        job = takeover.running_predecessor_job(snapshot)
+        if job is not None and self._pods.has_started_or_may_start(job, snapshot.now):
+            return job
+        return None
+
+    def _delete_jobs(self, snapshot: SlotSnapshot, jobs: list[Job]) -> None:
+        """Delete the Jobs and their pods, and collect the evidence of whether they ran."""
+        for job in jobs:
             log.info("deleting startup Job of cancelled startup", slot=snapshot.slot.name, job=job.name)
             self._pods.observe(job)
             self._jobs.delete(job)
             with self._lock:
-                self._deleted_jobs[snapshot.key] = (job, snapshot.now)
-        if obsolete_jobs:
-            # Inspect the pods again after deleting them, to catch a container that started just before.
-            self._jobs.stop_orphaned_pods(snapshot.slot)
-            for job in obsolete_jobs:
-                self._pods.observe(job)
-            return True
-        return self._resolve_deleted_job(snapshot) or self._resolve_unlaunched(snapshot, active_claim_uid)
-
-    def next_check_at(self, snapshot: SlotSnapshot) -> datetime | None:
-        """Return when to check whether the superseded claim's Job has started a container, or None."""
-        job = takeover.running_predecessor_job(snapshot)
-        check_at = job_timeout_start(job, snapshot.now) + self._pods.pod_timeout if job is not None else snapshot.now
-        return check_at if snapshot.now < check_at else None
-
-    def _job_to_keep(self, snapshot: SlotSnapshot) -> Job | None:
-        job = takeover.running_predecessor_job(snapshot)
-        return job if job is not None and self._pods.has_started_or_may_start(job, snapshot.now) else None
+                self._deleted_jobs[snapshot.key] = _DeletedJob(job, snapshot.now)
+        self._jobs.stop_orphaned_pods(snapshot.slot)
+        # Inspect the pods again after deleting them, to catch a container that started just before.
+        for job in jobs:
+            self._pods.observe(job)
 
     def _resolve_deleted_job(self, snapshot: SlotSnapshot) -> bool:
-        """Cancel the pending shutdown if the deleted Job never ran. Return True if the slot must wait."""
+        """Cancel the pending shutdown if the deleted Job never ran.
+
+        Returns:
+            True if the slot must wait, because the Job's pod is still terminating or the slot was just patched.
+        """
         with self._lock:
             deleted = self._deleted_jobs.get(snapshot.key)
         if deleted is None:
             return False
-        job, deleted_at = deleted
-        run_status = self._pods.run_status(job, deleted_at, snapshot.now)
+        run_status = self._pods.run_status(deleted.job, deleted.deleted_at, snapshot.now)
         if run_status is RunStatus.UNDETERMINED:
             return True
         with self._lock:
             self._deleted_jobs.pop(snapshot.key, None)
-        job_id = identify_job(job)
-        annotations = (
-            pending_shutdown.cancelled_annotation(snapshot.slot, job_id.requester_uid)
-            if run_status is RunStatus.NEVER_RAN and job_id
-            else {}
-        )
-        if annotations:
-            log.info("cancelled startup Job never ran, no shutdown needed", slot=snapshot.slot.name, job=job.name)
-            self._locks.release_and_annotate(snapshot.slot, annotations)
-        return bool(annotations)
+        job_id = identify_job(deleted.job)
+        if run_status is not RunStatus.NEVER_RAN or job_id is None:
+            return False
+        annotations = pending_shutdown.cancelled_annotation(snapshot.slot, job_id.requester_uid)
+        if not annotations:
+            return False  # This claim has no pending shutdown that can be cancelled.
+        log.info("cancelled startup Job never ran, no shutdown needed", slot=snapshot.slot.name, job=deleted.job.name)
+        self._locks.release_and_annotate(snapshot.slot, annotations)
+        return True
 
     def _resolve_unlaunched(self, snapshot: SlotSnapshot, active_claim_uid: str) -> bool:
         """Cancel the pending shutdown of an obsolete startup whose Job was never created. Return True if so."""
         claim_uid = self._unlaunched.claim_uid(snapshot.key)
-        if (
-            not claim_uid
-            or claim_uid == active_claim_uid
-            or any(is_requested_by(job, claim_uid) for job in snapshot.jobs)
-        ):
+        if not claim_uid or claim_uid == active_claim_uid:
+            return False
+        if any(is_requested_by(job, claim_uid) for job in snapshot.jobs):
             return False
         annotations = pending_shutdown.cancelled_annotation(snapshot.slot, claim_uid)
-        if annotations:
-            log.info("startup Job was never created, no shutdown needed", slot=snapshot.slot.name, claim=claim_uid)
-            self._locks.release_and_annotate(snapshot.slot, annotations)
-            self._unlaunched.discard(snapshot.key)
-        return bool(annotations)
-
-
-_SlotKey = tuple[str, str]
+        if not annotations:
+            return False  # This claim has no pending shutdown that can be cancelled.
+        log.info("startup Job was never created, no shutdown needed", slot=snapshot.slot.name, claim=claim_uid)
+        self._locks.release_and_annotate(snapshot.slot, annotations)
+        self._unlaunched.discard(snapshot.key)
+        return True
 
 
 class UnlaunchedStartups:
@@ -145,7 +164,7 @@ class UnlaunchedStartups:
             self._claim_uids[slot_key] = claim_uid
 
     def discard(self, slot_key: _SlotKey) -> None:
-        """Drop the entry. The Job may exist, so it is now the source of truth."""
+        """Stop tracking the slot, for example because its Job may exist now and may send a command."""
         with self._lock:
             self._claim_uids.pop(slot_key, None)
 

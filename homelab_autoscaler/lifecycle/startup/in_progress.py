@@ -13,7 +13,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from homelab_api import names
@@ -38,6 +37,13 @@ class NamespacedName(NamedTuple):
 
     namespace: str
     name: str
+
+
+class _PowerOn(NamedTuple):
+    """A power-on command that was sent, or is about to be sent, for a claim."""
+
+    claim_uid: str
+    at: datetime
 
 
 class StartupSource(Protocol):
@@ -103,31 +109,32 @@ class StartupsInProgress:
         self._now = now
         self._settings = settings
         self._booting_by_circuit: dict[str, set[NamespacedName]] = {}
-        self._requests_by_pool: dict[NamespacedName, list[tuple[str, datetime]]] = {}
+        self._power_ons_by_pool: dict[NamespacedName, list[_PowerOn]] = {}
 
     def check(self, request: StartupRequest) -> ThrottleWait | None:
         """Return why the startup must wait, or None if it may begin now."""
         if request.circuit:
             limit = min(circuit_limits(self._source.slots_on_circuit(request.circuit)), default=None)
             if limit is not None and len(self._booting_slots(request.circuit) - {request.slot}) >= limit:
-                return ThrottleWait(conditions.circuit_busy(request.circuit, limit), None)
+                return ThrottleWait(conditions.circuit_busy(request.circuit, limit), until=None)
         if request.spacing:
             # A time far in the future comes from a wrong clock. Counting it would block the pool until then.
-            other_requests = [
-                at
-                for claim_uid, at in self._pool_power_requests(request.pool)
-                if claim_uid != request.claim_uid and at <= self._now + request.spacing
+            other_times = [
+                power_on.at
+                for power_on in self._pool_power_ons(request.pool)
+                if power_on.claim_uid != request.claim_uid and power_on.at <= self._now + request.spacing
             ]
-            until = max(other_requests) + request.spacing if other_requests else self._now
-            if self._now < until:
-                return ThrottleWait(conditions.boot_spacing(request.pool.name, request.spacing), until)
+            if other_times:
+                until = max(other_times) + request.spacing
+                if self._now < until:
+                    return ThrottleWait(conditions.boot_spacing(request.pool.name, request.spacing), until)
         return None
 
     def add(self, request: StartupRequest) -> None:
         """Count this startup in later checks."""
         if request.circuit:
             self._booting_slots(request.circuit).add(request.slot)
-        self._pool_power_requests(request.pool).append((request.claim_uid, self._now))
+        self._pool_power_ons(request.pool).append(_PowerOn(request.claim_uid, self._now))
 
     def _booting_slots(self, circuit: str) -> set[NamespacedName]:
         """Return the slots on the circuit whose machines are booting."""
@@ -139,8 +146,9 @@ class StartupsInProgress:
         return self._booting_by_circuit[circuit]
 
     def _is_slot_booting(self, slot: Node) -> bool:
-        jobs = (job for job, _ in self._startup_jobs(slot) if not job.finished and not self._is_stuck_suspended(job))
-        return any(jobs) or any(map(partial(self._is_claim_booting, slot), self._source.claims_of(slot)))
+        if any(not job.finished and not self._is_stuck_suspended(job) for job, _ in self._startup_jobs(slot)):
+            return True
+        return any(self._is_claim_booting(slot, claim) for claim in self._source.claims_of(slot))
 
     def _is_claim_booting(self, slot: Node, claim: NodeClaim) -> bool:
         if claim.phase is not ClaimPhase.BOOTING or claim.deleting or awaits_startup_retry(claim):
@@ -152,7 +160,7 @@ class StartupsInProgress:
         """Yield each startup Job of the slot with the UID of the claim that requested it."""
         for job in self._source.jobs_of(slot):
             job_id = identify_job(job)
-            if job_id is not None and job_id.kind == names.JOB_TYPE_STARTUP:
+            if job_id is not None and job_id.job_type == names.JOB_TYPE_STARTUP:
                 yield job, job_id.requester_uid
 
     def _is_stuck_suspended(self, job: Job) -> bool:
@@ -160,36 +168,34 @@ class StartupsInProgress:
         created = job.metadata.creation_timestamp or self._now
         return job.suspended and self._now >= created + timedelta(seconds=self._settings.stuck_threshold())
 
-    def _pool_power_requests(self, pool: NamespacedName) -> list[tuple[str, datetime]]:
-        """Return (claim UID, time) for each known power request in the pool."""
-        if pool not in self._requests_by_pool:
+    def _pool_power_ons(self, pool: NamespacedName) -> list[_PowerOn]:
+        """Return each known power-on in the pool."""
+        if pool not in self._power_ons_by_pool:
             slots = self._source.slots_in_pool(pool)
-            self._requests_by_pool[pool] = [entry for slot in slots for entry in self._slot_power_requests(slot)]
-        return self._requests_by_pool[pool]
+            self._power_ons_by_pool[pool] = [entry for slot in slots for entry in self._slot_power_ons(slot)]
+        return self._power_ons_by_pool[pool]
 
-    def _slot_power_requests(self, slot: Node) -> Iterable[tuple[str, datetime]]:
-        """Yield (claim UID, time) for each known power request of the slot.
+    def _slot_power_ons(self, slot: Node) -> Iterable[_PowerOn]:
+        """Yield each known power-on of the slot.
 
         A suspended Job may start at any moment and counts as a request made now. If both the claim and the Job are
         gone, the pending shutdown on the slot gives a time just before the request.
         """
-        from_claims = {
-            claim.uid: at for claim in self._source.claims_of(slot) if (at := claim.status.power_requested_at)
-        }
-        yield from from_claims.items()
+        claims_with_time = set()
+        for claim in self._source.claims_of(slot):
+            if claim.status.power_requested_at is not None:
+                claims_with_time.add(claim.uid)
+                yield _PowerOn(claim.uid, claim.status.power_requested_at)
         for job, claim_uid in self._startup_jobs(slot):
             if not job.suspended:
-                yield claim_uid, job_timeout_start(job, self._now)
+                yield _PowerOn(claim_uid, job_timeout_start(job, self._now))
             elif not self._is_stuck_suspended(job):
-                yield claim_uid, self._now
-        record = PendingShutdown.read(slot)
-        if (
-            record is not None
-            and record.committed_at is not None
-            and not record.cancelled
-            and record.claim_uid not in from_claims
-        ):
-            yield record.claim_uid, record.committed_at
+                yield _PowerOn(claim_uid, self._now)
+        pending = PendingShutdown.read(slot)
+        if pending is None or pending.cancelled or pending.claim_uid in claims_with_time:
+            return
+        if pending.committed_at is not None:
+            yield _PowerOn(pending.claim_uid, pending.committed_at)
 
 
 def circuit_limits(slots: Iterable[Node]) -> set[int]:

@@ -14,7 +14,7 @@ from homelab_api.control_plane import is_control_plane
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
-from homelab_autoscaler.lifecycle import conditions, events, pending_shutdown
+from homelab_autoscaler.lifecycle import conditions, events
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
@@ -27,6 +27,7 @@ from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionCont
 from homelab_autoscaler.phase import Operation, describe_deletion, describe_finalizers
 from homelab_autoscaler.power.request import Action
 from homelab_autoscaler.runtime import ApiError, MergePatch, NotFoundError
+from homelab_autoscaler.slot import pending_shutdown
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
@@ -35,7 +36,7 @@ if TYPE_CHECKING:
 
 
 def can_take_over(ctx: TransitionContext) -> bool:
-    """Return whether the claim can continue the startup of a claim that it superseded.
+    """Return whether the claim can continue the startup of an earlier claim that it replaced. See `takeover`.
 
     Raises:
         RequeueError: That claim's Job is still running.
@@ -48,12 +49,6 @@ def can_take_over(ctx: TransitionContext) -> bool:
         raise RequeueError(deps.soon(snapshot.now))
     ctx.inherited = takeover.find_inherited_startup(uncached, deps.settings)
     return ctx.inherited is not None
-
-
-def stop_orphaned_pods(ctx: TransitionContext) -> None:
-    """Stop the pods of deleted Jobs before a new Job is created. They could still send their power command."""
-    if ctx.job is None and ctx.deps.jobs.stop_orphaned_pods(ctx.slot):
-        raise RequeueError(ctx.deps.soon(ctx.snapshot.now))
 
 
 def reload_claim(ctx: TransitionContext) -> None:
@@ -100,7 +95,7 @@ def lock_slot(ctx: TransitionContext) -> None:
     """Write the lock, the pending shutdown and the slot's finalizer in one patch, before any power command."""
     deps, snapshot = ctx.deps, ctx.snapshot
     if ctx.inherited is not None:
-        deps.unlaunched.discard(snapshot.key)
+        deps.unlaunched.discard(snapshot.key)  # The inherited Job has sent a power command.
     pending = pending_shutdown.pending_annotation(ctx.slot, ctx.claim_uid, snapshot.now)
     finalizers = pending_shutdown.with_finalizer(ctx.slot)
     ctx.slot = deps.locks.acquire(ctx.slot, LockKind.SCALE_UP, pending, finalizers=finalizers)
@@ -111,7 +106,7 @@ def lock_slot(ctx: TransitionContext) -> None:
 def add_claim_finalizer(ctx: TransitionContext) -> None:
     """Add the claim's finalizer, so that deleting the claim from now on shuts the machine down first."""
     claim = ctx.require_claim()
-    if claim.committed:
+    if claim.committed:  # It already has the finalizer.
         return
     finalizers = [*claim.metadata.finalizers, names.FINALIZER_MACHINE]
     metadata = {"uid": claim.uid, "resourceVersion": claim.metadata.resource_version, "finalizers": finalizers}
@@ -146,7 +141,9 @@ def create_suspended_job(ctx: TransitionContext) -> None:
 
 def mark_claim_booting(ctx: TransitionContext) -> None:
     """Move the claim to `booting`, and record the names of its Job and its Node."""
-    claim, job_name, node_name = ctx.require_claim(), ctx.require_job().name, ctx.slot.spec.kubernetes_node_name
+    claim = ctx.require_claim()
+    job_name = ctx.require_job().name
+    node_name = ctx.slot.spec.kubernetes_node_name
     if claim.phase is ClaimPhase.PENDING:
         ctx.claim = ctx.deps.claim_status.transition(
             claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED, jobName=job_name, nodeName=node_name
@@ -175,13 +172,15 @@ def record_takeover(ctx: TransitionContext) -> None:
     A crash before this write leaves the claim pending. The next reconcile repeats the takeover, or launches a new
     startup if the registration timeout has passed by then.
     """
-    claims, claim, inherited = ctx.deps.claim_status, ctx.require_claim(), ctx.inherited
+    claim_status = ctx.deps.claim_status
+    claim = ctx.require_claim()
+    inherited = ctx.inherited
     assert inherited is not None
     message = power_requested_message(inherited.job.name, ctx.slot.name)
     message += f", for claim {inherited.claim.name}, which this one superseded"
     node_name = ctx.slot.spec.kubernetes_node_name
     if claim.phase is ClaimPhase.PENDING:
-        claims.transition(
+        claim_status.transition(
             claim,
             ClaimPhase.BOOTING,
             Reason.STARTUP_JOB_CREATED,
@@ -192,8 +191,8 @@ def record_takeover(ctx: TransitionContext) -> None:
             powerRequestedAt=format_time(inherited.requested_at),
         )
     else:
-        claim = claims.record_startup_retry(claim, inherited.job.name, node_name)
-        claims.record_commit(claim, message, power_requested=True, at=inherited.requested_at)
+        claim = claim_status.record_startup_retry(claim, inherited.job.name, node_name)
+        claim_status.record_commit(claim, message, power_requested=True, at=inherited.requested_at)
 
 
 def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
@@ -223,7 +222,9 @@ def _is_stale_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -
     The heartbeat must have stopped, because a running kubelet does not register again.
     """
     group = snapshot.group
-    if group is None or snapshot.slot.keeps_node(group) or is_control_plane(node) or snapshot.identity.wrong_machine:
+    if group is None or snapshot.slot.keeps_node(group):
+        return False
+    if is_control_plane(node) or snapshot.identity.wrong_machine_message:
         return False
     return snapshot.power is PowerState.OFF and deps.heartbeats.read(node, verify_lease=True) is Heartbeat.STOPPED
 

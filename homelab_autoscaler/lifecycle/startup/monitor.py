@@ -16,7 +16,7 @@ from homelab_api.meta import Condition, format_duration
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.sources import source_of
-from homelab_autoscaler.lifecycle import events, pending_shutdown
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import SlotKey
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_timeout_start
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
@@ -27,6 +27,7 @@ from homelab_autoscaler.lifecycle.startup import launch, readiness, takeover
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.runtime import NotFoundError
+from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_slot_name, job_type
 
 if TYPE_CHECKING:
@@ -50,13 +51,13 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
         None,
     )
     if job is not None and not job.suspended and claim.status.power_requested_at is None:
+        # The Job was unsuspended, but the claim does not show it yet, for example because of a crash.
         requested_at = job_timeout_start(job, snapshot.now)
         message = launch.power_requested_message(job.name, snapshot.slot.name)
         claim = deps.claim_status.record_commit(claim, message, power_requested=True, at=requested_at)
     if job is not None and not (job.finished and job.succeeded):
-        return (
-            check_finished_job(deps, snapshot, claim, job) if job.failed else _wait_for_job(deps, snapshot, claim, job)
-        )
+        check_job = check_finished_job if job.failed else _wait_for_job
+        return check_job(deps, snapshot, claim, job)
     if claim.phase is ClaimPhase.PENDING:
         return _use_running_machine(deps, snapshot, claim)
     if awaits_startup_retry(claim) and snapshot.power is PowerState.OFF:
@@ -124,7 +125,8 @@ def _run_readiness_gate(
     requested_at = job.status.start_time or claim.status.power_requested_at or claim.status.started_at or ended
     if not is_requested_by(job, claim.uid) and claim.status.started_at is not None:
         # The Job was taken over. Count from when this claim started, so that it gets the full timeout.
-        ended, requested_at = max(ended, claim.status.started_at), max(requested_at, claim.status.started_at)
+        ended = max(ended, claim.status.started_at)
+        requested_at = max(requested_at, claim.status.started_at)
     return readiness.check(
         deps, snapshot, claim, group, GateStart(ended, requested_at, lambda: _driver_message(deps, job))
     )
@@ -142,16 +144,14 @@ def _report_missing_job(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeC
     This neither fails the claim nor sends a second power command. A Job that is older than its TTL is not reported.
     It must have succeeded, because a failure would have ended the claim.
     """
-    name, requested_at = claim.status.job_name, claim.status.power_requested_at
+    name = claim.status.job_name
+    requested_at = claim.status.power_requested_at
     if name != startup_job_name(claim.name, claim.uid):
         return claim  # The Job was taken over from another claim, which requires that it succeeded.
-    already_reported = claim.condition(ClaimCondition.JOB_LOST)
+    already_reported = claim.condition(ClaimCondition.JOB_LOST) is not None
     job_ttl = timedelta(seconds=snapshot.slot.spec.startup_job_ttl)
-    if (
-        not name
-        or already_reported is not None
-        or (requested_at is not None and snapshot.now >= requested_at + job_ttl)
-    ):
+    is_past_ttl = requested_at is not None and snapshot.now >= requested_at + job_ttl
+    if already_reported or is_past_ttl:
         return claim
     try:
         job = deps.client.get(Job, name, snapshot.slot.namespace)
@@ -193,13 +193,20 @@ def _wait_for_job(
         deps.pods.observe(job)  # Inspect the pod now. It may be gone by the time the Job has failed.
     if failure_target is not None and failure_target.last_transition_time is not None:
         fail_at = failure_target.last_transition_time + timedelta(seconds=deps.settings.job_failure_target_grace)
-        if snapshot.now >= fail_at:
-            run_status = deps.pods.run_status(job, fail_at - deps.pods.pod_timeout, snapshot.now)
-            deps.jobs.delete(job)
-            timed_out = failure_target.reason == "DeadlineExceeded"
-            message = deps.pods.failure_message(job, failure_target.message, run_status)
-            return _failure(claim, message, run_status, timed_out=timed_out)
-        return fail_at
+        if snapshot.now < fail_at:
+            return fail_at
+        # Backdate the Job's end by the pod timeout, so that the result is final and never UNDETERMINED.
+        run_status = deps.pods.run_status(job, fail_at - deps.pods.pod_timeout, snapshot.now)
+        deps.jobs.delete(job)
+        message = deps.pods.failure_message(job, failure_target.message, run_status)
+        return _failure(claim, message, run_status, timed_out=failure_target.reason == "DeadlineExceeded")
+    return _enforce_job_timeout(deps, snapshot, claim, job)
+
+
+def _enforce_job_timeout(
+    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job
+) -> OperationEnd | datetime:
+    """Delete the Job and end the startup if the Job is overdue. Otherwise return when to check again."""
     started_at = snapshot.timeout_start(job_timeout_start(job, snapshot.now))
     timeout = timedelta(seconds=deps.settings.effective_job_timeout(snapshot.slot.spec.startup_timeout))
     # The Job controller normally enforces the deadline. Give it one more poll interval to do so.
@@ -212,7 +219,9 @@ def _wait_for_job(
         message = deps.pods.failure_message(job, detail, RunStatus.MAY_HAVE_RUN)
         return _failure(claim, message, RunStatus.MAY_HAVE_RUN, timed_out=True)
     pod_check_at = deps.pods.missing_pod_check_at(job, snapshot.now)
-    return deadline if pod_check_at is None or pod_check_at <= snapshot.now else min(deadline, pod_check_at)
+    if pod_check_at is not None and snapshot.now < pod_check_at:
+        return min(deadline, pod_check_at)
+    return deadline
 
 
 def _may_be_denied(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
@@ -256,7 +265,8 @@ def running_machine_wait_until(deps: Dependencies, snapshot: SlotSnapshot, claim
         # No command was sent while the machine was reclaimed, so only recorded shutdowns matter.
         last_activity = list(snapshot.shutdown_record.start_times)
     else:
-        last_activity = [end for job in snapshot.jobs if (end := job_ended_at(job))]
+        job_ends = (job_ended_at(job) for job in snapshot.jobs)
+        last_activity = [end for end in job_ends if end is not None]
         last_activity.append(claim.metadata.creation_timestamp or snapshot.now)
     if not last_activity:
         return None
@@ -267,13 +277,13 @@ def running_machine_wait_until(deps: Dependencies, snapshot: SlotSnapshot, claim
 def _use_running_machine(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim
 ) -> OperationEnd | datetime | None:
-    """Commit a pending claim to a machine that is already on, then run the readiness gate.
+    """Assign a machine that is already on to a pending claim, then run the readiness gate.
 
     The claim first waits until `running_machine_wait_until`, because an earlier power-off may still take effect.
     """
     if snapshot.power is not PowerState.ON:
         return None
-    if snapshot.identity.wrong_machine:
+    if snapshot.identity.wrong_machine_message:
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)  # The Node is another slot's machine.
     if claim.committed and claim.status.started_at is not None:
         group = snapshot.group
@@ -284,6 +294,12 @@ def _use_running_machine(
     until = running_machine_wait_until(deps, snapshot, claim)
     if until is not None:
         return _sample_heartbeat_before(deps, snapshot, until)
+    _commit_to_running_machine(deps, snapshot, claim)
+    return deps.soon(snapshot.now)  # Only a fallback: the claim's watch event normally comes first.
+
+
+def _commit_to_running_machine(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
+    """Lock the slot and add the claim's finalizer, as a startup does, but create no Job."""
     ctx = TransitionContext(deps, snapshot)
     try:
         launch.lock_slot(ctx)
@@ -296,8 +312,6 @@ def _use_running_machine(
         ctx.claim = fresh_claim
         launch.add_claim_finalizer(ctx)
         deps.claim_status.record_commit(ctx.claim, message, power_requested=False)
-    # Only a fallback: the claim's watch event normally comes first.
-    return deps.soon(snapshot.now)
 
 
 def _sample_heartbeat_before(deps: Dependencies, snapshot: SlotSnapshot, until: datetime) -> datetime:

@@ -54,7 +54,7 @@ class GateStart:
     """The times from which the gate's timeouts count.
 
     Attributes:
-        at: When the startup Job ended, or when the claim was committed if there is no Job.
+        at: When the startup Job ended, or when the claim got the machine if there is no Job.
         power_requested_at: When the startup Job started. None if the Job is missing or the machine was already on.
             There is then no registration timeout, and only the claim's deadline applies.
         driver_message: Returns the power driver's termination message, or "" for a script. Called only if the Node does
@@ -63,7 +63,7 @@ class GateStart:
 
     at: datetime
     power_requested_at: datetime | None = None
-    driver_message: Callable[[], str] = str
+    driver_message: Callable[[], str] = lambda: ""
 
 
 def check(
@@ -86,29 +86,34 @@ def check(
     registered_at = max(start.at, node.metadata.creation_timestamp or start.at)
     timeout = timedelta(seconds=deps.settings.gate_timeout + extra_seconds)
     deadline = registered_at + timeout
+    can_retry = snapshot.now < deadline
     patch_error = ""
-    identity_problem = snapshot.namespace_conflict or snapshot.identity.wrong_machine
+    identity_problem = snapshot.namespace_conflict or snapshot.identity.wrong_machine_message
     if not node.deleting and not identity_problem:
         patch = identity_patch(node, snapshot.slot, group, claim_provider_id(claim))
-        _, patch_error = _patch_node(deps, node, patch, can_retry=snapshot.now < deadline)
-    taints_to_remove = snapshot.slot.spec.taints_to_remove
-    taints = group.spec.node_readiness_taints
-    problem = (
-        patch_error
-        or identity_problem
-        or unusable_reason(node, taints, ignore_own_cordon=True, ignored_taints=taints_to_remove)
+        _, patch_error = _patch_node(deps, node, patch, can_retry=can_retry)
+    problem = patch_error or identity_problem or _unusable_after_ready_patch(node, snapshot.slot, group)
+    requeue_at = deadline
+    if not problem:
+        identity_known_at = registered_at + timedelta(seconds=deps.settings.lease_silence * _UNKNOWN_AFTER_FACTOR)
+        if snapshot.identity.maybe_wrong_message and snapshot.now < identity_known_at:
+            return identity_known_at
+        result, problem = _open_gate(deps, snapshot, claim, group, can_retry=can_retry)
+        if isinstance(result, OperationEnd) or not problem:
+            return result
+        requeue_at = result
+    if not can_retry:
+        return _timeout(claim, f"{problem}, {format_duration(timeout)} after it registered")
+    if patch_error:
+        return min(deadline, deps.later(snapshot.now))
+    return requeue_at
+
+
+def _unusable_after_ready_patch(node: CoreNode, slot: Node, group: Group) -> str | None:
+    """Return why the Node cannot accept pods, ignoring the cordon and taints that the gate itself removes."""
+    return unusable_reason(
+        node, group.spec.node_readiness_taints, ignore_own_cordon=True, ignored_taints=slot.spec.taints_to_remove
     )
-    identity_known_at = registered_at + timedelta(seconds=deps.settings.lease_silence * _UNKNOWN_AFTER_FACTOR)
-    if not problem and snapshot.identity.unconfirmed and snapshot.now < identity_known_at:
-        return identity_known_at
-    result: OperationEnd | datetime = deadline
-    if not problem:
-        result, problem = _open_gate(deps, snapshot, claim, group, can_retry=snapshot.now < deadline)
-    if not problem:
-        return result
-    if snapshot.now < deadline:
-        return min(deadline, deps.later(snapshot.now)) if patch_error else result
-    return _timeout(claim, f"{problem}, {format_duration(timeout)} after it registered")
 
 
 def _patch_node(deps: Dependencies, node: CoreNode, patch: JsonObject, *, can_retry: bool) -> tuple[CoreNode, str]:
@@ -161,22 +166,16 @@ def _open_gate(
     if fresh_claim.uid != claim.uid or not fresh_claim.in_boot_window:
         # The claim is already deleting, terminal or ready.
         return deps.soon(snapshot.now), ""
-    taints, taints_to_remove = group.spec.node_readiness_taints, snapshot.slot.spec.taints_to_remove
-    identity_problem = (
-        foreign_namespace(node, snapshot.slot) or deps.identities.check(snapshot.slot, node).wrong_machine
-    )
-    if (
-        identity_problem
-        or unusable_reason(node, taints, ignore_own_cordon=True, ignored_taints=taints_to_remove) is not None
-    ):
+    if foreign_namespace(node, snapshot.slot) or deps.identities.check(snapshot.slot, node).wrong_machine_message:
         return retry_at, ""
-    if not _is_ready_current(deps, node, fresh_claim, snapshot.now):
+    is_usable = _unusable_after_ready_patch(node, snapshot.slot, group) is None
+    if not is_usable or not _is_ready_current(deps, node, fresh_claim, snapshot.now):
         return retry_at, ""
     patch = ready_patch(
         node, snapshot.slot, group, fresh_claim, scheduled=deps.schedules.requires_machine(snapshot.slot)
     )
     node, patch_error = _patch_node(deps, node, patch, can_retry=can_retry)
-    if patch_error or unusable_reason(node, taints) is not None:
+    if patch_error or unusable_reason(node, group.spec.node_readiness_taints) is not None:
         return retry_at, patch_error
     return OperationEnd(EndEvent.JOB_COMPLETED, claim=fresh_claim, node=node), ""
 
@@ -211,7 +210,8 @@ def gate_timed_out(ctx: TransitionContext) -> bool:
 
 def mark_claim_ready(ctx: TransitionContext) -> None:
     """Move the claim to `ready`."""
-    claim, node_name = ctx.require_claim(), ctx.snapshot.node_name
+    claim = ctx.require_claim()
+    node_name = ctx.snapshot.node_name
     reason = Reason.MACHINE_READY if claim.status.job_name else Reason.MACHINE_ADOPTED
     ctx.claim = ctx.deps.claim_status.transition(claim, ClaimPhase.READY, reason, nodeName=node_name)
     log.info("machine ready", slot=ctx.slot.name, claim=claim.name, node=node_name)
@@ -253,7 +253,7 @@ def _exclude_freeze(snapshot: SlotSnapshot, start: GateStart) -> GateStart:
 def _registration_hints(slot: Node, driver_message: str) -> str:
     """Return hints on why the Node did not register, to append to the message. "" for a script."""
     hints = f"; its power driver said: {driver_message}" if driver_message else ""
-    if "already" in driver_message:
+    if "already" in driver_message:  # The device reported that the machine was already on.
         hints += ": it may hang"
     if slot.spec.power is not None and slot.spec.power.sleep is Sleep.RESTART:
         hints += "; it sleeps instead of going off: does it restart its kubelet when it wakes?"

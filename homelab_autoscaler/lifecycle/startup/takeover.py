@@ -1,7 +1,8 @@
 """Decides whether a claim can reuse the startup of the claim it superseded.
 
-Both claims want the same machine on, so one power command is enough. The superseded claim's Job is allowed to finish.
-If it succeeds, the new claim creates no Job and just waits for the Node.
+A claim is superseded when a new claim for the same slot replaces it. Both claims request the same machine, so one power
+command is enough. The superseded claim's Job is allowed to finish. If it succeeds, the new claim creates no Job and
+just waits for the Node.
 
 In case of doubt, the new claim sends its own command. That happens if the Job failed or is gone, if the registration
 timeout has passed, or if since the command the heartbeat stopped, a shutdown began or a claim ended for another reason.
@@ -67,9 +68,8 @@ def find_inherited_startup(snapshot: SlotSnapshot, settings: Settings) -> Inheri
             requested_at = job.status.start_time or claim.status.power_requested_at
             if not job.succeeded or not was_unsuspended_by_operator(job) or requested_at is None:
                 continue
-            if snapshot.now < requested_at + timedelta(seconds=registration_timeout) and not _may_have_been_undone(
-                snapshot, requested_at
-            ):
+            may_still_register = snapshot.now < requested_at + timedelta(seconds=registration_timeout)
+            if may_still_register and not _may_have_been_undone(snapshot, requested_at):
                 return InheritedStartup(job, claim, requested_at)
     return None
 
@@ -124,5 +124,5 @@ def _may_have_been_undone(snapshot: SlotSnapshot, requested_at: datetime) -> boo
 
 def _heartbeat_lost_at(snapshot: SlotSnapshot) -> datetime | None:
     """Return when the Node became Ready=Unknown, or None. A booting kubelet reports Ready=False instead."""
-    ready = snapshot.node.condition("Ready") if snapshot.node else None
+    ready = snapshot.node_ready_condition
     return ready.last_transition_time if ready is not None and ready.status == "Unknown" else None

@@ -106,7 +106,8 @@ class StartupThrottle:
 
     def slots_to_requeue(self, claim: NodeClaim) -> list[Request]:
         """Return the longest-waiting slots on the claim's circuit, which this claim's change may unblock."""
-        if not self._queue or (claim.in_boot_window and not awaits_startup_retry(claim)):
+        is_still_starting = claim.in_boot_window and not awaits_startup_retry(claim)
+        if not self._queue or is_still_starting:
             return []
         slot = self._cached.slots.get(claim.slot_name, claim.namespace)
         circuit = slot.spec.circuit if slot is not None else None
@@ -139,6 +140,7 @@ class StartupThrottle:
             self._queue[request.slot] = _QueueEntry(request, now + poll)
             self._queue = {key: entry for key, entry in self._queue.items() if self._is_still_waiting(entry, now)}
             in_progress = StartupsInProgress(self._cached, now, self._settings)
+            # Reserve room for each older claim that could start now.
             for older in sorted((entry.request for entry in self._queue.values()), key=_queue_order):
                 if older == request:
                     break
@@ -166,13 +168,16 @@ class StartupThrottle:
         request = queued.request
         claims = self._cached.claims.by_index(INDEX_SLOT, f"{request.slot.namespace}/{request.slot.name}")
         claim = next((entry for entry in claims if entry.uid == request.claim_uid), None)
-        return now < queued.expires_at and claim is not None and claim.in_boot_window and not claim.status.job_name
+        if claim is None or now >= queued.expires_at:
+            return False
+        return claim.in_boot_window and not claim.status.job_name
 
 
 def _throttled_request(snapshot: SlotSnapshot) -> StartupRequest | None:
-    claim = snapshot.owning_claim
-    request = _startup_request(snapshot.slot, snapshot.group, claim) if claim is not None else None
-    return request if request is not None and request.is_throttled else None
+    if snapshot.owning_claim is None:
+        return None
+    request = _startup_request(snapshot.slot, snapshot.group, snapshot.owning_claim)
+    return request if request.is_throttled else None
 
 
 def _queue_order(request: StartupRequest) -> tuple[datetime, str]:

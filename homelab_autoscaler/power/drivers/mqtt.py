@@ -10,7 +10,7 @@ import contextlib
 import json
 import ssl
 from threading import Condition
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from urllib.parse import urlsplit
 
 from paho.mqtt import client as paho
@@ -21,9 +21,9 @@ from homelab_autoscaler.power.driver import (
     CommandRejectedError,
     ConnectError,
     CredentialsError,
+    DeviceState,
     Driver,
     DriverContext,
-    PowerState,
     UnconfirmedError,
 )
 from homelab_autoscaler.power.meter import parse_number
@@ -39,20 +39,24 @@ _RESPONSE_TIMEOUT: Final = 5.0
 _MAX_STATE_AGE: Final = 60.0
 """Seconds for which the last message is trusted if the plug has no query topic."""
 _STATE_VALUES: Final = {
-    "on": PowerState.ON,
-    "true": PowerState.ON,
-    "1": PowerState.ON,
-    "off": PowerState.OFF,
-    "false": PowerState.OFF,
-    "0": PowerState.OFF,
+    "on": DeviceState.ON,
+    "true": DeviceState.ON,
+    "1": DeviceState.ON,
+    "off": DeviceState.OFF,
+    "false": DeviceState.OFF,
+    "0": DeviceState.OFF,
 }
+
+
+class _PlugStatus(NamedTuple):
+    state: DeviceState
+    watts: float | None
 
 
 class MqttDriver(Driver):
     """Controls one plug through an MQTT broker."""
 
     model = Mqtt
-    is_relay: ClassVar[bool] = True
 
     def __init__(self, settings: Mqtt, context: DriverContext) -> None:
         super().__init__(settings, context)
@@ -73,24 +77,24 @@ class MqttDriver(Driver):
         self._message_count = 0
         self._state_values = {
             **_STATE_VALUES,
-            settings.on_payload.lower(): PowerState.ON,
-            settings.off_payload.lower(): PowerState.OFF,
+            settings.on_payload.lower(): DeviceState.ON,
+            settings.off_payload.lower(): DeviceState.OFF,
         }
-        self._last_state: tuple[PowerState, float | None] = (PowerState.UNKNOWN, None)
-        self._last_message_at = float("-inf")
+        self._last_status = _PlugStatus(DeviceState.UNKNOWN, watts=None)
+        self._last_message_at: float | None = None
 
-    def read(self) -> PowerState:
+    def read(self) -> DeviceState:
         """Return the relay state that the plug publishes."""
         try:
-            return self._state()[0]
+            return self._status().state
         except _NoStateError:
             if self._settings.query_topic or self._command_sent:
                 raise
-            return PowerState.UNKNOWN  # Many plugs publish nothing until they are switched.
+            return DeviceState.UNKNOWN  # Many plugs publish nothing until they are switched.
 
     def watts(self) -> float | None:
         """Return the power draw that the plug publishes."""
-        return self._state()[1]
+        return self._status().watts
 
     def power_on(self) -> None:
         """Publish the on payload."""
@@ -130,7 +134,8 @@ class MqttDriver(Driver):
         if self._connect_result is not None and self._client.is_connected():
             return
         self.close()  # The thread of an earlier attempt would read from the new socket and close it.
-        host, port = self._broker.hostname or "", self._broker.port or _PORTS[self._broker.scheme]
+        host = self._broker.hostname or ""
+        port = self._broker.port or _PORTS[self._broker.scheme]
         try:
             self._client.connect(host, port)
         except ssl.SSLError as error:
@@ -149,25 +154,28 @@ class MqttDriver(Driver):
                 f"the broker at {host} refuses ({reason}): check the Secret and what its user may do"
             )
 
-    def _state(self) -> tuple[PowerState, float | None]:
+    def _status(self) -> _PlugStatus:
+        """Query the plug. Without a query topic, use a recent message or wait for the next one."""
         self._connect()
         query_topic = self._settings.query_topic
         with self._updated:
-            before, now = self._message_count, self.context.clock.monotonic()
-            if not query_topic and now - self._last_message_at <= _MAX_STATE_AGE:
-                return self._last_state
+            count_before = self._message_count
+            now = self.context.clock.monotonic()
+            is_recent = self._last_message_at is not None and now - self._last_message_at <= _MAX_STATE_AGE
+            if is_recent and not query_topic:
+                return self._last_status
         if query_topic:
             self._client.publish(query_topic, self._settings.query_payload)
         with self._updated:
-            if not self._updated.wait_for(lambda: self._message_count > before, _RESPONSE_TIMEOUT):
+            if not self._updated.wait_for(lambda: self._message_count > count_before, _RESPONSE_TIMEOUT):
                 fix = "check its topics" if query_topic else "set queryTopic, so that it can be asked"
                 raise _NoStateError(f"the plug says nothing on {self._settings.state_topic}: {fix}")
-            return self._last_state
+            return self._last_status
 
     def _publish_command(self, payload: str) -> None:
         self._connect()
         with self._updated:
-            self._last_message_at = float("-inf")  # A state from before the command cannot confirm it.
+            self._last_message_at = None  # A state from before the command cannot confirm it.
         self._command_sent = True
         sent = self._client.publish(self._settings.command_topic, payload, qos=1)
         if sent.rc != MQTTErrorCode.MQTT_ERR_SUCCESS:
@@ -210,10 +218,13 @@ class MqttDriver(Driver):
         if message.retain:
             return
         text = message.payload.decode("utf-8", "replace")
-        state, watts = _json_field(text, self._settings.state_field), _json_field(text, self._settings.power_field)
+        state = _json_field(text, self._settings.state_field)
+        watts = _json_field(text, self._settings.power_field)
         with self._updated:
-            power_state = self._state_values.get(str(state).lower(), self._last_state[0])
-            self._last_state = (power_state, parse_number(watts) if watts is not None else self._last_state[1])
+            # A message may contain only one of the two values. The other one keeps its last value.
+            new_state = self._state_values.get(str(state).lower(), self._last_status.state)
+            new_watts = self._last_status.watts if watts is None else parse_number(watts)
+            self._last_status = _PlugStatus(new_state, new_watts)
             self._message_count += 1
             self._last_message_at = self.context.clock.monotonic()
             self._updated.notify_all()

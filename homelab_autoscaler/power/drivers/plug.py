@@ -7,7 +7,7 @@ and Gen2+ API references, Tasmota's command reference and Home Assistant's REST 
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from urllib.parse import quote, urlencode
 
 from homelab_api.drivers import Plug, PlugKind
@@ -16,9 +16,9 @@ from homelab_autoscaler.power.driver import (
     CommandRejectedError,
     ConnectError,
     CredentialsError,
+    DeviceState,
     Driver,
     DriverContext,
-    PowerState,
     SettingError,
 )
 from homelab_autoscaler.power.http_client import DeviceClient, basic_auth_header
@@ -29,20 +29,33 @@ if TYPE_CHECKING:
 
 _DEFAULT_USER: Final = "admin"
 """The only user name on Shelly and Tasmota devices."""
+_WATT_HOURS_PER_UNIT: Final = {"Wh": 1, "kWh": 1000, "MWh": 1_000_000}
+_STATES: Final = {"on": DeviceState.ON, "true": DeviceState.ON, "off": DeviceState.OFF, "false": DeviceState.OFF}
+
+
+class _RelayStatus(NamedTuple):
+    """The state of a relay and its power draw, which is None without a meter."""
+
+    state: DeviceState
+    watts: float | None
 
 
 class _Relay(ABC):
     """The vendor-specific API of one relay."""
+
+    web: DeviceClient
 
     def __init__(self, settings: Plug, context: DriverContext) -> None:
         self._settings = settings
         self._context = context
 
     def _login(self) -> tuple[str, str] | None:
+        """Return the user and the password, or None if the plug needs no login."""
         name = self._settings.secret_name
         if not name:
             return None
-        return self._context.optional_secret(name, "username") or _DEFAULT_USER, self._context.secret(name, "password")
+        user = self._context.optional_secret(name, "username") or _DEFAULT_USER
+        return user, self._context.secret(name, "password")
 
     def _relay_index(self, first: int) -> int:
         """Return the relay's index. `first` is the index at which the vendor starts counting."""
@@ -58,8 +71,8 @@ class _Relay(ABC):
         """Turn the relay on or off."""
 
     @abstractmethod
-    def state(self) -> tuple[PowerState, float | None]:
-        """Return the relay state and the power draw in watts, which is None without a meter."""
+    def status(self) -> _RelayStatus:
+        """Read the relay state and the power draw."""
 
     @abstractmethod
     def watt_hours(self) -> float | None:
@@ -69,16 +82,14 @@ class _Relay(ABC):
         """Close the connection."""
         self.web.close()
 
-    web: DeviceClient
-
 
 class _Shelly(_Relay):
     """A Shelly plug. The generation is detected on first use, because Gen1 has a different API."""
 
     def __init__(self, settings: Plug, context: DriverContext) -> None:
         super().__init__(settings, context)
-        self.web = DeviceClient(settings, context, {}, self._login())
-        self._id = self._relay_index(0)
+        self.web = DeviceClient(settings, context, headers={}, login=self._login())
+        self._id = self._relay_index(first=0)
         self._gen1: bool | None = None
 
     def _is_gen1(self) -> bool:
@@ -88,20 +99,22 @@ class _Shelly(_Relay):
 
     def turn(self, *, on: bool) -> None:
         if self._is_gen1():
-            self.web.request("GET", f"/relay/{self._id}?turn={'on' if on else 'off'}")
+            target = "on" if on else "off"
+            self.web.request("GET", f"/relay/{self._id}?turn={target}")
         else:
             self.web.request("POST", "/rpc/Switch.Set", {"id": self._id, "on": on})
 
-    def state(self) -> tuple[PowerState, float | None]:
+    def status(self) -> _RelayStatus:
         if not self._is_gen1():
             response = _require_object(self.web.get(f"/rpc/Switch.GetStatus?id={self._id}").body, "Shelly")
-            return _parse_state(response.get("output")), parse_number(response.get("apower"))
+            return _RelayStatus(_parse_state(response.get("output")), parse_number(response.get("apower")))
         response = _require_object(self.web.get("/status").body, "Shelly")
-        relays, meters = response.get("relays") or [], response.get("meters") or []
+        relays = response.get("relays") or []
+        meters = response.get("meters") or []
         if self._id >= len(relays):
             raise SettingError(f"the plug has {len(relays)} relays, the first is 0: set entity")
         watts = parse_number(meters[self._id].get("power")) if self._id < len(meters) else None
-        return _parse_state(relays[self._id].get("ison")), watts
+        return _RelayStatus(_parse_state(relays[self._id].get("ison")), watts)
 
     def watt_hours(self) -> float | None:
         if not self._is_gen1():
@@ -109,7 +122,7 @@ class _Shelly(_Relay):
             return parse_number((response.get("aenergy") or {}).get("total"))
         meters = _require_object(self.web.get("/status").body, "Shelly").get("meters") or []
         watt_minutes = parse_number(meters[self._id].get("total")) if self._id < len(meters) else None
-        return watt_minutes and watt_minutes / 60
+        return None if watt_minutes is None else watt_minutes / 60
 
 
 class _Tasmota(_Relay):
@@ -118,9 +131,14 @@ class _Tasmota(_Relay):
     def __init__(self, settings: Plug, context: DriverContext) -> None:
         super().__init__(settings, context)
         login = self._login()
-        self.web = DeviceClient(settings, context, basic_auth_header(*login) if login else {})
-        self._query = {"user": login[0], "password": login[1]} if login else {}
-        self._id = self._relay_index(1)
+        headers: dict[str, str] = {}
+        self._query: dict[str, str] = {}
+        if login:
+            user, password = login
+            headers = basic_auth_header(user, password)
+            self._query = {"user": user, "password": password}
+        self.web = DeviceClient(settings, context, headers)
+        self._id = self._relay_index(first=1)
 
     def _send(self, text: str, *, command: bool) -> dict[str, Any]:
         path = f"/cm?{urlencode({**self._query, 'cmnd': text}, quote_via=quote)}"
@@ -132,19 +150,21 @@ class _Tasmota(_Relay):
         return response
 
     def turn(self, *, on: bool) -> None:
-        self._send(f"Power{self._id} {'ON' if on else 'OFF'}", command=True)
+        target = "ON" if on else "OFF"
+        self._send(f"Power{self._id} {target}", command=True)
 
-    def state(self) -> tuple[PowerState, float | None]:
+    def status(self) -> _RelayStatus:
         response = self._send("Status 0", command=False)
         relays = response.get("StatusSTS") or {}
-        relay = relays.get(f"POWER{self._id}", relays.get("POWER") if self._id == 1 else None)
+        only_relay = relays.get("POWER") if self._id == 1 else None  # A plug with one relay omits the number.
+        relay = relays.get(f"POWER{self._id}", only_relay)
         if relay is None:
             raise SettingError(f"the plug has no relay {self._id}: set entity")
-        return _parse_state(relay), self._meter_value(response, "Power")
+        return _RelayStatus(_parse_state(relay), self._meter_value(response, "Power"))
 
     def watt_hours(self) -> float | None:
         kilowatt_hours = self._meter_value(self._send("Status 0", command=False), "Total")
-        return kilowatt_hours and kilowatt_hours * 1000
+        return None if kilowatt_hours is None else kilowatt_hours * 1000
 
     def _meter_value(self, status: dict[str, Any], field: str) -> float | None:
         meter = (status.get("StatusSNS") or {}).get("ENERGY") or {}
@@ -168,15 +188,15 @@ class _HomeAssistant(_Relay):
 
     def turn(self, *, on: bool) -> None:
         domain = self._entity.partition(".")[0]
-        path = f"/api/services/{domain}/turn_{'on' if on else 'off'}"
-        self.web.request("POST", path, {"entity_id": self._entity})
+        service = "turn_on" if on else "turn_off"
+        self.web.request("POST", f"/api/services/{domain}/{service}", {"entity_id": self._entity})
 
     def _entity_state(self, entity: str) -> tuple[str, str]:
         """Return the entity's state and unit of measurement."""
         try:
             response = _require_object(self.web.get(f"/api/states/{quote(entity)}").body, "Home Assistant")
         except BusyError:
-            raise
+            raise  # Unlike other rejections, this one is retried.
         except CommandRejectedError as error:
             raise SettingError(f"Home Assistant knows no {entity} ({error}): check entity and powerEntity") from error
         state = str(response.get("state"))
@@ -184,23 +204,27 @@ class _HomeAssistant(_Relay):
             raise ConnectError(f"Home Assistant says that {entity} is {state}: look at the plug")
         return state, str((response.get("attributes") or {}).get("unit_of_measurement"))
 
-    def state(self) -> tuple[PowerState, float | None]:
-        relay_state = _parse_state(self._entity_state(self._entity)[0])
+    def status(self) -> _RelayStatus:
+        switch_state, _ = self._entity_state(self._entity)
+        relay_state = _parse_state(switch_state)
         if self._settings.power_entity is None:
-            return relay_state, None
-        watts, unit = self._entity_state(self._settings.power_entity)
-        value = parse_number(watts)
-        return relay_state, value * 1000 if value is not None and unit == "kW" else value
+            return _RelayStatus(relay_state, watts=None)
+        reading, unit = self._entity_state(self._settings.power_entity)
+        watts = parse_number(reading)
+        if watts is not None and unit == "kW":
+            watts *= 1000
+        return _RelayStatus(relay_state, watts)
 
     def watt_hours(self) -> float | None:
         if self._settings.energy_entity is None:
             return None
         state, unit = self._entity_state(self._settings.energy_entity)
-        value, factor = parse_number(state), {"Wh": 1, "kWh": 1000, "MWh": 1_000_000}.get(unit)
+        value = parse_number(state)
+        factor = _WATT_HOURS_PER_UNIT.get(unit)
         return None if value is None or factor is None else value * factor
 
 
-_KINDS: Final[Mapping[PlugKind, type[_Relay]]] = {
+_RELAY_CLASSES: Final[Mapping[PlugKind, type[_Relay]]] = {
     PlugKind.SHELLY: _Shelly,
     PlugKind.TASMOTA: _Tasmota,
     PlugKind.HOME_ASSISTANT: _HomeAssistant,
@@ -211,15 +235,14 @@ class PlugDriver(Driver):
     """Controls one relay of a smart plug."""
 
     model = Plug
-    is_relay: ClassVar[bool] = True
 
     def __init__(self, settings: Plug, context: DriverContext) -> None:
         super().__init__(settings, context)
-        self._plug = _KINDS[settings.kind](settings, context)
+        self._plug = _RELAY_CLASSES[settings.kind](settings, context)
 
-    def read(self) -> PowerState:
+    def read(self) -> DeviceState:
         """Return the relay state."""
-        return self._plug.state()[0]
+        return self._plug.status().state
 
     def power_on(self) -> None:
         """Turn the relay on."""
@@ -231,7 +254,7 @@ class PlugDriver(Driver):
 
     def watts(self) -> float | None:
         """Return the current power draw."""
-        return self._plug.state()[1]
+        return self._plug.status().watts
 
     def watt_hours(self) -> float | None:
         """Return the meter's total energy."""
@@ -248,7 +271,5 @@ def _require_object(body: object, vendor: str) -> dict[str, Any]:
     return body
 
 
-def _parse_state(value: object) -> PowerState:
-    return {"on": PowerState.ON, "true": PowerState.ON, "off": PowerState.OFF, "false": PowerState.OFF}.get(
-        str(value).lower(), PowerState.UNKNOWN
-    )
+def _parse_state(value: object) -> DeviceState:
+    return _STATES.get(str(value).lower(), DeviceState.UNKNOWN)

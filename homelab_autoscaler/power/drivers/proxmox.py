@@ -13,14 +13,14 @@ from homelab_api.drivers import Proxmox
 from homelab_autoscaler.power.driver import (
     CommandFailedError,
     CommandRejectedError,
+    DeviceState,
     Driver,
     DriverContext,
-    PowerState,
     SettingError,
 )
 from homelab_autoscaler.power.http_client import DeviceClient
 
-_STATES: Final = {"running": PowerState.ON, "stopped": PowerState.OFF}
+_STATES: Final = {"running": DeviceState.ON, "stopped": DeviceState.OFF}
 _SHUTDOWN_TIMEOUT: Final = 3600
 """Seconds that Proxmox gives the guest to shut down. This is long because the Job applies its own timeout."""
 
@@ -32,22 +32,25 @@ class ProxmoxDriver(Driver):
 
     def __init__(self, settings: Proxmox, context: DriverContext) -> None:
         super().__init__(settings, context)
-        name, token = (context.secret(settings.secret_name, key) for key in ("tokenId", "token"))
-        self._web = DeviceClient(settings, context, {"Authorization": f"PVEAPIToken={name}={token}"})
+        token_id, token = (context.secret(settings.secret_name, key) for key in ("tokenId", "token"))
+        self._web = DeviceClient(settings, context, {"Authorization": f"PVEAPIToken={token_id}={token}"})
         self._node_path = f"/api2/json/nodes/{quote(settings.node, safe='')}"
         self._status_path = f"{self._node_path}/qemu/{settings.vmid}/status"
         self._description = f"virtual machine {settings.vmid} on node {settings.node}"
-        self._task = ""
+        self._task_id = ""
+        """The ID of the last command's task, or "" once its result was read."""
 
-    def read(self) -> PowerState:
+    def read(self) -> DeviceState:
         """Return the VM's state. If the last command's task failed, raise `CommandFailedError` once."""
-        if self._task:
-            task = self._get_data(f"{self._node_path}/tasks/{quote(self._task, safe='')}/status")
+        if self._task_id:
+            task = self._get_data(f"{self._node_path}/tasks/{quote(self._task_id, safe='')}/status")
             if task.get("status") == "stopped":
-                self._task, exit_status = "", str(task.get("exitstatus"))
+                self._task_id = ""
+                exit_status = str(task.get("exitstatus"))
                 if exit_status != "OK" and not exit_status.startswith("WARNINGS"):
                     raise CommandFailedError(f"Proxmox says of its task: {exit_status}")
-        return _STATES.get(str(self._get_data(f"{self._status_path}/current").get("status")), PowerState.UNKNOWN)
+        vm = self._get_data(f"{self._status_path}/current")
+        return _STATES.get(str(vm.get("status")), DeviceState.UNKNOWN)
 
     def power_on(self) -> None:
         """Start the VM."""
@@ -72,7 +75,7 @@ class ProxmoxDriver(Driver):
 
     def _send_command(self, command: str, form: dict[str, int]) -> None:
         body = self._web.request("POST", f"{self._status_path}/{command}", form=form).body
-        self._task = str(body.get("data") or "") if isinstance(body, dict) else ""
+        self._task_id = str(body.get("data") or "") if isinstance(body, dict) else ""
 
     def _get_data(self, path: str) -> dict[str, Any]:
         try:

@@ -13,20 +13,20 @@ from homelab_api.drivers import Redfish
 from homelab_autoscaler.power.driver import (
     BusyError,
     CommandRejectedError,
+    DeviceState,
     Driver,
     DriverContext,
     NotSupportedError,
-    PowerState,
     SettingError,
 )
 from homelab_autoscaler.power.http_client import DeviceClient, basic_auth_header
 
 _SYSTEMS: Final = "/redfish/v1/Systems"
 _STATES: Final = {
-    "On": PowerState.ON,
-    "PoweringOff": PowerState.ON,
-    "Off": PowerState.OFF,
-    "PoweringOn": PowerState.OFF,
+    "On": DeviceState.ON,
+    "PoweringOff": DeviceState.ON,
+    "Off": DeviceState.OFF,
+    "PoweringOn": DeviceState.OFF,
 }
 _POWER_ON_TYPES: Final = ("On", "ForceOn")
 _BUTTON: Final = "PushPowerButton"
@@ -45,11 +45,11 @@ class RedfishDriver(Driver):
         user, password = (context.secret(settings.secret_name, key) for key in ("username", "password"))
         self._web = DeviceClient(settings, context, basic_auth_header(user, password))
         self._system_id = settings.system
-        self._path = ""
+        self._system_path = ""
 
-    def read(self) -> PowerState:
+    def read(self) -> DeviceState:
         """Return the system's PowerState."""
-        return _STATES.get(str(self._system().get("PowerState")), PowerState.UNKNOWN)
+        return _STATES.get(str(self._system().get("PowerState")), DeviceState.UNKNOWN)
 
     def power_on(self) -> None:
         """Send the reset type On or ForceOn."""
@@ -68,23 +68,29 @@ class RedfishDriver(Driver):
         self._web.close()
 
     def _system(self) -> dict[str, Any]:
-        if not self._path:
-            self._path = self._find_system_path()
-        return _require_object(self._web.get(self._path).body, self._path)
+        if not self._system_path:
+            self._system_path = self._find_system_path()
+        return _require_object(self._web.get(self._system_path).body, self._system_path)
 
-    def _find_system_path(self) -> str:
+    def _list_system_paths(self) -> list[str]:
+        """Return the paths of all systems of the BMC, following the collection's pagination."""
         paths: list[str] = []
         page: object = _SYSTEMS
         while isinstance(page, str):
             try:
                 collection = _require_object(self._web.get(page).body, page)
             except BusyError:
-                raise
+                raise  # Unlike other rejections, this one is retried.
             except CommandRejectedError as error:
                 raise SettingError(f"no Redfish service there ({error}): check address") from error
             members = collection.get("Members") or []
             paths += [str(entry["@odata.id"]) for entry in members if isinstance(entry, dict) and "@odata.id" in entry]
             page = collection.get("Members@odata.nextLink")
+        return paths
+
+    def _find_system_path(self) -> str:
+        """Return the path of the system that the slot names, or of the BMC's only system."""
+        paths = self._list_system_paths()
         paths_by_id = {path.rstrip("/").rpartition("/")[2]: path for path in paths}
         if self._system_id is not None and self._system_id in paths_by_id:
             return paths_by_id[self._system_id]
@@ -103,7 +109,7 @@ class RedfishDriver(Driver):
         allowed = action.get("ResetType@Redfish.AllowableValues")
         if allowed is None and "@Redfish.ActionInfo" in action:
             allowed = self._allowed_reset_types(str(action["@Redfish.ActionInfo"]))
-        reset_type = next((reset_type for reset_type in reset_types if not allowed or reset_type in allowed), None)
+        reset_type = next((candidate for candidate in reset_types if not allowed or candidate in allowed), None)
         if reset_type is None:
             raise NotSupportedError(f"the BMC knows no {reset_types[0]}, only {', '.join(map(str, allowed or ()))}")
         if reset_type == _BUTTON and system.get("PowerState") != "On":
@@ -113,7 +119,9 @@ class RedfishDriver(Driver):
     def _allowed_reset_types(self, path: str) -> list[str] | None:
         """Return the allowed values of ResetType from the ActionInfo resource at `path`."""
         parameters = _require_object(self._web.get(path).body, path).get("Parameters")
-        for entry in parameters if isinstance(parameters, list) else []:
+        if not isinstance(parameters, list):
+            return None
+        for entry in parameters:
             if isinstance(entry, dict) and entry.get("Name") == "ResetType":
                 values = entry.get("AllowableValues")
                 return values if isinstance(values, list) else None

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import socket
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from pyasn1.type.univ import Integer
 from pysnmp.error import PySnmpError
@@ -21,9 +21,9 @@ from homelab_autoscaler.power.driver import (
     CommandRejectedError,
     ConnectError,
     CredentialsError,
+    DeviceState,
     Driver,
     DriverContext,
-    PowerState,
     SettingError,
     UnconfirmedError,
 )
@@ -35,6 +35,8 @@ _MAX_ATTEMPTS: Final = 3
 _RESPONSE_TIMEOUT: Final = 2.0
 _PERMISSION_ERRORS: Final = frozenset({4, 6, 16, 17})
 """The SNMP errors readOnly, noAccess, authorizationError and notWritable."""
+_NO_SUCH_NAME: Final = 2
+"""The SNMP v1 error for an unknown OID."""
 _LOGIN_ERRORS: Final = (
     errind.UnknownUserName,
     errind.WrongDigest,
@@ -56,7 +58,7 @@ class _OutletOids:
     """
 
     state: str
-    states: Mapping[int, PowerState]
+    states: Mapping[int, DeviceState]
     on: tuple[str, int]
     off: tuple[str, int]
     watts: str
@@ -66,25 +68,27 @@ _APC: Final = "1.3.6.1.4.1.318.1.1.12.3.3.1.1.4.{}"
 _CPS: Final = "1.3.6.1.4.1.3808.1.1.3.3.3.1.1.4.{}"
 _EATON: Final = "1.3.6.1.4.1.534.6.6.7.6"
 _RARITAN: Final = "1.3.6.1.4.1.13742.6.4.1.2.1"
-_COMMON_STATES: Final = {1: PowerState.ON, 2: PowerState.OFF}
+_COMMON_STATES: Final = {1: DeviceState.ON, 2: DeviceState.OFF}
 _PROFILES: Final[Mapping[SnmpProfile, _OutletOids]] = {
-    SnmpProfile.APC: _OutletOids(_APC, _COMMON_STATES, (_APC, 1), (_APC, 2), "1.3.6.1.4.1.318.1.1.26.9.4.3.1.7.{}"),
+    SnmpProfile.APC: _OutletOids(
+        state=_APC, states=_COMMON_STATES, on=(_APC, 1), off=(_APC, 2), watts="1.3.6.1.4.1.318.1.1.26.9.4.3.1.7.{}"
+    ),
     SnmpProfile.CYBERPOWER: _OutletOids(
-        _CPS, _COMMON_STATES, (_CPS, 1), (_CPS, 2), "1.3.6.1.4.1.3808.1.1.3.3.5.1.1.8.{}"
+        state=_CPS, states=_COMMON_STATES, on=(_CPS, 1), off=(_CPS, 2), watts="1.3.6.1.4.1.3808.1.1.3.3.5.1.1.8.{}"
     ),
     SnmpProfile.EATON: _OutletOids(
-        f"{_EATON}.6.1.2.0.{{}}",
-        {0: PowerState.OFF, 1: PowerState.ON, 2: PowerState.ON, 3: PowerState.OFF},
-        (f"{_EATON}.6.1.4.0.{{}}", 0),
-        (f"{_EATON}.6.1.3.0.{{}}", 0),
-        f"{_EATON}.5.1.3.0.{{}}",
+        state=f"{_EATON}.6.1.2.0.{{}}",
+        states={0: DeviceState.OFF, 1: DeviceState.ON, 2: DeviceState.ON, 3: DeviceState.OFF},
+        on=(f"{_EATON}.6.1.4.0.{{}}", 0),
+        off=(f"{_EATON}.6.1.3.0.{{}}", 0),
+        watts=f"{_EATON}.5.1.3.0.{{}}",
     ),
     SnmpProfile.RARITAN: _OutletOids(
-        f"{_RARITAN}.3.1.{{}}",
-        {7: PowerState.ON, 8: PowerState.OFF},
-        (f"{_RARITAN}.2.1.{{}}", 1),
-        (f"{_RARITAN}.2.1.{{}}", 0),
-        "1.3.6.1.4.1.13742.6.5.4.3.1.4.1.{}.5",
+        state=f"{_RARITAN}.3.1.{{}}",
+        states={7: DeviceState.ON, 8: DeviceState.OFF},
+        on=(f"{_RARITAN}.2.1.{{}}", 1),
+        off=(f"{_RARITAN}.2.1.{{}}", 0),
+        watts="1.3.6.1.4.1.13742.6.5.4.3.1.4.1.{}.5",
     ),
 }
 
@@ -93,7 +97,6 @@ class SnmpDriver(Driver):
     """Controls one outlet of a PDU."""
 
     model = Snmp
-    is_relay: ClassVar[bool] = True
 
     def __init__(self, settings: Snmp, context: DriverContext) -> None:
         super().__init__(settings, context)
@@ -101,12 +104,12 @@ class SnmpDriver(Driver):
         self._outlet = _PROFILES[settings.profile]
         self._client = _SnmpClient(settings, context)
 
-    def read(self) -> PowerState:
+    def read(self) -> DeviceState:
         """Return the outlet's state."""
-        result = self._request(self._outlet.state, None)
+        result = self._request(self._outlet.state)
         if result is None:
             raise SettingError(f"the unit has no outlet {self._settings.outlet}: check outlet and profile")
-        return self._outlet.states.get(result, PowerState.UNKNOWN)
+        return self._outlet.states.get(result, DeviceState.UNKNOWN)
 
     def power_on(self) -> None:
         """Turn the outlet on immediately."""
@@ -118,13 +121,14 @@ class SnmpDriver(Driver):
 
     def watts(self) -> float | None:
         """Return the outlet's power draw."""
-        return self._request(self._outlet.watts, None)
+        return self._request(self._outlet.watts)
 
     def close(self) -> None:
         """Close the SNMP client."""
         self._client.close()
 
-    def _request(self, oid: str, value: int | None) -> int | None:
+    def _request(self, oid: str, value: int | None = None) -> int | None:
+        """Read an OID of the outlet, or write `value` to it. Return its value, or None if the PDU has no such OID."""
         try:
             error, result = self._client.request(oid.format(self._settings.outlet), value)
         except ConnectError as failure:
@@ -133,7 +137,7 @@ class SnmpDriver(Driver):
             raise UnconfirmedError(f"no answer to the command: {failure}") from failure
         if error in _PERMISSION_ERRORS:
             raise CredentialsError("the unit lets this login only read: give it the right to write")
-        if error == 2:  # noSuchName, the SNMP v1 error for an unknown OID.
+        if error == _NO_SUCH_NAME:
             return None
         if error:
             raise CommandRejectedError(f"the unit refuses (SNMP error {error})")
@@ -144,7 +148,8 @@ class _SnmpClient:
     """A blocking pysnmp client. It uses v2c if the Secret has a community, and otherwise v3 with SHA-1 and AES-128."""
 
     def __init__(self, settings: Snmp, context: DriverContext) -> None:
-        self._host, self._port = settings.address, settings.port
+        self._host = settings.address
+        self._port = settings.port
         community = context.optional_secret(settings.secret_name, "community")
         if community is not None:
             self._login = hlapi.CommunityData("pdu", community)
@@ -178,15 +183,19 @@ class _SnmpClient:
             # A PDU does not respond to a wrong community, so that looks the same as a network problem.
             hint = ", and the community in the Secret" if isinstance(self._login, hlapi.CommunityData) else ""
             raise ConnectError(f"nothing answers SNMP at {address} ({failure}): check address and network{hint}")
-        result = bindings[0][1] if bindings else None
-        return int(status), int(result) if isinstance(result, Integer) else None
+        result = bindings[0][1] if bindings else None  # Each binding is a pair of OID and value.
+        number = int(result) if isinstance(result, Integer) else None
+        return int(status), number
 
     async def _send(self, oid: str, value: int | None) -> Any:
         loop = asyncio.get_running_loop()
         family, _, _, _, address = (await loop.getaddrinfo(self._host, self._port, type=socket.SOCK_DGRAM))[0]
         transport = hlapi.Udp6TransportTarget if family == socket.AF_INET6 else hlapi.UdpTransportTarget
         target = await transport.create(address[:2], timeout=_RESPONSE_TIMEOUT, retries=_MAX_ATTEMPTS - 1)
-        binding = hlapi.ObjectType(hlapi.ObjectIdentity(oid), *(() if value is None else (hlapi.Integer(value),)))
+        if value is None:
+            binding = hlapi.ObjectType(hlapi.ObjectIdentity(oid))
+        else:
+            binding = hlapi.ObjectType(hlapi.ObjectIdentity(oid), hlapi.Integer(value))
         command = hlapi.get_cmd if value is None else hlapi.set_cmd
         return await command(self._engine, self._login, target, hlapi.ContextData(), binding, lookupMib=False)
 

@@ -20,19 +20,21 @@ from homelab_autoscaler.power.driver import (
     CommandRejectedError,
     ConnectError,
     CredentialsError,
+    DeviceState,
     Driver,
     DriverContext,
-    PowerState,
     SettingError,
 )
 
-_POWER_OFF: Final = (
+_POWER_OFF_COMMAND: Final = (
     "sh -c 'if command -v systemctl >/dev/null; then set -- systemctl poweroff; else set -- poweroff; fi; "
     '[ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"\''
 )
+"""The default command: `systemctl poweroff`, or `poweroff` without systemd. It uses sudo unless the user is root."""
 _CONNECT_TIMEOUT: Final = 5.0
 _LOGIN_TIMEOUT: Final = 15.0
 _COMMAND_TIMEOUT: Final = 60.0
+_HOST_KEY_TIMEOUT: Final = 15.0
 _NOT_RUN_CODES: Final = frozenset({126, 127})
 """Exit codes with which a shell reports that it could not run the command."""
 _NO_RESPONSE_ERRNOS: Final = frozenset({errno.EHOSTUNREACH, errno.ETIMEDOUT, errno.EHOSTDOWN})
@@ -69,19 +71,19 @@ class SshDriver(Driver):
         self._connection: asyncssh.SSHClientConnection | None = None
         self._command_sent = False
 
-    def read(self) -> PowerState:
+    def read(self) -> DeviceState:
         """Check the login before the command is sent. Afterwards, check only whether the port responds."""
         if self._settings.other_host:
             if not self._command_sent:
                 self._log_in()
-            return PowerState.UNKNOWN
+            return DeviceState.UNKNOWN
         try:
             if self._command_sent:
                 return self._probe_port()
             self._log_in()
         except _NoResponseError:
-            return PowerState.NO_RESPONSE
-        return PowerState.ON
+            return DeviceState.NO_RESPONSE
+        return DeviceState.ON
 
     def power_on(self) -> None:
         """Run the command on the other host that controls the machine."""
@@ -91,7 +93,7 @@ class SshDriver(Driver):
 
     def power_off(self) -> None:
         """Run the configured command, or `poweroff` by default."""
-        self._run(self._settings.command or _POWER_OFF)
+        self._run(self._settings.command or _POWER_OFF_COMMAND)
 
     def explain_unknown_state(self) -> str:
         """Explain that the command's exit status is the only evidence."""
@@ -116,7 +118,7 @@ class SshDriver(Driver):
                 self._settings.port,
                 username=self._settings.user,
                 client_keys=[self._key],
-                known_hosts=([self._host_key], [], []),
+                known_hosts=([self._host_key], [], []),  # Trusted keys, trusted CAs and revoked keys.
                 config=None,
                 agent_path=None,
                 preferred_auth="publickey",
@@ -148,21 +150,21 @@ class SshDriver(Driver):
     def _excerpt(self, text: str) -> str:
         return self.context.redactor.excerpt(text, _MAX_EXCERPT_LENGTH)
 
-    def _probe_port(self) -> PowerState:
+    def _probe_port(self) -> DeviceState:
         """Check that the port accepts connections. A system that is shutting down would reject a login."""
         try:
             socket.create_connection((self._settings.host, self._settings.port), _CONNECT_TIMEOUT).close()
         except OSError as error:
             raise self._connection_error(error) from error
-        return PowerState.ON
+        return DeviceState.ON
 
     def _run(self, command: str) -> None:
         connection = self._log_in()
         self._command_sent = True
         try:
             # A command on another host may wait for the machine, so only the Job's timeout limits it.
-            limit = None if self._settings.other_host else _COMMAND_TIMEOUT
-            result = self._loop.run(_execute(connection, command, limit))
+            max_seconds = None if self._settings.other_host else _COMMAND_TIMEOUT
+            result = self._loop.run(_execute(connection, command, max_seconds))
         except asyncssh.ChannelOpenError as error:
             self._command_sent = False
             raise CommandRejectedError(
@@ -172,13 +174,20 @@ class SshDriver(Driver):
             if self._settings.other_host:
                 raise CommandFailedError(f"{self._address} did not say how the command ended") from error
             return  # A system that shuts down may close the connection before it sends the exit status.
+        self._check_exit_status(result)
+
+    def _check_exit_status(self, result: asyncssh.SSHCompletedProcess) -> None:
+        """Raise `CommandRejectedError` if the command had no effect, or `CommandFailedError` if it may have had one."""
         status = result.exit_status
-        if status == 0 or (status is None and not self._settings.other_host):
+        if status == 0:
             return
-        lines = str(result.stderr or "").strip().splitlines()
-        detail = f"the command on {self._address} ended with {status}" + (
-            f": {self._excerpt(lines[-1])}" if lines else ""
-        )
+        if status is None and not self._settings.other_host:
+            return  # The machine shut down before it sent the exit status.
+        detail = f"the command on {self._address} ended with {status}"
+        error_lines = str(result.stderr or "").strip().splitlines()
+        if error_lines:
+            detail += f": {self._excerpt(error_lines[-1])}"
+        # The default command has no effect if it fails. A custom command may have failed halfway.
         if status in _NOT_RUN_CODES or not self._settings.command:
             self._command_sent = False
             raise CommandRejectedError(f"{detail}: check the rights of {self._settings.user}")
@@ -190,7 +199,7 @@ class _NoResponseError(ConnectError):
 
 
 async def _execute(
-    connection: asyncssh.SSHClientConnection, command: str, limit: float | None
+    connection: asyncssh.SSHClientConnection, command: str, max_seconds: float | None
 ) -> asyncssh.SSHCompletedProcess:
     try:
         async with asyncio.timeout(_COMMAND_TIMEOUT):  # asyncssh's own timeout starts only once the command is running.
@@ -199,4 +208,22 @@ async def _execute(
         raise CommandFailedError(
             "the host let us log in, and did not say whether it took the command: look at it"
         ) from error
-    return await process.wait(check=False, timeout=limit)
+    return await process.wait(check=False, timeout=max_seconds)
+
+
+def fetch_host_key(host: str, port: int) -> str:
+    """Return the server's key type and public key on one line, for the slot's `hostKey` field.
+
+    Raises:
+        OSError: The server did not respond.
+        asyncssh.Error: The key exchange failed.
+    """
+    return asyncio.run(_fetch_key(host, port)).export_public_key().decode().strip()
+
+
+async def _fetch_key(host: str, port: int) -> asyncssh.SSHKey:
+    async with asyncio.timeout(_HOST_KEY_TIMEOUT):
+        key = await asyncssh.get_server_host_key(host, port, config=None)
+    if key is None:
+        raise ConnectionError("it shows no key")
+    return key

@@ -21,15 +21,14 @@ from homelab_autoscaler.power.driver import (
     CommandRejectedError,
     ConnectError,
     CredentialsError,
+    DeviceState,
     Driver,
     DriverContext,
     PowerError,
-    PowerState,
     SettingError,
     UnconfirmedError,
 )
-from homelab_autoscaler.power.tls import context_for_ca
-from homelab_autoscaler.power.tls_tunnel import ConnectionLostError, unary_call
+from homelab_autoscaler.power.tls import ConnectionLostError, context_for_ca, unary_call
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -39,6 +38,7 @@ if TYPE_CHECKING:
 _PORT: Final = 50000
 _CONNECT_TIMEOUT: Final = 10.0
 _CALL_TIMEOUT: Final = 10.0
+_MAX_EXCERPT_LENGTH: Final = 200
 _SERVICE: Final = "/machine.MachineService"
 _PERMISSION_CODES: Final = frozenset({grpc.StatusCode.PERMISSION_DENIED, grpc.StatusCode.UNAUTHENTICATED})
 _NO_RESPONSE_CODES: Final = frozenset({grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED})
@@ -55,15 +55,15 @@ class TalosDriver(Driver):
         self._settings = settings
         self._tls = _mutual_tls_context(settings.secret_name, context)
 
-    def read(self) -> PowerState:
+    def read(self) -> DeviceState:
         """Return whether the Machine API responds. A machine that only accepts connections is not reported as off."""
         if not self._settings.endpoints and not self._host_responds():
-            return PowerState.NO_RESPONSE
+            return DeviceState.NO_RESPONSE
         try:
             self._call_any_endpoint("Version", Empty())
         except _NoResponseError:
-            return PowerState.NO_RESPONSE
-        return PowerState.ON
+            return DeviceState.NO_RESPONSE
+        return DeviceState.ON
 
     def power_off(self) -> None:
         """Shut down the machine. `force` skips Talos's own drain, because the operator has already drained it."""
@@ -78,7 +78,7 @@ class TalosDriver(Driver):
         return True
 
     def _call_any_endpoint(self, method: str, request: Message, *, command: bool = False) -> None:
-        """Call a method through the first endpoint that responds."""
+        """Call a method through the first endpoint that responds. `command` is True if it changes the power state."""
         endpoints = self._settings.endpoints or [self._settings.node]
         for number, endpoint in enumerate(endpoints, start=1):
             try:
@@ -125,14 +125,17 @@ class TalosDriver(Driver):
 
     def _translate_error(self, error: grpc.RpcError, *, command: bool) -> PowerError:
         status = error.code()
-        detail = self.context.redactor.excerpt(f"{status.name.lower().replace('_', ' ')}: {error.details()}", 200)
+        status_text = status.name.lower().replace("_", " ")
+        detail = self.context.redactor.excerpt(f"{status_text}: {error.details()}", _MAX_EXCERPT_LENGTH)
         if status in _PERMISSION_CODES:
             return CredentialsError(f"Talos refuses ({detail}): the certificate needs the role os:operator")
         if status is grpc.StatusCode.UNAVAILABLE and self._settings.endpoints:
-            error_class = (
-                UnconfirmedError if command else ConnectError if "connection refused" in detail else _NoResponseError
-            )
-            return error_class(f"{self._settings.node} does not answer its endpoint ({detail})")
+            message = f"{self._settings.node} does not answer its endpoint ({detail})"
+            if command:
+                return UnconfirmedError(message)
+            if "connection refused" in detail:
+                return ConnectError(message)  # The machine's kernel responded, so the machine is not off.
+            return _NoResponseError(message)
         return CommandRejectedError(f"Talos refuses ({detail})")
 
 

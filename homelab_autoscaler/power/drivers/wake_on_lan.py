@@ -18,7 +18,7 @@ from ipaddress import IPv4Interface, ip_address
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api.drivers import WakeOnLan
-from homelab_autoscaler.power.driver import ConnectError, Driver, DriverContext, PowerState, SettingError
+from homelab_autoscaler.power.driver import ConnectError, DeviceState, Driver, DriverContext, SettingError
 from homelab_autoscaler.power.network import external_interfaces, list_interfaces, lookup_mac
 
 if TYPE_CHECKING:
@@ -36,6 +36,7 @@ _POINT_TO_POINT_PREFIX: Final = 31
 _IP_PKTINFO: Final = 8
 """IP_PKTINFO selects the outgoing interface. Unlike binding the socket to an interface, it needs no privileges."""
 _PASSWORD: Final = re.compile(r"([0-9A-Fa-f]{2}[:-]){5}[0-9A-Fa-f]{2}")
+"""A SecureOn password has the format of a MAC address."""
 
 
 class WakeTarget(WakeOnLan):
@@ -48,7 +49,7 @@ class WakeTarget(WakeOnLan):
 class WakeRoute(NamedTuple):
     """A destination address and the index of the outgoing interface. Index 0 uses the host's routing table."""
 
-    link: int
+    interface_index: int
     address: str
 
 
@@ -62,11 +63,11 @@ class WakeOnLanDriver(Driver):
         self._settings = settings
         self._packet = magic_packet(settings.mac, self._password(settings.secure_on_secret_name))
 
-    def read(self) -> PowerState:
+    def read(self) -> DeviceState:
         """Return UNKNOWN, because Wake-on-LAN cannot report the power state."""
-        return PowerState.UNKNOWN
+        return DeviceState.UNKNOWN
 
-    def describe_state(self, state: PowerState) -> str:
+    def describe_state(self, state: DeviceState) -> str:
         """Report the MAC address behind the machine's last IP address, which works only while it is on."""
         del state
         address = self._settings.last_address
@@ -85,10 +86,12 @@ class WakeOnLanDriver(Driver):
             ) from error
         routes = routes_to(self._settings, interfaces)
         for number in range(PACKET_COUNT):
-            if number:
+            is_first = number == 0
+            if not is_first:
                 self.context.clock.wait(_PACKET_INTERVAL)
-            errors = [code for route in routes if (code := self._send(route)) is not None]
-            if len(errors) == len(routes) and not number:
+            results = [self._send(route) for route in routes]
+            errors = [code for code in results if code is not None]
+            if is_first and len(errors) == len(routes):
                 raise ConnectError(
                     f"no wake packet left this node ({os.strerror(errors[0])}): check its network, or set broadcast "
                     "or interface"
@@ -96,7 +99,10 @@ class WakeOnLanDriver(Driver):
 
     def _send(self, route: WakeRoute) -> int | None:
         """Send one packet. Return None on success, or the errno."""
-        ancillary_data = [(socket.IPPROTO_IP, _IP_PKTINFO, struct.pack("=i8x", route.link))] if route.link else []
+        ancillary_data = []
+        if route.interface_index:
+            packet_info = struct.pack("=i8x", route.interface_index)  # in_pktinfo with its two addresses left empty
+            ancillary_data.append((socket.IPPROTO_IP, _IP_PKTINFO, packet_info))
         try:
             with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
                 sender.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
@@ -123,8 +129,8 @@ def magic_packet(mac: str, password: str = "") -> bytes:
         mac: Six pairs of hexadecimal digits, separated by colons or hyphens.
         password: The SecureOn password in the same format, or "".
     """
-    mac_bytes, secret = (bytes.fromhex(text.replace(":", "").replace("-", "")) for text in (mac, password))
-    return b"\xff" * 6 + mac_bytes * 16 + secret
+    mac_bytes, password_bytes = (bytes.fromhex(text.replace(":", "").replace("-", "")) for text in (mac, password))
+    return b"\xff" * 6 + mac_bytes * 16 + password_bytes
 
 
 def routes_to(settings: WakeTarget, interfaces: Sequence[NetworkInterface]) -> list[WakeRoute]:
@@ -140,11 +146,10 @@ def routes_to(settings: WakeTarget, interfaces: Sequence[NetworkInterface]) -> l
     if settings.interface:
         chosen = [_find_interface(settings.interface, interfaces)]
     elif settings.broadcast not in {None, _LIMITED_BROADCAST}:
-        return [WakeRoute(0, str(settings.broadcast))]
+        return [WakeRoute(interface_index=0, address=str(settings.broadcast))]
     else:
-        chosen = [
-            link for link in interfaces if link.up and _addresses_in_subnet(link, settings.last_address)
-        ] or external_interfaces(interfaces)
+        in_subnet = [link for link in interfaces if link.up and _addresses_in_subnet(link, settings.last_address)]
+        chosen = in_subnet or external_interfaces(interfaces)
         if not chosen:
             raise SettingError("no interface of this node leads to a network: set interface to one of its interfaces")
     if settings.broadcast:
@@ -180,7 +185,8 @@ def _broadcast_addresses(link: NetworkInterface, address: str) -> list[str]:
     An interface without an IPv4 subnet that supports broadcasts uses 255.255.255.255.
     """
     in_subnet = [own for own in _addresses_in_subnet(link, address) if isinstance(own, IPv4Interface)]
-    own = in_subnet or [entry for entry in link.addresses if isinstance(entry, IPv4Interface)]
-    return sorted(
-        {str(entry.network.broadcast_address) for entry in own if entry.network.prefixlen < _POINT_TO_POINT_PREFIX}
-    ) or [_LIMITED_BROADCAST]
+    candidates = in_subnet or [own for own in link.addresses if isinstance(own, IPv4Interface)]
+    networks = [own.network for own in candidates if own.network.prefixlen < _POINT_TO_POINT_PREFIX]
+    if not networks:
+        return [_LIMITED_BROADCAST]
+    return sorted({str(network.broadcast_address) for network in networks})

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import itertools
 import threading
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from homelab_api import names
@@ -16,8 +17,9 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.provider.state.store import ObjectKey, OverlayStore, key_of
+from homelab_autoscaler.provider.state.store import ObjectKey, OverlayStore, WatchPosition, key_of
 from homelab_autoscaler.runtime.cache import is_older
+from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
 from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.reclaim_request import pending_reclaim_request, read_reclaim_request
 
@@ -25,9 +27,16 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.provider.state.store import StoreChange, WatchPosition
+    from homelab_autoscaler.provider.state.store import StoreChange
+    from homelab_autoscaler.runtime.cache import Cache, Informer
+    from homelab_autoscaler.runtime.cache.event import Event
+    from homelab_autoscaler.runtime.clock import Clock
+    from homelab_autoscaler.runtime.stop import StopSignal
 
 T = TypeVar("T", bound=KubeObject)
+
+
+# Index functions. Each returns the values under which an object can be looked up.
 
 
 def _slot_group(slot: Node) -> list[ObjectKey]:
@@ -51,8 +60,8 @@ def _job_slot(job: Job) -> list[ObjectKey]:
     return [ObjectKey(job.namespace, slot)] if slot else []
 
 
-def _schedule_slot(machine: ScheduledMachine) -> list[ObjectKey]:
-    return [ObjectKey(machine.namespace, machine.spec.slot_ref.name)] if machine.spec.slot_ref else []
+def _schedule_slot(schedule: ScheduledMachine) -> list[ObjectKey]:
+    return [ObjectKey(schedule.namespace, schedule.spec.slot_ref.name)] if schedule.spec.slot_ref else []
 
 
 def _provider_id(node: CoreNode) -> list[str]:
@@ -111,11 +120,10 @@ class PoolIndex:
             store = self._stores[type(obj)]
             # The affected groups are found through the slot or node itself, so look them up before removing it.
             groups = self._affected_groups(obj)
-            changes = (
-                store.apply_delete_event(obj)
-                if from_watch
-                else [*store.prune_overlay(), store.apply_delete_response(obj)]
-            )
+            if from_watch:
+                changes = store.apply_delete_event(obj)
+            else:
+                changes = [*store.prune_overlay(), store.apply_delete_response(obj)]
             if any(change.before is not change.after for change in changes):
                 self._bump_revisions(groups)
             self._apply_changes(changes)
@@ -135,7 +143,7 @@ class PoolIndex:
                 self.put(item, from_watch=False)
 
     def prune_overlay(self) -> None:
-        """Drop the results of reads and writes that the watches have caught up with."""
+        """Drop the results of reads and writes (the overlay, see `store`) that the watches have caught up with."""
         with self.lock:
             for store in self._stores.values():
                 self._apply_changes(store.prune_overlay())
@@ -157,12 +165,9 @@ class PoolIndex:
             indexed: T | None = self._stores[kind].objects.get(
                 ObjectKey(metadata.get("namespace") or "", metadata["name"])
             )
-        if indexed is None or (indexed.uid, indexed.metadata.resource_version) != (
-            metadata.get("uid"),
-            metadata.get("resourceVersion"),
-        ):
+        if indexed is None or indexed.uid != metadata.get("uid"):
             return None
-        return indexed
+        return indexed if indexed.metadata.resource_version == metadata.get("resourceVersion") else None
 
     def slots_of(self, group: ObjectKey) -> list[Node]:
         """Return the slots that have the group's label, sorted by name."""
@@ -177,11 +182,10 @@ class PoolIndex:
         if any(True for _ in self.reclaims.by_index("slot", slot)):
             return True
         found = self.slots.objects.get(slot)
-        node = self.node(found.spec.kubernetes_node_name) if found else None
-        return (
-            found is not None
-            and pending_reclaim_request(node, found, self.schedules.by_index("slot", slot)) is not None
-        )
+        if found is None:
+            return False
+        node = self.node(found.spec.kubernetes_node_name)
+        return pending_reclaim_request(node, found, self.schedules.by_index("slot", slot)) is not None
 
     def schedules_of(self, slot: ObjectKey) -> list[ScheduledMachine]:
         """Return the ScheduledMachines that refer to the slot."""
@@ -195,11 +199,18 @@ class PoolIndex:
         """Return the Kubernetes Node with this name, or None."""
         return self.nodes.objects.get(ObjectKey("", name)) if name else None
 
+    def slot_of_claim(self, claim: NodeClaim) -> Node | None:
+        """Return the claim's slot, or None if it does not exist."""
+        return self.slots.objects.get(ObjectKey(claim.namespace, claim.slot_name))
+
+    def node_name_of_claim(self, claim: NodeClaim) -> str:
+        """Return the node name in the claim's status, or else the one in its slot's spec, or else an empty string."""
+        slot = self.slot_of_claim(claim)
+        return claim.status.node_name or (slot.spec.kubernetes_node_name if slot else "")
+
     def slots_of_node(self, node_name: str) -> list[Node]:
         """Return the slots of a node: first those whose active claim recorded it, then those configured with it."""
-        recorded = (
-            self.slots.objects.get(ObjectKey(c.namespace, c.slot_name)) for c in self.claims.by_index("node", node_name)
-        )
+        recorded = (self.slot_of_claim(claim) for claim in self.claims.by_index("node", node_name))
         found = {key_of(slot): slot for slot in recorded if slot is not None}
         for slot in self.slots.by_index("node", node_name):
             found.setdefault(key_of(slot), slot)
@@ -207,9 +218,9 @@ class PoolIndex:
 
     def _apply_changes(self, changes: Iterable[StoreChange[Any]]) -> None:
         for before, after in changes:
-            if before is after or (
-                isinstance(before, CoreNode) and after is not None and _is_equivalent_node(before, after)
-            ):
+            if before is after:
+                continue
+            if isinstance(before, CoreNode) and isinstance(after, CoreNode) and _is_equivalent_node(before, after):
                 continue
             for obj in (before, after):
                 if obj is not None:
@@ -242,10 +253,53 @@ class PoolIndex:
         return {group for slot in slots if slot is not None for group in _slot_group(slot)}
 
 
-def _is_equivalent_node(before: KubeObject, after: KubeObject) -> bool:
+class IndexUpdater:
+    """Keeps a `PoolIndex` up to date from the informers of all kinds that the provider's responses depend on.
+
+    Args:
+        cache: The manager's cache. Its watches are shared with the controllers.
+        index: The index to update.
+        namespace: The pool's namespace, or None for all namespaces.
+    """
+
+    def __init__(self, cache: Cache, index: PoolIndex, namespace: str | None) -> None:
+        self._index = index
+        pool_kinds: tuple[type[KubeObject], ...] = (Group, Node, NodeClaim, NodeReclaim, Job)
+        informers = [cache.informer(kind, namespace=namespace) for kind in pool_kinds]
+        informers.append(cache.informer(CoreNode))
+        # With Cluster API enabled, this kind is already watched in more namespaces. Reuse that informer.
+        schedule_informer = cache.covering(ScheduledMachine, namespace or "")
+        informers.append(schedule_informer or cache.informer(ScheduledMachine, namespace=namespace))
+        self._registrations = []
+        for informer in informers:
+            index.set_watch_position_source(informer.kind, partial(_watch_position, informer))
+            # Run in the watch thread, so that the index is never behind the informer's resourceVersion.
+            self._registrations.append(informer.add_handler(self._handle_event, name="provider", direct=True))
+
+    def wait_for_sync(self, stop: StopSignal, timeout: float, clock: Clock) -> bool:
+        """Wait until all existing objects are indexed. Return False if stopped or after `timeout` seconds."""
+        deadline = clock.monotonic() + timeout
+        return all(handler.wait_for_sync(stop, deadline - clock.monotonic()) for handler in self._registrations)
+
+    def _handle_event(self, event: Event[T]) -> None:
+        match event:
+            case CreateEvent():
+                self._index.put(event.object)
+            case UpdateEvent():
+                if event.old.uid != event.new.uid:
+                    self._index.remove(event.old)
+                self._index.put(event.new)
+            case DeleteEvent():
+                self._index.remove(event.object)
+
+
+def _watch_position(informer: Informer[Any]) -> WatchPosition:
+    version, rewinds = informer.position
+    return WatchPosition(version, rewinds)
+
+
+def _is_equivalent_node(before: CoreNode, after: CoreNode) -> bool:
     """Return whether two versions of a node give the same view. Heartbeats must not invalidate views."""
-    assert isinstance(before, CoreNode)
-    assert isinstance(after, CoreNode)
     return (
         before.uid == after.uid
         and before.spec == after.spec

@@ -1,6 +1,7 @@
 """Queries on the pool: its groups, the group of a node, and the claim behind a node or instance ID.
 
-See docs/design/provider.md for the rules on provider IDs and NodeGroupForNode.
+An instance is one machine as Cluster Autoscaler sees it. Until its node registers, its ID is a placeholder that names
+the slot and the claim. See docs/design/provider.md for the rules on provider IDs and NodeGroupForNode.
 """
 
 from __future__ import annotations
@@ -158,7 +159,9 @@ class PoolState:
         with self.index.lock:
             self.index.prune_overlay()
             slot = self._slot_of_instance(ref) if ref.is_fake else self._slot_of_node(ref.name)
-            if slot is None or (not ref.is_fake and not self._is_managed_by_autoscaler(slot)):
+            if slot is None:
+                return None
+            if not ref.is_fake and not self._is_managed_by_autoscaler(slot):
                 return None
             group = self.index.groups.objects.get(ObjectKey(slot.namespace, slot.group))
             return self._view(group) if group is not None else None
@@ -178,9 +181,8 @@ class PoolState:
         An older node that is not Ready is left over from an earlier boot.
         """
         with self.index.lock:
-            slot = self.index.slots.objects.get(ObjectKey(claim.namespace, claim.slot_name))
-            name = claim.status.node_name or (slot.spec.kubernetes_node_name if slot else "")
-            return claim.phase is ClaimPhase.READY or has_own_node(claim, self.index.node(name))
+            node = self.index.node(self.index.node_name_of_claim(claim))
+            return claim.phase is ClaimPhase.READY or has_own_node(claim, node)
 
     # The methods below require the index lock.
 
@@ -211,8 +213,12 @@ class PoolState:
             self._slot_by_instance_id.popitem(last=False)
 
     def _slot_of_node(self, name: str) -> Node | None:
+        """Return the node's slot. If several slots name the node, prefer one that has a claim."""
         slots = self.index.slots_of_node(name)
-        return next((slot for slot in slots if self._owning_claim(slot) is not None), slots[0] if slots else None)
+        for slot in slots:
+            if self._owning_claim(slot) is not None:
+                return slot
+        return slots[0] if slots else None
 
     def _slot_of_instance(self, ref: NodeRef) -> Node | None:
         instance_id = ref.provider_id or ref.name
@@ -230,27 +236,31 @@ class PoolState:
     def _is_managed_by_autoscaler(self, slot: Node) -> bool:
         """Return whether the autoscaler should manage the slot's node."""
         node = self.index.node(slot.spec.kubernetes_node_name)
-        owner = self._owning_claim(slot)
-        if owner is not None and owner.active and not self.index.is_reclaimed(key_of(slot)):
+        claim = self._owning_claim(slot)
+        if claim is not None and claim.active and not self.index.is_reclaimed(key_of(slot)):
             return True
         if not is_being_deleted_by_autoscaler(node):
             return False
         group = self.index.groups.objects.get(ObjectKey(slot.namespace, slot.group))
+        # If the slot keeps its Node object, the node is never deleted. It leaves the group once the machine is off.
         return not (slot.keeps_node(group) and observed_power(node) is PowerState.OFF)
 
     def _resolve_instance(self, view: GroupView, ref: NodeRef) -> DeletionTarget:
         instance_id = ref.provider_id or ref.name
         placeholder = parse_claim_provider_id(instance_id)
         if placeholder is not None and self._serves_namespace(placeholder.namespace):
-            slot = self.index.slots.objects.get(ObjectKey(placeholder.namespace, placeholder.slot))
+            slot_key = ObjectKey(placeholder.namespace, placeholder.slot)
+            slot = self.index.slots.objects.get(slot_key)
             if slot is not None:
                 self._check_group(view, slot, ref)
-            claims = self.index.claims_of(ObjectKey(placeholder.namespace, placeholder.slot))
+            claims = self.index.claims_of(slot_key)
             claim = next((claim for claim in claims if claim.uid == placeholder.claim_uid), None)
-            if claim is not None and (warning := self._describe_id_mismatch(claim, instance_id)):
-                return DeletionTarget(None, "the claim's node has another provider ID", warning)
-            if claim is not None and (claim.active or is_unacknowledged_boot_failure(claim)):
-                return DeletionTarget(claim, "the ID is the claim's placeholder")
+            if claim is not None:
+                warning = self._describe_id_mismatch(claim, instance_id)
+                if warning:
+                    return DeletionTarget(None, "the claim's node has another provider ID", warning)
+                if claim.active or is_unacknowledged_boot_failure(claim):
+                    return DeletionTarget(claim, "the ID is the claim's placeholder")
             if ref.fake_reason == CREATE_ERROR or instance_id not in view.by_id:
                 return DeletionTarget(None, "the claim has finished")
         if instance_id in view.by_id:
@@ -267,14 +277,10 @@ class PoolState:
         This happens when the node has no provider ID or shares it with another node. The autoscaler then considers the
         instance unregistered and deletes it without a drain, although the machine may be running pods.
         """
-        slot = self.index.slots.objects.get(ObjectKey(claim.namespace, claim.slot_name))
-        node = self.index.node(claim.status.node_name or (slot.spec.kubernetes_node_name if slot else ""))
-        if (
-            not claim.active
-            or node is None
-            or not self.has_registered_node(claim)
-            or node.spec.provider_id == instance_id
-        ):
+        node = self.index.node(self.index.node_name_of_claim(claim))
+        if node is None or node.spec.provider_id == instance_id:
+            return ""
+        if not (claim.active and self.has_registered_node(claim)):
             return ""
         provider_id = node.spec.provider_id
         others = sorted(
@@ -282,8 +288,10 @@ class PoolState:
         )
         if others:
             detail = f'under the providerID "{provider_id}", which node {", ".join(others[:3])} has too'
+        elif provider_id:
+            detail = f'under the providerID "{provider_id}"'
         else:
-            detail = f'under the providerID "{provider_id}"' if provider_id else "without a providerID"
+            detail = "without a providerID"
         return (
             f"instance {instance_id} was to be removed as one that never registered, but slot {claim.slot_name}'s "
             f"node {node.name} is registered, {detail}: nothing was done"
@@ -294,19 +302,17 @@ class PoolState:
         if slot is None:
             raise CallError(ErrorCode.NOT_FOUND, f'group "{view.id}": {ref} is none of this pool')
         self._check_group(view, slot, ref)
-        owner = self._owning_claim(slot)
+        claim = self._owning_claim(slot)
         if self.index.is_reclaimed(key_of(slot)):
             return DeletionTarget(None, "the machine is reclaimed")
-        if owner is None or not owner.active:
+        if claim is None or not claim.active:
             return DeletionTarget(None, "the machine has no active claim")
         placeholder = parse_claim_provider_id(ref.provider_id)
-        if (
-            placeholder is not None
-            and placeholder.claim_uid != owner.uid
-            and not (owner.phase is ClaimPhase.READY or has_own_node(owner, self.index.node(ref.name)))
-        ):
+        has_id_of_other_claim = placeholder is not None and placeholder.claim_uid != claim.uid
+        has_booted = claim.phase is ClaimPhase.READY or has_own_node(claim, self.index.node(ref.name))
+        if has_id_of_other_claim and not has_booted:
             return DeletionTarget(None, "the node is left over from an earlier boot")
-        return DeletionTarget(owner, "the node belongs to the claim")
+        return DeletionTarget(claim, "the node belongs to the claim")
 
     def _serves_namespace(self, namespace: str) -> bool:
         return self.namespace is None or namespace == self.namespace

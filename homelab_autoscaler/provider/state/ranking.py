@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 from decimal import Decimal, InvalidOperation
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.slot.lock import read_lock
@@ -15,24 +15,32 @@ from homelab_autoscaler.slot.lock import read_lock
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Node
-    from homelab_autoscaler.claim.availability import AvailabilityInput
     from homelab_autoscaler.settings import Settings
 
 _NEVER: Final = datetime.min.replace(tzinfo=UTC)
 
 
-def slot_rank(facts: AvailabilityInput, now: datetime, settings: Settings) -> tuple[bool, Decimal, datetime, str]:
+class SlotRank(NamedTuple):
+    """The sort key of a free slot. The slot with the lowest key is claimed first."""
+
+    must_wait: bool
+    hourly_rate: Decimal
+    last_used: datetime
+    name: str
+
+
+def slot_rank(slot: Node, node: CoreNode | None, now: datetime, settings: Settings) -> SlotRank:
     """Return the sort key of a free slot: cheapest first, then least recently used.
 
     Slots that are locked or whose old Node object is being deleted come last. They can be claimed, but their startup
     has to wait and may miss its deadline.
     """
-    slot = facts.slot
     last_claim = slot.status.last_claim
     last_used = (last_claim.finished_at or last_claim.requested_at) if last_claim else None
-    must_wait = locked_until(slot, now, settings) is not None or (facts.node is not None and facts.node.deleting)
-    return (must_wait, hourly_rate(slot), last_used or _NEVER, slot.name)
+    must_wait = locked_until(slot, now, settings) is not None or (node is not None and node.deleting)
+    return SlotRank(must_wait, hourly_rate(slot), last_used or _NEVER, slot.name)
 
 
 def locked_until(slot: Node, now: datetime, settings: Settings) -> datetime | None:
@@ -44,7 +52,8 @@ def locked_until(slot: Node, now: datetime, settings: Settings) -> datetime | No
 
 def lock_expiry_times(slots: Sequence[Node], now: datetime, settings: Settings) -> list[datetime]:
     """Return the expiry times of the locks on these slots. The ranking changes at those times."""
-    return [until for slot in slots if (until := locked_until(slot, now, settings)) is not None]
+    times = (locked_until(slot, now, settings) for slot in slots)
+    return [until for until in times if until is not None]
 
 
 def hourly_rate(slot: Node) -> Decimal:

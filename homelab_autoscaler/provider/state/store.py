@@ -54,6 +54,11 @@ class StoreChange(NamedTuple, Generic[T]):
     after: T | None
 
 
+class _VersionedKey(NamedTuple):
+    version: int
+    key: ObjectKey
+
+
 @dataclass(frozen=True, slots=True)
 class _OverlayEntry(Generic[T]):
     """What the response to a read or write showed for one key.
@@ -86,7 +91,8 @@ class OverlayStore(Generic[T]):
         self.position_source = position_source
         self._watched: dict[ObjectKey, T] = {}
         self._overlay: dict[ObjectKey, _OverlayEntry[T]] = {}
-        self._overlay_heap: list[tuple[int, ObjectKey]] = []
+        self._overlay_heap: list[_VersionedKey] = []  # The overlay's keys, oldest resourceVersion first.
+        # The UIDs of the objects whose deletion the watch reported while it was at `_deleted_uids_position`.
         self._deleted_uids: set[str] = set()
         self._deleted_uids_position = ""
         self._rewinds = 0
@@ -99,11 +105,11 @@ class OverlayStore(Generic[T]):
         key = key_of(obj)
         self._watched[key] = obj
         entry = self._overlay.get(key)
-        # A relist delivers objects in any order, so this object may be newer than the watch position.
-        if entry is not None and (
-            not (entry.deleted or _is_newer(entry.obj, obj)) or self._has_watch_caught_up(key, entry, self._position())
-        ):
-            del self._overlay[key]
+        if entry is not None:
+            # A relist delivers objects in any order, so this object may be newer than the watch position.
+            event_replaces_entry = not entry.deleted and not _is_newer(entry.obj, obj)
+            if event_replaces_entry or self._has_watch_caught_up(key, entry, self._position()):
+                del self._overlay[key]
         return self._finish_event(obj, key)
 
     def apply_delete_event(self, obj: T) -> list[StoreChange[T]]:
@@ -135,8 +141,8 @@ class OverlayStore(Generic[T]):
             return [self._remove_from_overlay(key) for key in list(self._overlay)]
         position = self._position()
         changes: list[StoreChange[T]] = []
-        while self._overlay_heap and position.isdigit() and self._overlay_heap[0][0] <= int(position):
-            key = heapq.heappop(self._overlay_heap)[1]
+        while self._overlay_heap and position.isdigit() and self._overlay_heap[0].version <= int(position):
+            key = heapq.heappop(self._overlay_heap).key
             entry = self._overlay.get(key)
             if entry is not None and self._has_watch_caught_up(key, entry, position):
                 changes.append(self._remove_from_overlay(key))
@@ -145,20 +151,26 @@ class OverlayStore(Generic[T]):
     def apply_response(self, obj: T) -> StoreChange[T]:
         """Apply an object from the response to a read or write. A stale response is ignored."""
         key = key_of(obj)
-        visible = self.objects.get(key)
-        position = self._position()
-        if is_version_at_most(obj.metadata.resource_version, position) or (
-            obj.uid in self._deleted_uids and position == self._deleted_uids_position
-        ):
-            return StoreChange(visible, visible)
-        entry = self._overlay.get(key)
-        if entry is not None and ((entry.deleted and entry.obj.uid == obj.uid) or not _is_newer(obj, entry.obj)):
-            return StoreChange(visible, visible)
-        watched = self._watched.get(key)
-        if watched is not None and not _is_newer(obj, watched):
+        if self._is_stale_response(key, obj):
+            visible = self.objects.get(key)
             return StoreChange(visible, visible)
         self._add_to_overlay(key, _OverlayEntry(obj, deleted=False))
         return self._update_visible(key)
+
+    def _is_stale_response(self, key: ObjectKey, obj: T) -> bool:
+        """Return whether the store already has this version of the object, a later one, or its deletion."""
+        position = self._position()
+        if is_version_at_most(obj.metadata.resource_version, position):
+            return True
+        if obj.uid in self._deleted_uids and position == self._deleted_uids_position:
+            return True
+        entry = self._overlay.get(key)
+        if entry is not None:
+            is_deleted = entry.deleted and entry.obj.uid == obj.uid
+            if is_deleted or not _is_newer(obj, entry.obj):
+                return True
+        watched = self._watched.get(key)
+        return watched is not None and not _is_newer(obj, watched)
 
     def apply_delete_response(self, obj: T) -> StoreChange[T]:
         """Apply a response that showed the object with this UID to be deleted. `obj` is its last known state."""
@@ -204,7 +216,7 @@ class OverlayStore(Generic[T]):
         self._overlay[key] = entry
         version = entry.obj.metadata.resource_version
         if version.isdigit():
-            heapq.heappush(self._overlay_heap, (int(version), key))
+            heapq.heappush(self._overlay_heap, _VersionedKey(int(version), key))
 
     def _has_watch_caught_up(self, key: ObjectKey, entry: _OverlayEntry[T], version: str) -> bool:
         if not is_version_at_most(entry.obj.metadata.resource_version, version):
@@ -247,8 +259,8 @@ class OverlayStore(Generic[T]):
             return entry.obj
         if watched is None or watched.uid == entry.obj.uid:
             return None
-        older = is_version_at_most(watched.metadata.resource_version, entry.obj.metadata.resource_version)
-        return None if older else watched
+        # The watch has another object with this name. It exists only if it is newer than the deleted one.
+        return watched if _is_newer(watched, entry.obj) else None
 
     def _update_indexes(self, obj: T, key: ObjectKey, *, add: bool) -> None:
         for name, indexer in self._indexers.items():

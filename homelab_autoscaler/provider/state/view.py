@@ -7,14 +7,15 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import IntEnum
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
+from homelab_api import names
 from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.phase import find_owning_claim, observed_power
-from homelab_autoscaler.provider.state.ranking import available_again_at, lock_expiry_times, slot_rank
+from homelab_autoscaler.provider.state.ranking import SlotRank, available_again_at, lock_expiry_times, slot_rank
 from homelab_autoscaler.provider.state.store import ObjectKey, key_of
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 
@@ -29,8 +30,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.slot.freeze import ActiveFreeze
-
-from homelab_api import names
 
 BOOT_FAILURE_REASONS: Final = STARTUP_FAILURE_REASONS | {
     Reason.ATTEMPT_LIMIT_EXCEEDED,
@@ -48,23 +47,30 @@ class InstanceState(IntEnum):
     DELETING = 3
 
 
+class BootError(NamedTuple):
+    """Why a boot failed. `code` is the reason in the claim's status."""
+
+    code: str
+    message: str
+
+
 @dataclass(frozen=True, slots=True)
 class Instance:
     """One machine as the autoscaler sees it.
 
     Attributes:
-        id: The provider ID of its node, or the claim's placeholder ID.
+        id: The provider ID of its node. Until the node registers, a placeholder ID that is derived from the claim.
         state: RUNNING once the claim is ready, DELETING once the claim is being deleted.
         claim: The claim that this instance represents.
         slot: The claim's slot.
-        error: Error code and message if the boot failed.
+        error: Set if the boot failed.
     """
 
     id: str
     state: InstanceState
     claim: NodeClaim
     slot: Node
-    error: tuple[str, str] | None = None
+    error: BootError | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +84,7 @@ class GroupView:
         slots: The group's slots, sorted by name.
         owning_claims: The owning claim of each slot, by slot name.
         target: The number of requested machines. It never exceeds the number of slots.
-        instances: Active claims and unacknowledged failed boots.
+        instances: Active claims, and failed boots that the autoscaler has not acknowledged by deleting the instance.
         by_id: The instances by ID.
         free: The slots that can be claimed now, in order of preference.
         unavailable: By slot name, why each remaining unrequested slot cannot be claimed.
@@ -126,18 +132,21 @@ class GroupView:
         """
         if _freeze_message(self.freeze):
             return self.target
-        if self.freeze is not None:
-            return sum(i.claim.wants_machine and i.claim.phase is ClaimPhase.READY for i in self.instances)
+        if self.freeze is not None:  # A dry run.
+            claims = (instance.claim for instance in self.instances)
+            return sum(claim.wants_machine and claim.phase is ClaimPhase.READY for claim in claims)
         return max(0, min(self.group.spec.min_size, self.max_size))
 
     def describe(self) -> str:
         """Return a one-line summary for the autoscaler's debug output."""
-        return (
-            f"{len(self.slots)} slots, {self.target} wanted, {len(self.free)} free"
-            + (f"; not free: {self.describe_unavailable()}" if self.unavailable else "")
-            + ("; being deleted" if self.group.deleting else "")
-            + (f"; {self.freeze.message}" if self.freeze is not None else "")
-        )
+        parts = [f"{len(self.slots)} slots, {self.target} wanted, {len(self.free)} free"]
+        if self.unavailable:
+            parts.append(f"not free: {self.describe_unavailable()}")
+        if self.group.deleting:
+            parts.append("being deleted")
+        if self.freeze is not None:
+            parts.append(self.freeze.message)
+        return "; ".join(parts)
 
     def describe_unavailable(self, limit: int = 5) -> str:
         """Return the reasons why slots cannot be claimed, for the first `limit` slots."""
@@ -157,32 +166,56 @@ def build_view(
     dry_run: bool = False,
 ) -> GroupView:
     """Build the view of one group, in time proportional to its own slots. The caller must hold the index lock."""
-    current_freeze = find_active_freeze(group, now, dry_run=dry_run)
+    freeze = find_active_freeze(group, now, dry_run=dry_run)
     slots = index.slots_of(key_of(group))
     owning_claims: dict[str, NodeClaim] = {}
     unavailable: dict[str, str] = {}
-    free: list[AvailabilityInput] = []
-    change_times = [current_freeze.until] if current_freeze is not None and current_freeze.until is not None else []
+    ranks: dict[str, SlotRank] = {}
+    free: list[Node] = []
+    # The times at which the view changes without a watch event.
+    change_times: list[datetime | None] = [None if freeze is None else freeze.until]
     active: list[tuple[Node, NodeClaim]] = []
     failed: list[tuple[Node, NodeClaim]] = []
     for slot in slots:
         claims = index.claims_of(key_of(slot))
-        owner = find_owning_claim(claims)
-        if owner is not None:
-            owning_claims[slot.name] = owner
+        owning_claim = find_owning_claim(claims)
+        if owning_claim is not None:
+            owning_claims[slot.name] = owning_claim
         active.extend((slot, claim) for claim in claims if claim.active)
         failed.extend((slot, claim) for claim in claims if is_unacknowledged_boot_failure(claim))
-        facts = availability_input(index, slot, claims)
+        availability = availability_input(index, slot, claims)
         schedules = index.schedules_of(key_of(slot))
-        reason = _unavailable_reason(facts, schedules, now, settings, windows) or _freeze_message(current_freeze)
-        change_times.extend(at for at in (windows.next_change_at(schedules, now),) if at is not None)
+        reason = _unavailable_reason(availability, schedules, now, settings, windows) or _freeze_message(freeze)
+        change_times.append(windows.next_change_at(schedules, now))
         if reason is None:
-            free.append(facts)
+            free.append(slot)
+            ranks[slot.name] = slot_rank(slot, availability.node, now, settings)
         elif not any(claim.wants_machine for claim in claims):
             unavailable[slot.name] = reason
-            available_at = available_again_at(slot, now, settings)
-            if available_at is not None:
-                change_times.append(available_at)
+            change_times.append(available_again_at(slot, now, settings))
+    change_times.extend(lock_expiry_times(free, now, settings))
+    instances = _instances_by_id(index, active, failed)
+    return GroupView(
+        group=group,
+        id=group_id,
+        revision=index.revision(key_of(group)),
+        slots=slots,
+        owning_claims=owning_claims,
+        # Count slots, not claims. If a slot has two claims, the claim controller is about to end one of them.
+        target=len({claim.slot_name for _, claim in active if claim.wants_machine}),
+        instances=list(instances.values()),
+        by_id=instances,
+        free=sorted(free, key=lambda slot: ranks[slot.name]),
+        unavailable=unavailable,
+        valid_until=min((at for at in change_times if at is not None), default=None),
+        freeze=freeze,
+    )
+
+
+def _instances_by_id(
+    index: PoolIndex, active: Sequence[tuple[Node, NodeClaim]], failed: Sequence[tuple[Node, NodeClaim]]
+) -> dict[str, Instance]:
+    """Return one instance for each active claim and for each failed boot."""
     instances: dict[str, Instance] = {}
     for slot, claim in active:
         instance_id = _instance_id(index, slot, claim)
@@ -192,44 +225,28 @@ def build_view(
     for slot, claim in failed:
         instance_id = claim_provider_id(claim)
         if instance_id not in instances:
-            error = (str(claim.status.reason), _failure_text(slot, claim))
+            error = BootError(code=str(claim.status.reason), message=_failure_text(slot, claim))
             instances[instance_id] = Instance(instance_id, InstanceState.CREATING, claim, slot, error)
-    return GroupView(
-        group=group,
-        id=group_id,
-        revision=index.revision(key_of(group)),
-        slots=slots,
-        owning_claims=owning_claims,
-        # Count slots, not claims. If a slot has two claims, one of them is about to be superseded.
-        target=len({claim.slot_name for _, claim in active if claim.wants_machine}),
-        instances=list(instances.values()),
-        by_id=instances,
-        free=[facts.slot for facts in sorted(free, key=lambda facts: slot_rank(facts, now, settings))],
-        unavailable=unavailable,
-        valid_until=min(
-            [*change_times, *lock_expiry_times([facts.slot for facts in free], now, settings)], default=None
-        ),
-        freeze=current_freeze,
-    )
+    return instances
 
 
 def _unavailable_reason(
-    facts: AvailabilityInput,
+    availability: AvailabilityInput,
     schedules: Sequence[ScheduledMachine],
     now: datetime,
     settings: Settings,
     windows: SlotSchedules,
 ) -> str | None:
     """Return the first reason why the slot cannot be claimed, or None if it is free."""
-    for obstacle in find_obstacles(facts, now, settings):
+    for obstacle in find_obstacles(availability, now, settings):
         return obstacle.message
     closed = windows.closed_reason(schedules, now)
     return closed.message if closed is not None else None
 
 
-def _freeze_message(current_freeze: ActiveFreeze | None) -> str | None:
+def _freeze_message(freeze: ActiveFreeze | None) -> str | None:
     """Return the freeze message, or None if the group is not frozen. A dry run still accepts claims."""
-    return None if current_freeze is None or current_freeze.cause is FreezeCause.DRY_RUN else current_freeze.message
+    return None if freeze is None or freeze.cause is FreezeCause.DRY_RUN else freeze.message
 
 
 def availability_input(index: PoolIndex, slot: Node, claims: Sequence[NodeClaim]) -> AvailabilityInput:
@@ -290,8 +307,9 @@ def is_registered_since_claim(claim: NodeClaim, node: CoreNode | None) -> bool:
     """Return whether the node is at least as new as the claim. Return True if either has no creation time."""
     if node is None:
         return False
-    since, created = claim.metadata.creation_timestamp, node.metadata.creation_timestamp
-    return since is None or created is None or created >= since
+    claim_created = claim.metadata.creation_timestamp
+    node_created = node.metadata.creation_timestamp
+    return claim_created is None or node_created is None or node_created >= claim_created
 
 
 def _failure_text(slot: Node, claim: NodeClaim) -> str:

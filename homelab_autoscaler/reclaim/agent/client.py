@@ -105,9 +105,10 @@ def _load_kubeconfig(path: Path, context_name: str | None) -> ServerConfig:
     if url.scheme not in {"http", "https"} or not url.hostname:
         raise ServerConfigError(f"{path} names no server: {cluster.get('server')}")
     secure = url.scheme == "https"
+    default_port = http.client.HTTPS_PORT if secure else http.client.HTTP_PORT
     return ServerConfig(
         host=url.hostname,
-        port=url.port or (443 if secure else 80),
+        port=url.port or default_port,
         prefix=url.path.rstrip("/"),
         tls=_kubeconfig_tls(cluster, user, path.parent) if secure else None,
         token=_token_source(user, path.parent),
@@ -115,12 +116,13 @@ def _load_kubeconfig(path: Path, context_name: str | None) -> ServerConfig:
     )
 
 
-def _find_entry(content: dict[str, Any], kind: str, name: str | None, path: Path) -> dict[str, Any]:
-    for entry in content.get(f"{kind}s") or []:
+def _find_entry(content: dict[str, Any], section: str, name: str | None, path: Path) -> dict[str, Any]:
+    """Return the settings of a named "context", "cluster" or "user" in the kubeconfig at `path`."""
+    for entry in content.get(f"{section}s") or []:
         if entry.get("name") == name:
-            settings: dict[str, Any] = entry.get(kind) or {}
+            settings: dict[str, Any] = entry.get(section) or {}
             return settings
-    raise ServerConfigError(f"{path} has no {kind} {name}")
+    raise ServerConfigError(f"{path} has no {section} {name}")
 
 
 def _token_source(user: dict[str, Any], folder: Path) -> Callable[[], str | None]:
@@ -196,7 +198,7 @@ class AgentClient:
         Raises:
             AgentApiError: The request failed.
         """
-        return self._request("GET", path, None, None)
+        return self._request("GET", path, body=None, content_type=None)
 
     def patch(self, path: str, body: dict[str, Any]) -> dict[str, Any]:
         """Apply a merge patch. The patch must be idempotent, because it is resent if the connection breaks.
@@ -230,9 +232,9 @@ class AgentClient:
             if self._watch_stopped:
                 return
             target = f"{path}?watch=true&allowWatchBookmarks=true&timeoutSeconds={_WATCH_TIMEOUT}&{query}"
-            response = self._send(connection, "GET", target, None, None)
+            response = self._send(connection, "GET", target, body=None, content_type=None)
             if response.status != http.client.OK:
-                _parse_response(response)
+                _parse_response(response)  # Raises AgentApiError for an error status.
             for line in response:
                 yield json.loads(line)
         except (OSError, http.client.HTTPException, ValueError) as error:
@@ -283,16 +285,16 @@ class AgentClient:
 
     def _connect(self, timeout: float) -> http.client.HTTPConnection:
         server = self._server
-        connection = (
-            http.client.HTTPSConnection(server.host, server.port, timeout=timeout, context=server.tls)
-            if server.tls
-            else http.client.HTTPConnection(server.host, server.port, timeout=timeout)
-        )
+        connection: http.client.HTTPConnection
+        if server.tls:
+            connection = http.client.HTTPSConnection(server.host, server.port, timeout=timeout, context=server.tls)
+        else:
+            connection = http.client.HTTPConnection(server.host, server.port, timeout=timeout)
         connection.connect()
-        # Use TCP keepalive to detect a dead server within 30 seconds.
-        for option, seconds in ((socket.TCP_KEEPIDLE, 15), (socket.TCP_KEEPINTVL, 5), (socket.TCP_KEEPCNT, 3)):
+        # Use TCP keepalive to detect a dead server within 30 seconds: 15 idle seconds, then 3 probes 5 seconds apart.
+        for option, value in ((socket.TCP_KEEPIDLE, 15), (socket.TCP_KEEPINTVL, 5), (socket.TCP_KEEPCNT, 3)):
             with suppress(OSError):
-                connection.sock.setsockopt(socket.IPPROTO_TCP, option, seconds)
+                connection.sock.setsockopt(socket.IPPROTO_TCP, option, value)
         connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         return connection
 

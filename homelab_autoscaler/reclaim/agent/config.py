@@ -8,6 +8,7 @@ from __future__ import annotations
 import logging
 import tomllib
 from dataclasses import dataclass, replace
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
 from homelab_autoscaler.reclaim.agent.client import AgentApiError
@@ -89,7 +90,8 @@ def _pop_patterns(values: dict[str, Any], key: str) -> tuple[bytes, ...]:
 
 
 _LOG: Final = logging.getLogger("agent.config")
-_MIN_BACKOFF, _MAX_BACKOFF = 1.0, 30.0
+_MIN_BACKOFF: Final = 1.0
+_MAX_BACKOFF: Final = 30.0
 
 
 class ConfigStore:
@@ -112,7 +114,8 @@ class ConfigStore:
 
         A missing ConfigMap or key gives an empty configuration. A malformed one keeps the previous configuration.
         """
-        text = ((config_map or {}).get("data") or {}).get(CONFIG_KEY) or ""
+        data = (config_map or {}).get("data") or {}
+        text = data.get(CONFIG_KEY) or ""
         try:
             self._last_valid = parse_config(text)
             self._last_invalid_text = ""
@@ -137,7 +140,7 @@ class ConfigStore:
         try:
             return self.update(api.get(f"{self.collection_path}/{self.name}"))
         except AgentApiError as error:
-            if error.status == 404:
+            if error.status == HTTPStatus.NOT_FOUND:
                 return self.update(None)
             raise
 
@@ -157,11 +160,9 @@ class ConfigWatcher:
                 self.list_and_watch()
                 backoff = _MIN_BACKOFF
             except AgentApiError as error:
-                _LOG.log(
-                    logging.WARNING if backoff == _MIN_BACKOFF else logging.DEBUG,
-                    "cannot read the ConfigMap: %s",
-                    error,
-                )
+                is_first_failure = backoff == _MIN_BACKOFF
+                level = logging.WARNING if is_first_failure else logging.DEBUG
+                _LOG.log(level, "cannot read the ConfigMap: %s", error)
                 backoff = min(backoff * 2, _MAX_BACKOFF)
             stop.wait(backoff)
         self._api.close()
@@ -178,8 +179,9 @@ class ConfigWatcher:
         """
         selector = f"fieldSelector=metadata.name%3D{self._store.name}"
         listed = self._api.get(f"{self._store.collection_path}?{selector}")
-        items = listed.get("items") or [None]
-        self._store.update(items[0])
+        items = listed.get("items")
+        config_map = items[0] if items else None
+        self._store.update(config_map)
         version = listed["metadata"]["resourceVersion"]
         self._api.close()  # The watch opens its own connection, so this one would be idle.
         for event in self._api.watch(self._store.collection_path, f"{selector}&resourceVersion={version}"):

@@ -24,13 +24,21 @@ _CN_IDX_PROC: Final = 1
 """CN_IDX_PROC. CN_VAL_PROC has the same value."""
 _NLMSG_DONE: Final = 3
 """The netlink message type of all connector messages."""
-_LISTEN, _IGNORE = 1, 2
-_ACK, _EXEC, _COMM = 0x0, 0x2, 0x200
+_LISTEN: Final = 1
+_IGNORE: Final = 2
+"""The requests that start and end a subscription: PROC_CN_MCAST_LISTEN and PROC_CN_MCAST_IGNORE."""
+_ACK: Final = 0x0
+_EXEC: Final = 0x2
+_COMM: Final = 0x200
+"""The event types of an acknowledgement, an exec and a change of the process name."""
 _HEADERS: Final = struct.Struct("=IHHII IIIIHH")
 """nlmsghdr (len, type, flags, seq, pid), followed by cn_msg (idx, val, seq, ack, len, flags)."""
+_ACK_FIELD: Final = 8
+"""The position of `ack` in `_HEADERS`."""
 _EVENT: Final = struct.Struct("=IIQII")
 """proc_event: what, cpu, timestamp, then thread ID and process ID. An acknowledgement has its errno in fourth place."""
 _BUFFER_SIZE: Final = 1 << 20
+_MAX_MESSAGE_SIZE: Final = 4096
 _DISCARD_STDOUT: Final = ((os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0),)
 _ACK_TIMEOUT: Final = 0.2
 """Seconds to wait for the acknowledgement. Only very old kernels send it asynchronously."""
@@ -97,7 +105,7 @@ class KernelEvents:
         lost = False
         while True:
             try:
-                data = self._socket.recv(4096)
+                data = self._socket.recv(_MAX_MESSAGE_SIZE)
             except BlockingIOError:
                 return EventBatch(frozenset(pids), count, lost)
             except OSError as error:
@@ -107,11 +115,11 @@ class KernelEvents:
                 continue
             if len(data) < _HEADERS.size + _EVENT.size:
                 continue
-            event_type, _, _, thread, process = _EVENT.unpack_from(data, _HEADERS.size)
+            event_type, _, _, thread_id, pid = _EVENT.unpack_from(data, _HEADERS.size)
             if event_type in {_EXEC, _COMM}:
                 count += 1
-                if thread == process:
-                    pids.add(process)
+                if thread_id == pid:  # Only the main thread counts.
+                    pids.add(pid)
 
     def probe_rename(self) -> EventBatch | None:
         """Check that events still arrive by rewriting this process's name, which needs no child process.
@@ -157,8 +165,8 @@ class KernelEvents:
         self._socket.setblocking(False)
         if not self._send_and_wait_for_ack(struct.pack("=I", _LISTEN)):
             return False
-        # Set an event filter. Newer kernels apply it, which also filters out the acknowledgement. Older kernels ignore
-        # it.
+        # Set an event filter. Do not wait for an acknowledgement, because newer kernels filter that out too.
+        # Older kernels ignore the filter.
         self._send(struct.pack("=II", _LISTEN, _EXEC | _COMM))
         return True
 
@@ -168,20 +176,20 @@ class KernelEvents:
         Raises:
             OSError: Sending failed, or the kernel returned an error.
         """
-        number = int.from_bytes(os.urandom(4), "little") >> 1
+        number = int.from_bytes(os.urandom(4), "little") >> 1  # 31 bits, so that number + 1 cannot overflow.
         self._send(request, number)
         poll = select.poll()
         poll.register(self._socket, select.POLLIN)
         while poll.poll(_ACK_TIMEOUT * 1000):
             try:
-                data = self._socket.recv(4096)
+                data = self._socket.recv(_MAX_MESSAGE_SIZE)
             except OSError as error:
                 if error.errno != errno.ENOBUFS:
                     raise
                 continue
             if len(data) < _HEADERS.size + _EVENT.size:
                 continue
-            ack_number = _HEADERS.unpack_from(data)[8]
+            ack_number = _HEADERS.unpack_from(data)[_ACK_FIELD]
             event_type, _, _, error_code, _ = _EVENT.unpack_from(data, _HEADERS.size)
             # Acknowledgements go to all listeners. The one for this request has its number plus one.
             if event_type == _ACK and ack_number == number + 1:

@@ -20,8 +20,8 @@ AGENT_METRICS = (
 
 def _format_metrics(values: dict[str, float]) -> bytes:
     lines = []
-    for name, kind, _, help_text in AGENT_METRICS:
-        lines += [f"# HELP {name} {help_text}", f"# TYPE {name} {kind}"]
+    for name, metric_type, _, help_text in AGENT_METRICS:
+        lines += [f"# HELP {name} {help_text}", f"# TYPE {name} {metric_type}"]
         lines += [f"{series} {value:g}" for series, value in values.items() if series.partition("{")[0] == name]
     return "\n".join([*lines, ""]).encode()
 
@@ -29,7 +29,8 @@ def _format_metrics(values: dict[str, float]) -> bytes:
 def _listen(host: str, port: int) -> socket.socket:
     """Open a listening socket. A wildcard host listens on both IPv4 and IPv6 if the system supports that."""
     if host not in {"", "::"}:
-        return socket.create_server((host, port), family=socket.AF_INET6 if ":" in host else socket.AF_INET)
+        family = socket.AF_INET6 if ":" in host else socket.AF_INET
+        return socket.create_server((host, port), family=family)
     if socket.has_dualstack_ipv6():
         return socket.create_server(("::", port), family=socket.AF_INET6, dualstack_ipv6=True)
     return socket.create_server(("", port))
@@ -66,8 +67,11 @@ def serve_metrics(address: str, collect: Callable[[], dict[str, float]]) -> HTTP
             """Suppress the access log, which would get a line for every scrape."""
 
     listener = _listen(host.strip("[]"), int(port))
-    server = HTTPServer(listener.getsockname()[:2], Handler, bind_and_activate=False)
+    bound_host, bound_port = listener.getsockname()[:2]
+    # HTTPServer creates an IPv4 socket. Replace that socket with the listener, which may use IPv6.
+    server = HTTPServer((bound_host, bound_port), Handler, bind_and_activate=False)
     server.socket.close()
-    server.socket, server.server_port = listener, listener.getsockname()[1]
+    server.socket = listener
+    server.server_port = bound_port
     threading.Thread(target=server.serve_forever, name="metrics", daemon=True).start()
     return server

@@ -10,8 +10,10 @@ All intervals use the monotonic clock. The wall clock may be wrong and is only u
 from __future__ import annotations
 
 import logging
+import os
 import random
 import threading
+from collections import deque
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
@@ -24,7 +26,6 @@ if TYPE_CHECKING:
 
     from homelab_autoscaler.reclaim.agent.client import AgentClient
     from homelab_autoscaler.reclaim.agent.config import ConfigStore
-    from homelab_autoscaler.reclaim.agent.node_events import NodeEventQueue
     from homelab_autoscaler.reclaim.agent.procfs import Process
 
 _LOG: Final = logging.getLogger("agent")
@@ -32,13 +33,63 @@ REQUEST_INTERVAL: Final = 10.0
 """Minimum seconds between two requests. Also the poll interval while a request is on the node."""
 _IDLE_POLL_INTERVAL: Final = 60.0
 """Seconds between reads of the node while there is no request. They keep the connection open for the next one."""
-_MIN_BACKOFF, _MAX_BACKOFF = 0.25, 10.0
+_MIN_BACKOFF: Final = 0.25
+_MAX_BACKOFF: Final = 10.0
+_MAX_QUEUED_EVENTS: Final = 20
+_MAX_EVENT_NAME_PREFIX: Final = 200
+"""Characters of the node's name in an event's name, which leaves room for a random suffix."""
+_MAX_EVENT_MESSAGE_LENGTH: Final = 1024
 
 
 @dataclass(frozen=True, slots=True)
 class _PendingRequest:
     process: Process
     timestamp: str
+
+
+class NodeEventQueue:
+    """Queues Warning events for the node, about problems that users would not find in the agent's log."""
+
+    def __init__(self) -> None:
+        self._queue: deque[tuple[str, str]] = deque(maxlen=_MAX_QUEUED_EVENTS)
+        self._reported: set[tuple[str, str]] = set()
+
+    def add(self, reason: str, message: str) -> None:
+        """Log a warning and queue it as an event. Each distinct warning is reported once per process."""
+        if (reason, message) not in self._reported:
+            self._reported.add((reason, message))
+            self._queue.append((reason, message))
+            _LOG.warning(message)
+
+    def flush(self, api: AgentClient, node: dict[str, Any], timestamp: str) -> None:
+        """Send the queued events. A denied event is dropped, but events stay queued if the server is unreachable."""
+        while self._queue:
+            reason, message = self._queue[0]
+            metadata = node["metadata"]
+            name_prefix = metadata["name"][:_MAX_EVENT_NAME_PREFIX]
+            event = {
+                "metadata": {"name": f"{name_prefix}.{os.urandom(8).hex()}", "namespace": "default"},
+                "involvedObject": {
+                    "apiVersion": "v1",
+                    "kind": "Node",
+                    "name": metadata["name"],
+                    "uid": metadata["uid"],
+                },
+                "type": "Warning",
+                "reason": reason,
+                "message": message[:_MAX_EVENT_MESSAGE_LENGTH],
+                "source": {"component": "reclaim-agent", "host": metadata["name"]},
+                "firstTimestamp": timestamp,
+                "lastTimestamp": timestamp,
+                "count": 1,
+            }
+            try:
+                api.create("/api/v1/namespaces/default/events", event)
+            except AgentApiError as error:
+                if not error.status:
+                    return
+                _LOG.info("cannot create the event: %s", error)
+            self._queue.popleft()
 
 
 class NodeAnnotator:
@@ -76,7 +127,8 @@ class NodeAnnotator:
         self._wakeup = threading.Event()
         self._pending: _PendingRequest | None = None
         self._annotated_uid: str | None = None
-        self._last_request_at = -REQUEST_INTERVAL + monotonic()
+        """The node's UID while the node has a reclaim request, otherwise None."""
+        self._last_request_at = monotonic() - REQUEST_INTERVAL  # The first request does not have to wait.
         self._backoff = _MIN_BACKOFF
         self.requests_written = 0
         """Number of requests written so far."""
@@ -96,7 +148,8 @@ class NodeAnnotator:
         """Process requests until `stop` is set."""
         while not stop.is_set():
             self._wakeup.clear()
-            self._wakeup.wait(self.step())
+            delay = self.step()
+            self._wakeup.wait(delay)
         self._api.close()
 
     def wake(self) -> None:
@@ -124,22 +177,28 @@ class NodeAnnotator:
     def _sync(self) -> float:
         node = self._api.get(self._path)
         uid = node["metadata"]["uid"]
-        if (node["metadata"].get("annotations") or {}).get(names.ANNOTATION_RECLAIM_REQUESTED) == "true":
+        annotations = node["metadata"].get("annotations") or {}
+        if annotations.get(names.ANNOTATION_RECLAIM_REQUESTED) == "true":
             if self._annotated_uid != uid:
                 _LOG.info("node %s has a reclaim request", self._node)
-            self._annotated_uid, self._pending = uid, None
+            self._annotated_uid = uid
+            self._pending = None
         elif self._annotated_uid is not None:
             _LOG.info("the reclaim request on node %s was handled", self._node)
             self._annotated_uid = None
             self._resume()
-        elif self._pending is not None and self._write_request(node, self._pending):
-            self._annotated_uid, self._pending = uid, None
+        elif self._pending is not None:
+            written = self._write_request(node, self._pending)
+            if written:
+                self._annotated_uid = uid
+                self._pending = None
         self._node_events.flush(self._api, node, _format_timestamp(self._now()))
         return REQUEST_INTERVAL if self._annotated_uid is not None else _IDLE_POLL_INTERVAL
 
     def _write_request(self, node: dict[str, Any], pending: _PendingRequest) -> bool:
         """Write the request if the node is this machine and the process still matches. Return True if written."""
-        reported_id = str(((node.get("status") or {}).get("nodeInfo") or {}).get("machineID") or "").strip()
+        node_info = (node.get("status") or {}).get("nodeInfo") or {}
+        reported_id = str(node_info.get("machineID") or "").strip()
         if reported_id != self._machine_id:
             text = (
                 f"the agent runs on machine {self._machine_id}, but node {self._node} is machine {reported_id or '?'}"

@@ -18,7 +18,9 @@ _POD_CGROUP: Final = re.compile(
 )
 """Matches pod cgroups with any cgroup driver. Seen from the agent's pod, a path can start at the other pod's name."""
 _DAEMONS: Final = re.compile(rb"kubelet|kubelite|k0s|k3s(-.*)?|rke2(-.*)?|containerd|dockerd|cri-dockerd|crio")
+"""Matches the process name of a kubelet, a distribution that embeds one, or a container runtime."""
 _SHIMS: Final = re.compile(rb"containerd-shim.*|docker-containe.*|conmon(rs)?|runc(:.*)?|crun")
+"""Matches the name of a process that starts or supervises one container. The kernel truncates names to 15 bytes."""
 _POD_SHIM_ARGS: Final = re.compile(rb"k8s\.io|k8s_|kubepods")
 """Matches the command line of a shim that belongs to a pod."""
 _POD_VOLUME_PATH: Final = b"/kubelet/pods/"
@@ -44,11 +46,23 @@ class ProcessFilter:
         self._proc = proc
         self._match_pods = match_pods
         self._own_pids = {os.getpid()}
+        if own_args:
+            self._own_pids |= self._wrapper_pids(own_args)
+
+    def _wrapper_pids(self, own_args: bytes) -> set[int]:
+        """Return the agent's nearest ancestors whose command lines repeat the agent's arguments."""
+        pids: set[int] = set()
         pid = os.getppid()
-        while own_args and pid > 1 and (parent := read_process(proc, pid)) and own_args in parent.cmdline:
-            self._own_pids.add(pid)
-            stat = read_stat(proc, pid)
-            pid = stat.parent if stat else 0
+        while pid > 1:
+            process = read_process(self._proc, pid)
+            if process is None or own_args not in process.cmdline:
+                break
+            pids.add(pid)
+            stat = read_stat(self._proc, pid)
+            if stat is None:
+                break
+            pid = stat.parent
+        return pids
 
     def ignore_reason(self, pid: int) -> str | None:
         """Return why the process is not the owner's, or None if it is.
@@ -60,7 +74,7 @@ class ProcessFilter:
         process = read_process(self._proc, pid)
         if stat is None or cgroups is None or process is None or not stat.alive:
             return "it is over"
-        if stat.kernel:
+        if stat.is_kernel_thread:
             return "it is a thread of the kernel"
         if pid in self._own_pids:
             return "it is the agent"
@@ -74,7 +88,8 @@ class ProcessFilter:
         """Return why the agent cannot see the host's processes, or None if it can."""
         if os.getpid() == 1:
             return "it is alone in its pid namespace (a pod needs hostPID: true)"
-        init_process, cgroups = read_process(self._proc, 1), read_cgroup(self._proc, 1)
+        init_process = read_process(self._proc, 1)
+        cgroups = read_cgroup(self._proc, 1)
         if init_process is None or cgroups is None:
             return "processes of others are hidden (/proc is mounted with hidepid: run it as root)"
         if not self._match_pods and _POD_CGROUP.search(cgroups):

@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 _LOG: Final = logging.getLogger("agent")
 SOURCES: Final = ("events", "polling", "nothing")
 """The ways in which processes can be detected, as reported in the metrics."""
+_RATE_SAMPLE_PERIOD: Final = 1.0
+"""Minimum seconds over which the event rate is measured."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,13 +89,20 @@ class ProcessWatcher:
         self._table = ProcessTable(proc)
         self._events: KernelEvents | None = None
         self._wake_fd = os.eventfd(0, os.EFD_CLOEXEC | os.EFD_NONBLOCK)
-        self._requested_config = self._config = AgentConfig()
+        self._requested_config = AgentConfig()
+        self._config = self._requested_config
+        """The configuration in effect. `_full_scan` derives it from the requested one."""
         self._needs_full_scan = True
-        self._paused = self._stopped = self._exec_verified = False
+        self._paused = False
+        self._stopped = False
+        self._exec_verified = False
         self._visibility_problem: str | None = None
         self._polling_reason = ""
-        self._poll_until = self._next_check = 0.0
-        self._sample_start, self._sample_count, self._overloaded_since = 0.0, 0, 0.0
+        self._poll_until = 0.0
+        self._next_check = 0.0
+        self._sample_start = 0.0
+        self._sample_count = 0
+        self._overloaded_since: float | None = None
 
     @property
     def source(self) -> str:
@@ -155,7 +164,8 @@ class ProcessWatcher:
         self._exec_verified = True
         _LOG.info("watching kernel process events")
         self._polling_reason = ""
-        self._sample_start, self._sample_count, self._overloaded_since = time.monotonic(), 0, 0.0
+        self._start_rate_sample(time.monotonic())
+        self._overloaded_since = None
         self._needs_full_scan = True  # Processes that started before the subscription produce no event.
         return True
 
@@ -163,7 +173,7 @@ class ProcessWatcher:
         assert self._events is not None
         if self._needs_full_scan:
             self._full_scan()
-            self._table.close()
+            self._table.close()  # Only polling needs the open /proc files.
             return
         if self._wait(self._next_check - time.monotonic(), self._events):
             self._handle_batch(self._events.read())
@@ -176,14 +186,25 @@ class ProcessWatcher:
             process = read_process(self._proc, pid)
             if process is not None:
                 self._check_process(process)
+        self._check_event_rate(batch)
+
+    def _start_rate_sample(self, now: float) -> None:
+        self._sample_start = now
+        self._sample_count = 0
+
+    def _check_event_rate(self, batch: EventBatch) -> None:
         now = time.monotonic()
         self._sample_count += batch.count
-        if now - self._sample_start < 1.0:
+        elapsed = now - self._sample_start
+        if elapsed < _RATE_SAMPLE_PERIOD:
             return
-        overloaded = batch.lost or self._sample_count > self._tuning.max_event_rate * (now - self._sample_start)
-        self._overloaded_since = (self._overloaded_since or self._sample_start) if overloaded else 0.0
-        self._sample_start, self._sample_count = now, 0
-        if self._overloaded_since and now - self._overloaded_since >= self._tuning.overload_tolerance:
+        overloaded = batch.lost or self._sample_count > self._tuning.max_event_rate * elapsed
+        if not overloaded:
+            self._overloaded_since = None
+        elif self._overloaded_since is None:
+            self._overloaded_since = self._sample_start
+        self._start_rate_sample(now)
+        if self._overloaded_since is not None and now - self._overloaded_since >= self._tuning.overload_tolerance:
             self._fall_back_to_polling(
                 self._tuning.fallback_duration, f"more than {self._tuning.max_event_rate} process events per second"
             )
@@ -228,7 +249,9 @@ class ProcessWatcher:
             self._check_process(process)
 
     def _check_process(self, process: Process) -> None:
-        pattern = None if self._paused else self._config.match(process)
+        if self._paused:
+            return
+        pattern = self._config.match(process)
         if pattern is None:
             return
         ignore_reason = self._filter.ignore_reason(process.pid)

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 _CHUNK_SIZE: Final = 1 << 15
 _MAX_READ_SIZE: Final = 1 << 21
 """A command line can be up to 2 MiB long."""
+_MAX_COMM_SIZE: Final = 64
 _KERNEL_THREAD: Final = 0x00200000
 """PF_KTHREAD in the flags field of /proc/<pid>/stat."""
 
@@ -42,23 +43,26 @@ class ProcessStat:
     Attributes:
         parent: The parent's PID. 0 for init and kthreadd.
         alive: The process is not a zombie.
-        kernel: The process is a kernel thread.
     """
 
     comm: bytes
     parent: int
     alive: bool
-    kernel: bool
+    is_kernel_thread: bool
 
 
 def read_process(proc: str, pid: int) -> Process | None:
     """Read a process's name and command line. Return None if it has exited or is hidden."""
     try:
-        return Process(
-            pid, parse_comm(_read_file(f"{proc}/{pid}/comm")), parse_cmdline(_read_file(f"{proc}/{pid}/cmdline"))
-        )
+        comm = _read_file(f"{proc}/{pid}/comm")
+        cmdline = _read_file(f"{proc}/{pid}/cmdline")
     except OSError:
         return None
+    return _parse_process(pid, comm, cmdline)
+
+
+def _parse_process(pid: int, comm: bytes, cmdline: bytes) -> Process:
+    return Process(pid, parse_comm(comm), parse_cmdline(cmdline))
 
 
 def read_stat(proc: str, pid: int) -> ProcessStat | None:
@@ -69,12 +73,12 @@ def read_stat(proc: str, pid: int) -> ProcessStat | None:
         return None
     # The name can contain parentheses and spaces, so split at the last closing parenthesis.
     head, _, tail = text.rpartition(b")")
-    fields = tail.split()
+    state, parent, _group, _session, _terminal, _terminal_group, flags, *_ = tail.split()
     return ProcessStat(
         comm=head.partition(b"(")[2],
-        parent=int(fields[1]),
-        alive=fields[0] not in {b"Z", b"X"},
-        kernel=bool(int(fields[6]) & _KERNEL_THREAD),
+        parent=int(parent),
+        alive=state not in {b"Z", b"X"},  # Zombie or dead.
+        is_kernel_thread=bool(int(flags) & _KERNEL_THREAD),
     )
 
 
@@ -118,22 +122,24 @@ def _read_file(path: str) -> bytes:
 
 _RESERVED_FDS: Final = 64
 """File descriptors to leave free for the rest of the agent."""
+_FDS_PER_PROCESS: Final = 2
+_MAX_OPEN_WITHOUT_LIMIT: Final = 1 << 20
 
 
 class _OpenProcess:
     """The open comm and cmdline files of one process."""
 
-    __slots__ = ("_comm", "_line", "last")
+    __slots__ = ("_cmdline_fd", "_comm_fd", "last")
 
     def __init__(self, proc: str, pid: int) -> None:
-        self._line = -1
-        self._comm = os.open(f"{proc}/{pid}/comm", os.O_RDONLY | os.O_CLOEXEC)
+        self._comm_fd = os.open(f"{proc}/{pid}/comm", os.O_RDONLY | os.O_CLOEXEC)
         try:
-            self._line = os.open(f"{proc}/{pid}/cmdline", os.O_RDONLY | os.O_CLOEXEC)
+            self._cmdline_fd = os.open(f"{proc}/{pid}/cmdline", os.O_RDONLY | os.O_CLOEXEC)
         except OSError:
-            self.close()
+            os.close(self._comm_fd)
             raise
         self.last: tuple[bytes, bytes] | None = None
+        """The previous result of `read`."""
 
     def read(self) -> tuple[bytes, bytes]:
         """Return the current raw content of the comm and cmdline files.
@@ -141,15 +147,16 @@ class _OpenProcess:
         Raises:
             OSError: The process has exited. Its PID may have been reused.
         """
-        line = read_all(self._line)
-        if not line and self.last and not self.last[1]:
-            return self.last  # A kernel thread or zombie. Skip the second read, because its name is irrelevant.
-        return os.pread(self._comm, 64, 0), line
+        cmdline = read_all(self._cmdline_fd)
+        if not cmdline and self.last is not None:
+            _, last_cmdline = self.last
+            if not last_cmdline:
+                return self.last  # A kernel thread or zombie. Skip the second read, because its name is irrelevant.
+        return os.pread(self._comm_fd, _MAX_COMM_SIZE, 0), cmdline
 
     def close(self) -> None:
-        os.close(self._comm)
-        if self._line >= 0:
-            os.close(self._line)
+        os.close(self._comm_fd)
+        os.close(self._cmdline_fd)
 
 
 class ProcessTable:
@@ -178,7 +185,8 @@ class ProcessTable:
         """
         listing = os.listdir(self._proc)  # noqa: PTH208 - Path objects are too slow here
         if listing != self._last_listing:
-            self._last_listing, self._pids = listing, {int(name) for name in listing if name.isdigit()}
+            self._last_listing = listing
+            self._pids = {int(name) for name in listing if name.isdigit()}
             for pid in self._open.keys() - self._pids:
                 self._open.pop(pid).close()
         for pid in self._pids:
@@ -191,7 +199,7 @@ class ProcessTable:
                 else:
                     if current != opened.last:
                         opened.last = current
-                        yield Process(pid, parse_comm(current[0]), parse_cmdline(current[1]))
+                        yield _parse_process(pid, *current)
                     continue
             process = self._add_process(pid)
             if process is not None:
@@ -214,7 +222,7 @@ class ProcessTable:
                 opened.close()
                 raise
             self._open[pid] = opened
-            return Process(pid, parse_comm(opened.last[0]), parse_cmdline(opened.last[1]))
+            return _parse_process(pid, *opened.last)
         return None
 
 
@@ -226,5 +234,5 @@ def _raise_fd_limit() -> int:
             resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
             soft = hard
     if soft == resource.RLIM_INFINITY:
-        return 1 << 20
-    return max(0, (soft - _RESERVED_FDS) // 2)
+        return _MAX_OPEN_WITHOUT_LIMIT
+    return max(0, (soft - _RESERVED_FDS) // _FDS_PER_PROCESS)

@@ -14,8 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.reclaim.agent.client import AgentClient
 from homelab_autoscaler.reclaim.agent.config import ConfigStore, ConfigWatcher
-from homelab_autoscaler.reclaim.agent.node_annotator import NodeAnnotator
-from homelab_autoscaler.reclaim.agent.node_events import NodeEventQueue
+from homelab_autoscaler.reclaim.agent.node_annotator import NodeAnnotator, NodeEventQueue
 from homelab_autoscaler.reclaim.agent.process_filter import ProcessFilter
 from homelab_autoscaler.reclaim.agent.process_watcher import SOURCES, ProcessWatcher, WatcherTuning
 
@@ -39,7 +38,7 @@ class AgentOptions:
         namespace: Namespace of the agent's ConfigMap.
         machine_id: The host's machine ID, from /etc/machine-id.
         match_pods: Also match processes in pods.
-        events: Use kernel events if they are available.
+        events: Use kernel process events if they are available.
         alive_file: File that is touched every minute while the agent can see the host's processes.
         tuning: Thresholds for switching between kernel events and polling.
     """
@@ -98,7 +97,7 @@ class Agent:
         """
         threads = [
             threading.Thread(target=self._run_thread, args=(work,), name=name, daemon=True)
-            for name, work in (("requests", self.annotator.run), ("config", self._config_watcher.run))
+            for name, work in {"requests": self.annotator.run, "config": self._config_watcher.run}.items()
         ]
         for thread in threads:
             thread.start()

@@ -8,11 +8,18 @@ from homelab_autoscaler.runtime.cache.backoff import Backoff, BackoffOptions
 from homelab_autoscaler.runtime.cache.cache import Cache
 from homelab_autoscaler.runtime.cache.indexers import Indexer
 from homelab_autoscaler.runtime.cache.informer import Informer
-from homelab_autoscaler.runtime.cache.lister import CacheNotStartedError, Lister
 from homelab_autoscaler.runtime.cache.listwatch import ApiListWatch, ListPage, ListWatch, Watch, WatchEvent
 from homelab_autoscaler.runtime.cache.reflector import Reflector, ReflectorOptions, Sink
 from homelab_autoscaler.runtime.cache.registration import Handler, Registration
-from homelab_autoscaler.runtime.cache.store import Store, Transform, is_older, object_key, strip_managed_fields
+from homelab_autoscaler.runtime.cache.store import (
+    CacheNotStartedError,
+    Lister,
+    Store,
+    Transform,
+    is_older,
+    object_key,
+    strip_managed_fields,
+)
 
 __all__ = [
     "ApiListWatch",

@@ -29,21 +29,21 @@ class Backoff:
         self._clock = clock
         self._rng = rng
         self._options = options or BackoffOptions()
-        self._next = self._options.base
-        self._last: float | None = None
+        self._next_delay = self._options.base
+        self._last_failure_at: float | None = None
 
     def reset(self) -> None:
         """Start again with the shortest delay."""
-        self._next = self._options.base
+        self._next_delay = self._options.base
 
     def delay(self) -> float:
         """Count a failure and return the next delay in seconds."""
         now = self._clock.monotonic()
-        if self._last is not None and now - self._last > self._options.reset_after:
-            self._next = self._options.base
-        self._last = now
-        base_delay = self._next
-        self._next = min(self._options.cap, base_delay * 2)
+        if self._last_failure_at is not None and now - self._last_failure_at > self._options.reset_after:
+            self._next_delay = self._options.base
+        self._last_failure_at = now
+        base_delay = self._next_delay
+        self._next_delay = min(self._options.cap, base_delay * 2)
         return base_delay * (1 + self._options.jitter * self._rng.random())
 
     def wait(self, stop: StopSignal) -> None:

@@ -16,10 +16,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from homelab_autoscaler.runtime.cache.indexers import Indexer
-    from homelab_autoscaler.runtime.cache.lister import Lister
     from homelab_autoscaler.runtime.cache.listwatch import ListWatch
     from homelab_autoscaler.runtime.cache.reflector import ReflectorOptions
-    from homelab_autoscaler.runtime.cache.store import Transform
+    from homelab_autoscaler.runtime.cache.store import Lister, Transform
     from homelab_autoscaler.runtime.client import Transport
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.stop import StopSignal
@@ -66,6 +65,7 @@ class Cache:
         self._inactivity = inactivity
         self._rng = rng or random.Random()  # noqa: S311 - only used for jitter
         self._lock = threading.Lock()
+        # By kind and namespace. The namespace None stands for all namespaces.
         self._informers: dict[tuple[type[KubeObject], str | None], Informer[Any]] = {}
         self._threads: list[threading.Thread] = []
         self._stop: StopSignal | None = None
@@ -95,8 +95,11 @@ class Cache:
             if informer is not None:
                 if transform is not None:
                     informer.set_transform(transform)
-                known = informer.store.indexers()
-                informer.add_indexers({n: f for n, f in (indexers or {}).items() if known.get(n) is not f})
+                existing = informer.store.indexers()
+                requested = indexers or {}
+                informer.add_indexers(
+                    {name: func for name, func in requested.items() if existing.get(name) is not func}
+                )
                 return informer
             informer = Informer(
                 kind,
@@ -134,9 +137,13 @@ class Cache:
     def registered(self, kind: type[T], *, namespace: str | None = None) -> Informer[T]:
         """Return the existing informer of a kind. Raises LookupError in the same cases as `lister`."""
         with self._lock:
-            found = [informer for (k, ns), informer in self._informers.items() if k is kind and namespace in {None, ns}]
             if (kind, namespace) in self._informers:
                 return self._informers[(kind, namespace)]
+            found = [
+                informer
+                for informer in self._informers.values()
+                if informer.kind is kind and namespace in {None, informer.namespace}
+            ]
         name = kind.resource.group_resource
         if not found:
             raise LookupError(f"nothing watches {name}: call cache.informer({kind.__name__}) before reading it")
@@ -157,11 +164,11 @@ class Cache:
     def wait_for_sync(self, stop: StopSignal, timeout: float) -> bool:
         """Wait until every informer has synced. Return False if stopped or after `timeout` seconds."""
         deadline = self._clock.monotonic() + timeout
-        return all(i.wait_for_sync(stop, deadline - self._clock.monotonic()) for i in self.informers())
+        return all(informer.wait_for_sync(stop, deadline - self._clock.monotonic()) for informer in self.informers())
 
     def unsynced(self) -> list[str]:
         """Return the names of the resources whose informers have not synced yet."""
-        return [i.kind.resource.group_resource for i in self.informers() if not i.has_synced()]
+        return [informer.kind.resource.group_resource for informer in self.informers() if not informer.has_synced()]
 
     def silence(self) -> float:
         """Return the longest time, in seconds, since any informer last received data from the API server."""
@@ -187,8 +194,8 @@ class Cache:
 
     def _run_resync_loop(self, stop: StopSignal) -> None:
         while not stop.is_set():
-            due = [seconds for informer in self.informers() if (seconds := informer.resync_due()) is not None]
-            if self._clock.sleep(min([*due, _RESYNC_CHECK_INTERVAL]), stop):
+            delays = [_RESYNC_CHECK_INTERVAL, *(informer.resync_due() for informer in self.informers())]
+            if self._clock.sleep(min(delay for delay in delays if delay is not None), stop):
                 return
             for informer in self.informers():
                 informer.resync()

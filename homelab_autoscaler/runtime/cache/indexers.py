@@ -11,23 +11,66 @@ from homelab_api.meta import KubeObject
 
 T = TypeVar("T", bound=KubeObject)
 Indexer: TypeAlias = Callable[[T], Iterable[str]]
+"""Returns the values under which an object is indexed."""
+_OrderedKeys: TypeAlias = dict[str, None]
+"""A set of object keys. Unlike a `set`, a dict keeps the insertion order."""
 NAMESPACE_INDEX = "namespace"
 _log = structlog.get_logger("homelab_autoscaler.runtime.index")
+
+
+class _Index(Generic[T]):
+    """One index. For example, an index of pods by node maps the value "node-1" to the keys of the pods on that node."""
+
+    def __init__(self, name: str, function: Indexer[T]) -> None:
+        self.name = name
+        self.function = function
+        self.keys_by_value: dict[str, _OrderedKeys] = {}
+        self._values_by_key: dict[str, tuple[str, ...]] = {}
+
+    def put(self, key: str, obj: T) -> None:
+        self._set_values(key, self._compute_values(obj))
+
+    def drop(self, key: str) -> None:
+        self._set_values(key, ())
+
+    def _compute_values(self, obj: T) -> tuple[str, ...]:
+        """Return the object's values, without duplicates and empty strings."""
+        try:
+            return tuple(dict.fromkeys(value for value in self.function(obj) if value))
+        except Exception:  # noqa: BLE001 - one unexpected object must not stop the informer
+            _log.exception("index function failed", index=self.name, name=obj.name, namespace=obj.namespace)
+            return ()
+
+    def _set_values(self, key: str, new_values: tuple[str, ...]) -> None:
+        old_values = self._values_by_key.get(key, ())
+        if old_values == new_values:
+            return
+        for value in old_values:
+            if value not in new_values:
+                keys = self.keys_by_value[value]
+                del keys[key]
+                if not keys:
+                    del self.keys_by_value[value]
+        for value in new_values:
+            if value not in old_values:
+                self.keys_by_value.setdefault(value, {})[key] = None
+        if new_values:
+            self._values_by_key[key] = new_values
+        else:
+            del self._values_by_key[key]
 
 
 class Indices(Generic[T]):
     """The named indexes of a store. Not thread-safe: the store's lock protects them."""
 
     def __init__(self, indexers: Mapping[str, Indexer[T]]) -> None:
-        self._indexers: dict[str, Indexer[T]] = {}
-        self._values: dict[str, dict[str, dict[str, None]]] = {}
-        self._by_key: dict[str, dict[str, tuple[str, ...]]] = {}
+        self._indexes: dict[str, _Index[T]] = {}
         for name, function in indexers.items():
-            self.add(name, function, ())
+            self.add(name, function, existing=())
 
     def functions(self) -> dict[str, Indexer[T]]:
         """Return the index functions by name."""
-        return dict(self._indexers)
+        return {name: index.function for name, index in self._indexes.items()}
 
     def add(self, name: str, function: Indexer[T], existing: Iterable[tuple[str, T]]) -> None:
         """Add an index and fill it with the existing objects.
@@ -35,23 +78,21 @@ class Indices(Generic[T]):
         Raises:
             ValueError: The name is already in use.
         """
-        if name in self._indexers or name == NAMESPACE_INDEX:
+        if name in self._indexes or name == NAMESPACE_INDEX:
             raise ValueError(f'an index named "{name}" exists already')
-        self._indexers[name] = function
-        self._values[name] = {}
+        index = self._indexes[name] = _Index(name, function)
         for key, obj in existing:
-            self._set(name, key, self._compute(name, obj))
+            index.put(key, obj)
 
     def put(self, key: str, obj: T) -> None:
         """Index a new or changed object."""
-        for name in self._indexers:
-            self._set(name, key, self._compute(name, obj))
+        for index in self._indexes.values():
+            index.put(key, obj)
 
     def drop(self, key: str) -> None:
         """Remove an object from all indexes."""
-        for name in self._indexers:
-            self._set(name, key, ())
-        self._by_key.pop(key, None)
+        for index in self._indexes.values():
+            index.drop(key)
 
     def keys(self, name: str, value: str) -> list[str]:
         """Return the keys of the objects that have a value, in insertion order.
@@ -59,7 +100,7 @@ class Indices(Generic[T]):
         Raises:
             KeyError: There is no such index.
         """
-        return list(self._table(name).get(value, ()))
+        return list(self._index(name).keys_by_value.get(value, ()))
 
     def values(self, name: str) -> list[str]:
         """Return all values in an index.
@@ -67,38 +108,10 @@ class Indices(Generic[T]):
         Raises:
             KeyError: There is no such index.
         """
-        return list(self._table(name))
+        return list(self._index(name).keys_by_value)
 
-    def _table(self, name: str) -> dict[str, dict[str, None]]:
-        if name not in self._values:
-            known = ", ".join(sorted(self._indexers)) or "none"
+    def _index(self, name: str) -> _Index[T]:
+        if name not in self._indexes:
+            known = ", ".join(sorted(self._indexes)) or "none"
             raise KeyError(f'no index is named "{name}"; there is: {known}')
-        return self._values[name]
-
-    def _compute(self, name: str, obj: T) -> tuple[str, ...]:
-        try:
-            values = self._indexers[name](obj)
-            return tuple(dict.fromkeys(value for value in values if value))
-        except Exception:  # noqa: BLE001 - one unexpected object must not stop the informer
-            _log.exception("index function failed", index=name, name=obj.name, namespace=obj.namespace)
-            return ()
-
-    def _set(self, name: str, key: str, values: tuple[str, ...]) -> None:
-        object_values = self._by_key.setdefault(key, {})
-        before = object_values.get(name, ())
-        if before == values:
-            return
-        table = self._values[name]
-        for value in before:
-            if value not in values:
-                keys = table[value]
-                del keys[key]
-                if not keys:
-                    del table[value]
-        for value in values:
-            if value not in before:
-                table.setdefault(value, {})[key] = None
-        if values:
-            object_values[name] = values
-        else:
-            object_values.pop(name, None)
+        return self._indexes[name]

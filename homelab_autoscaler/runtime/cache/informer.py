@@ -10,10 +10,9 @@ from pydantic import ValidationError
 
 from homelab_api.meta import JsonObject, KubeObject
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, Event, UpdateEvent
-from homelab_autoscaler.runtime.cache.lister import Lister
 from homelab_autoscaler.runtime.cache.reflector import Reflector, ReflectorOptions, key_of
 from homelab_autoscaler.runtime.cache.registration import Handler, Registration
-from homelab_autoscaler.runtime.cache.store import Store, Transform, is_older, strip_managed_fields
+from homelab_autoscaler.runtime.cache.store import Lister, Store, Transform, is_older, strip_managed_fields
 
 if TYPE_CHECKING:
     import random
@@ -27,6 +26,7 @@ if TYPE_CHECKING:
 T = TypeVar("T", bound=KubeObject)
 _MIN_RESYNC = 1.0
 START_TIMEOUT = 5.0
+_MAX_LOGGED_FIELDS = 5
 _log = structlog.get_logger("homelab_autoscaler.runtime.informer")
 
 
@@ -152,7 +152,7 @@ class Informer(Generic[T]):
 
     @property
     def position(self) -> tuple[str, int]:
-        """The store's resourceVersion and its `rewinds` count.
+        """The store's resourceVersion, and how often that version has gone backwards (`Store.rewinds`).
 
         The version advances only after the direct handlers have received all events up to it.
         """
@@ -232,7 +232,7 @@ class Informer(Generic[T]):
         now = self._clock.monotonic()
         with self._lock:
             times = [r.next_resync for r in self._registrations if r.next_resync is not None]
-        return None if not times else max(0.0, min(times) - now)
+        return max(0.0, min(times) - now) if times else None
 
     def resync(self) -> None:
         """Send the stored objects again to each handler whose resync is due. No API request is made."""
@@ -302,9 +302,9 @@ class Informer(Generic[T]):
             stored_version = self.store.version_of(key)
             if stored_version is not None and not is_older(version, stored_version):
                 old = self.store.drop(key)
-                last = self._decode(obj)
+                final_state = self._decode(obj)
                 if old is not None:
-                    self._notify_handlers(DeleteEvent(last or old))
+                    self._notify_handlers(DeleteEvent(final_state or old))
             self.store.set_version(version)
 
     def bookmark(self, resource_version: str) -> None:
@@ -317,17 +317,21 @@ class Informer(Generic[T]):
         stored_version = self.store.version_of(key)
         if stored_version is not None and not from_list and is_older(version, stored_version):
             return
-        if stored_version is not None and stored_version == version and version:
+        if version and stored_version == version:
             current = self.store.get(key)
             if current is not None and current.uid == obj["metadata"].get("uid", ""):
-                if any(r.resync_period is not None for r in self._registrations):
+                # The object is unchanged, so do not decode it again. Only handlers that want resyncs get an event.
+                if any(registration.resync_period is not None for registration in self._registrations):
                     self._notify_handlers(UpdateEvent(current, current))
                 return
         model = self._decode(self.trimmed(obj))
         if model is None:
             return
         old = self.store.put(key, model)
-        self._notify_handlers(CreateEvent(model, initial=initial) if old is None else UpdateEvent(old, model))
+        if old is None:
+            self._notify_handlers(CreateEvent(model, initial=initial))
+        else:
+            self._notify_handlers(UpdateEvent(old, model))
 
     def _decode(self, body: JsonObject) -> T | None:
         try:
@@ -335,12 +339,13 @@ class Informer(Generic[T]):
         except ValidationError as error:
             self.unreadable += 1
             metadata = body["metadata"]
+            problems = error.errors()[:_MAX_LOGGED_FIELDS]
             _log.error(
                 "skipping object that failed validation",
                 resource=self.kind.resource.group_resource,
                 name=metadata.get("name"),
                 namespace=metadata.get("namespace"),
-                fields=[f"{'.'.join(map(str, e['loc']))}: {e['msg']}" for e in error.errors()[:5]],
+                fields=[f"{'.'.join(map(str, problem['loc']))}: {problem['msg']}" for problem in problems],
             )
             return None
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 import orjson
 
-from homelab_autoscaler.runtime.client.paths import collection_path, with_query
+from homelab_autoscaler.runtime.client.request import collection_path, with_query
 from homelab_autoscaler.runtime.client.transport import Reply
 from homelab_autoscaler.runtime.errors import from_reply
 
@@ -37,6 +37,9 @@ class WatchEvent(NamedTuple):
 
     type: str
     object: JsonObject
+
+
+_MALFORMED_EVENT = WatchEvent("", {})
 
 
 class Watch(Protocol):
@@ -101,7 +104,7 @@ class ApiListWatch(ListWatch):
             "limit": limit or None,
             "continue": continue_token or None,
             # The server rejects a resourceVersion together with a continue token, which contains its own version.
-            "resourceVersion": None if continue_token else resource_version or None,
+            "resourceVersion": None if continue_token else (resource_version or None),
         }
         reply = self._transport.request("GET", with_query(self._path, query), timeout=self._list_timeout)
         if reply.status >= 400:
@@ -128,7 +131,7 @@ class ApiListWatch(ListWatch):
 
 
 class _JsonLinesWatch(Watch):
-    """Parses JSON lines as watch events. An invalid line becomes an event of type "", which the reflector skips."""
+    """Parses JSON lines as watch events. An invalid line becomes `_MALFORMED_EVENT`, which the reflector skips."""
 
     def __init__(self, stream: _LineStream) -> None:
         self._stream = stream
@@ -138,12 +141,12 @@ class _JsonLinesWatch(Watch):
             try:
                 item = orjson.loads(line)
             except orjson.JSONDecodeError:
-                yield WatchEvent("", {})
+                yield _MALFORMED_EVENT
                 continue
             if isinstance(item, dict) and isinstance(item.get("object"), dict):
                 yield WatchEvent(str(item.get("type")), item["object"])
             else:
-                yield WatchEvent("", {})
+                yield _MALFORMED_EVENT
 
     def close(self) -> None:
         self._stream.close()

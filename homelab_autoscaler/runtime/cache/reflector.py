@@ -51,6 +51,9 @@ if TYPE_CHECKING:
 PAGE_SIZE = 100
 """Objects per list page. A page is decoded as a whole, and the process rarely returns memory to the system."""
 INITIAL_EVENTS_END = "k8s.io/initial-events-end"
+# The two special values of `resourceVersion` in a list or watch request.
+_MOST_RECENT = ""
+_ANY_VERSION = "0"
 _SHORT_WATCH = 1.0
 _PAUSE_AFTER_CHANGE = 0.2
 _RETRIABLE_WATCH_ERRORS = (TransportError, TooManyRequestsError, UnavailableError, ServerTimeoutError)
@@ -138,7 +141,7 @@ class Reflector:
         self._rng = rng or random.Random()  # noqa: S311 - only used for jitter
         self._backoff = Backoff(clock, self._rng)
         self._version = ""
-        self._version_unusable = False
+        self._version_unusable = False  # If True, the next list must be a consistent read.
         self._paginated = False
         self._streaming_list = self._options.streaming_list
         self._last_contact = clock.monotonic()
@@ -217,6 +220,7 @@ class Reflector:
                     error=str(error),
                 )
             except _StreamingListFailed as failure:
+                # Fall back to a normal list. If the stream stalled, the next one would probably stall as well.
                 if isinstance(failure.cause, StallError):
                     self._streaming_list = False
             else:
@@ -230,8 +234,8 @@ class Reflector:
 
     def _relist_version(self) -> str:
         if self._version_unusable:
-            return ""
-        return self._version or "0"
+            return _MOST_RECENT
+        return self._version or _ANY_VERSION
 
     def _list(self) -> None:
         requested_version = self._relist_version()
@@ -241,7 +245,7 @@ class Reflector:
             if not (isinstance(error, GoneError) or is_too_large_resource_version(error)):
                 raise
             self._version_unusable = True
-            items, version = self._list_pages("")
+            items, version = self._list_pages(_MOST_RECENT)
         self._last_contact = self._clock.monotonic()
         self.apply_list(items, version)
 
@@ -253,8 +257,8 @@ class Reflector:
 
     def _list_pages(self, version: str) -> tuple[dict[str, bytes], str]:
         # The API server can serve a list at a specific version from its watch cache only if the list is not paginated.
-        concrete = version not in {"", "0"}
-        limit = 0 if concrete and not self._paginated else self._options.page_size
+        is_specific_version = version not in {_MOST_RECENT, _ANY_VERSION}
+        limit = 0 if is_specific_version and not self._paginated else self._options.page_size  # 0 means no limit.
         items: dict[str, bytes] = {}
         token = ""
         while True:
@@ -263,14 +267,15 @@ class Reflector:
             except GoneError:
                 if not token:
                     raise
+                # The continue token has expired, so list everything in one response.
                 page = self._source.list(resource_version=version, limit=0, continue_token="")
                 return self._serialize_page(page.items), page.resource_version
             items |= self._serialize_page(page.items)
             token = page.continue_token
             if not token:
                 return items, page.resource_version
-            if version == "0":
-                self._paginated = True
+            if version == _ANY_VERSION:
+                self._paginated = True  # A watch cache would have ignored the limit, so this server has none.
 
     def _serialize_page(self, page: Collection[JsonObject]) -> dict[str, bytes]:
         valid_items = [item for item in page if self.is_expected_kind(item)]
@@ -284,11 +289,11 @@ class Reflector:
 
     def _watch_loop(self, stop: StopSignal) -> None:
         """Watch repeatedly, and return when a relist is needed."""
-        internal_since: float | None = None
+        failing_since: float | None = None
         while not stop.is_set():
             try:
                 self._watch_once(stop, initial_events=False)
-                internal_since = None
+                failing_since = None
             except GoneError as error:
                 self._report(error)
                 return
@@ -301,17 +306,18 @@ class Reflector:
                     self._backoff.wait(stop)
             except InternalServerError:
                 now = self._clock.monotonic()
-                internal_since = now if internal_since is None else internal_since
-                if now - internal_since >= self._options.internal_error_retry:
+                if failing_since is None:
+                    failing_since = now
+                if now - failing_since >= self._options.internal_error_retry:
                     raise
                 self._backoff.wait(stop)
 
     def _watch_once(self, stop: StopSignal, *, initial_events: bool) -> bool:
         """Run one watch to its end. Return True if the next watch can resume from the last version."""
         version = self._relist_version() if initial_events else self._version
-        if initial_events and version == "0":
-            version = ""
-        session = _WatchSession(self, collecting={} if initial_events else None, synthetic=version in {"", "0"})
+        if initial_events and version == _ANY_VERSION:
+            version = _MOST_RECENT
+        session = _WatchSession(self, streaming_list=initial_events, replaying=version in {_MOST_RECENT, _ANY_VERSION})
         try:
             self._run_session(session, version, stop)
         except (BadRequestError, InvalidError, ForbiddenError):
@@ -319,7 +325,8 @@ class Reflector:
         except ApiError as error:
             if session.collecting is None:
                 raise
-            self._version_unusable = self._version_unusable or isinstance(error, GoneError)
+            if isinstance(error, GoneError):
+                self._version_unusable = True
             raise _StreamingListFailed(error) from error
         return not stop.is_set()
 
@@ -351,7 +358,7 @@ class Reflector:
             raise TransportError("the stream ended before the list was complete")
         if self._clock.monotonic() - opened >= _SHORT_WATCH:
             return
-        if session.events == 0:
+        if session.event_count == 0:
             raise _ShortWatchError("the server ended the watch in under a second without an event")
         # Always pause after a short watch, to avoid a busy loop. Pause only briefly if the watch delivered a real
         # change, because the number of such watches is limited by the number of changes.
@@ -384,15 +391,15 @@ class _StreamingListFailed(Exception):  # noqa: N818 - control flow inside this 
 class _WatchSession:
     """Processes the events of one watch.
 
-    `collecting` holds the serialized objects of a streaming list until its final bookmark. `synthetic` is true while
+    `collecting` holds the serialized objects of a streaming list until its final bookmark. `replaying` is true while
     a watch without a start version sends the existing objects. They are unordered, so they do not advance the version.
     """
 
-    def __init__(self, reflector: Reflector, *, collecting: dict[str, bytes] | None, synthetic: bool) -> None:
+    def __init__(self, reflector: Reflector, *, streaming_list: bool, replaying: bool) -> None:
         self._reflector = reflector
-        self.collecting = collecting
-        self._synthetic = synthetic
-        self.events = 0
+        self.collecting: dict[str, bytes] | None = {} if streaming_list else None
+        self._replaying = replaying
+        self.event_count = 0
         self.saw_change = False
 
     def handle(self, event: WatchEvent) -> None:
@@ -403,15 +410,17 @@ class _WatchSession:
         if event.type == "ERROR":
             raise from_status(obj)
         metadata = obj.get("metadata")
-        version = metadata.get("resourceVersion", "") if isinstance(metadata, dict) else ""
+        if not isinstance(metadata, dict):
+            metadata = {}
+        version = metadata.get("resourceVersion", "")
         if event.type == "BOOKMARK":
-            self._bookmark(metadata if isinstance(metadata, dict) else {}, version)
+            self._bookmark(metadata, version)
             return
         if event.type not in {"ADDED", "MODIFIED", "DELETED"} or not reflector.is_expected_kind(obj):
             reflector.skipped += 1
             _log.warning("skipping malformed watch event", resource=reflector.resource.group_resource, type=event.type)
             return
-        self.events += 1
+        self.event_count += 1
         if self.collecting is not None:
             key = key_of(obj)
             if event.type == "DELETED":
@@ -424,14 +433,14 @@ class _WatchSession:
         else:
             sink.upsert(obj)
         if event.type != "ADDED":
-            self._synthetic = False
-        if version and not self._synthetic:
+            self._replaying = False
+        if version and not self._replaying:
             self.saw_change = self.saw_change or reflector.is_newer(version)
             reflector.advance(version)
 
     def _bookmark(self, metadata: JsonObject, version: str) -> None:
         reflector = self._reflector
-        self.events += 1
+        self.event_count += 1
         if not version:
             return
         if self.collecting is not None:
@@ -443,4 +452,4 @@ class _WatchSession:
             reflector.check_not_ahead(version)
             reflector.sink.bookmark(version)
             reflector.advance(version)
-        self._synthetic = False
+        self._replaying = False

@@ -1,4 +1,4 @@
-"""The thread-safe, indexed store that holds the cached objects of one kind."""
+"""The store that holds the cached objects of one kind, and the lister through which reconcilers read them."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class Store(Generic[T]):
         self.kind = kind
         self._lock = threading.RLock()
         self._objects: dict[str, T] = {}
-        self._namespaces: dict[str, dict[str, None]] = {}
+        self._keys_by_namespace: dict[str, dict[str, None]] = {}  # The inner dict is an ordered set.
         self._indices: Indices[T] = Indices(indexers or {})
         self._version = ""
         self._rewinds = 0
@@ -52,7 +52,7 @@ class Store(Generic[T]):
     def list(self, namespace: str | None = None) -> list[T]:
         """Return all objects, or those in one namespace, in insertion order."""
         with self._lock:
-            keys: Iterable[str] = self._objects if not namespace else self._namespaces.get(namespace, ())
+            keys: Iterable[str] = self._keys_by_namespace.get(namespace, ()) if namespace else self._objects
             return [self._objects[key] for key in keys]
 
     def by_index(self, name: str, value: str) -> builtins.list[T]:
@@ -114,7 +114,7 @@ class Store(Generic[T]):
         with self._lock:
             old = self._objects.get(key)
             self._objects[key] = model
-            self._namespaces.setdefault(model.namespace, {})[key] = None
+            self._keys_by_namespace.setdefault(model.namespace, {})[key] = None
             self._indices.put(key, model)
             return old
 
@@ -124,10 +124,10 @@ class Store(Generic[T]):
             old = self._objects.pop(key, None)
             if old is None:
                 return None
-            keys = self._namespaces[old.namespace]
+            keys = self._keys_by_namespace[old.namespace]
             del keys[key]
             if not keys:
-                del self._namespaces[old.namespace]
+                del self._keys_by_namespace[old.namespace]
             self._indices.drop(key)
             return old
 
@@ -136,10 +136,10 @@ class Store(Generic[T]):
         if not version:
             return
         with self._lock:
-            if authoritative and is_older(version, self._version):
+            if is_older(version, self._version):
+                if not authoritative:
+                    return
                 self._rewinds += 1
-            elif is_older(version, self._version):
-                return
             self._version = version
 
     def add_indexers(self, indexers: Mapping[str, Indexer[T]]) -> None:
@@ -156,6 +156,53 @@ class Store(Generic[T]):
         """Return the index functions by name, without the built-in namespace index."""
         with self._lock:
             return self._indices.functions()
+
+
+class CacheNotStartedError(RuntimeError):
+    """The cache was read before it was started, when an empty result would be misleading."""
+
+
+class Lister(Generic[T]):
+    """Reads objects of one kind from the cache. The objects are shared and must not be modified.
+
+    Until the informer has synced, results can be incomplete, so controllers wait for the sync. A read before the
+    informer has started waits a few seconds and then raises `CacheNotStartedError`.
+    """
+
+    def __init__(self, store: Store[T], started: Callable[[], bool] = lambda: True) -> None:
+        self._unchecked_store = store
+        self._started = started
+
+    @property
+    def _store(self) -> Store[T]:
+        if not self._started():
+            name = self._unchecked_store.kind.resource.group_resource
+            raise CacheNotStartedError(f"{name} was read before the cache was started")
+        return self._unchecked_store
+
+    def get(self, name: str, namespace: str | None = None) -> T | None:
+        """Return the object with this name, or None."""
+        return self._store.get(object_key(namespace, name))
+
+    def list(self, namespace: str | None = None) -> list[T]:
+        """Return all objects, or those in one namespace."""
+        return self._store.list(namespace)
+
+    def by_index(self, index: str, value: str) -> builtins.list[T]:
+        """Return the objects that have a value in an index. The empty string matches nothing.
+
+        Raises:
+            KeyError: There is no such index.
+        """
+        return self._store.by_index(index, value)
+
+    def index_values(self, index: str) -> builtins.list[str]:
+        """Return all values in an index.
+
+        Raises:
+            KeyError: There is no such index.
+        """
+        return self._store.index_values(index)
 
 
 def is_older(version: str, than: str) -> bool:

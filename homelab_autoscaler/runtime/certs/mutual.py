@@ -156,7 +156,7 @@ class MutualTlsSecrets:
         secret = self._secrets.read(name)
         if secret is None:
             ca = create_ca(f"{self._service} authority", now, CA_LIFETIME)
-            secret = self._secrets.write(name, _entries(ca, ca), None)
+            secret = self._secrets.write(name, _entries(ca, ca), previous=None)
         ca = _validated_pair(secret)
         if ca.not_after <= now:
             raise CertificateError(

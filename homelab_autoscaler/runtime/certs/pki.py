@@ -149,9 +149,9 @@ def renewal_reason(
         return "it was signed by another CA"
     if missing := {str(_alternative_name(host).value) for host in hosts} - pair.names():
         return f"it does not cover {', '.join(sorted(missing))}"
-    if common_name not in {None, pair.common_name}:
+    if common_name is not None and pair.common_name != common_name:
         return f"its common name is not {common_name}"
-    # It was issued while the clock was ahead. If the CA is not valid yet either, a new certificate would not help.
+    # A certificate that is not valid yet was issued while the clock was ahead. A new one helps only if the CA is valid.
     if ca.not_before <= now < pair.not_before:
         return f"it is not valid before {format_time(pair.not_before)}"
     renew_at = pair.renew_at if renew_before is None else pair.not_after - renew_before

@@ -7,11 +7,12 @@ import ssl
 import tempfile
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple
 
 import structlog
+from pydantic import Field
 
-from homelab_autoscaler.runtime.certs.model import MutatingWebhookConfiguration, ValidatingWebhookConfiguration
+from homelab_api.meta import JsonObject, KubeObject, ResourceInfo
 from homelab_autoscaler.runtime.certs.pki import (
     CA_LIFETIME,
     CertificateError,
@@ -29,7 +30,6 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from homelab_api.core import Secret
-    from homelab_api.meta import JsonObject
     from homelab_autoscaler.runtime.client import Client
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.metrics import Metrics
@@ -38,7 +38,42 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 _WRITE_ATTEMPTS: Final = 5
+
+
+class ValidatingWebhookConfiguration(KubeObject):
+    """Which requests the API server sends to validating webhooks."""
+
+    resource: ClassVar[ResourceInfo] = ResourceInfo(
+        "admissionregistration.k8s.io",
+        "v1",
+        "ValidatingWebhookConfiguration",
+        "validatingwebhookconfigurations",
+        namespaced=False,
+    )
+
+    webhooks: list[JsonObject] = Field(default_factory=list)
+
+
+class MutatingWebhookConfiguration(KubeObject):
+    """Which requests the API server sends to mutating webhooks."""
+
+    resource: ClassVar[ResourceInfo] = ResourceInfo(
+        "admissionregistration.k8s.io",
+        "v1",
+        "MutatingWebhookConfiguration",
+        "mutatingwebhookconfigurations",
+        namespaced=False,
+    )
+
+    webhooks: list[JsonObject] = Field(default_factory=list)
+
+
 _ConfigurationKind = type[ValidatingWebhookConfiguration] | type[MutatingWebhookConfiguration]
+
+
+class _LoadedCertificate(NamedTuple):
+    pair: KeyPair
+    context: ssl.SSLContext
 
 
 class _ServingCertificate:
@@ -49,23 +84,23 @@ class _ServingCertificate:
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         # One attribute, so that other threads always see a matching pair and context.
-        self._current: tuple[KeyPair, ssl.SSLContext] | None = None
+        self._current: _LoadedCertificate | None = None
 
     @property
     def pair(self) -> KeyPair | None:
         """The certificate in use, or None before the first one is loaded."""
-        return self._current[0] if self._current else None
+        return self._current.pair if self._current else None
 
     def use(self, pair: KeyPair) -> None:
         """Present this certificate from now on. Raises CertificateError and keeps the old one if it is unusable."""
         if pair != self.pair:
-            self._current = (pair, _server_context(pair))
+            self._current = _LoadedCertificate(pair, _server_context(pair))
 
     def context(self) -> ssl.SSLContext:
         """Return the TLS context for the next connection. Raises CertificateError if there is no certificate."""
         if self._current is None:
             raise CertificateError("there is no certificate yet")
-        return self._current[1]
+        return self._current.context
 
     def check(self) -> None:
         """Raise CertificateError unless a currently valid certificate is loaded. This is the readiness check."""
@@ -190,15 +225,18 @@ class ManagedCertificates(_ServingCertificate):
                 self._inject(read_entry(secret, "ca.crt") + read_entry(secret, "ca-old.crt"))
                 self.use(KeyPair(read_entry(secret, "tls.crt"), read_entry(secret, "tls.key")))
                 return
+            # Another replica may write first, so the next iteration checks what was stored.
             secret = self._secrets.write(options.secret, entries, secret)
             log.info("updated certificates", secret=options.secret)
         raise CertificateError(f"the Secret {options.namespace}/{options.secret} keeps changing")
 
     def _renewed_entries(self, secret: Secret | None) -> dict[str, bytes] | None:
         """Return the entries that the Secret should have, or None if it is up to date."""
-        options, now = self._options, self._clock.now()
+        options = self._options
+        now = self._clock.now()
         stored = {key: read_entry(secret, key) for key in ("ca.crt", "ca.key", "ca-old.crt", "tls.crt", "tls.key")}
-        ca, old_ca = KeyPair(stored["ca.crt"], stored["ca.key"]), stored["ca-old.crt"]
+        ca = KeyPair(stored["ca.crt"], stored["ca.key"])
+        old_ca = stored["ca-old.crt"]
         is_usable = _is_usable(ca)
         if not is_usable or now >= ca.renew_at:
             old_ca = ca.certificate if is_usable else b""
@@ -250,7 +288,7 @@ def _is_usable(pair: KeyPair) -> bool:
 
 def _is_valid_at(certificate: bytes, now: datetime) -> bool:
     try:
-        return KeyPair(certificate, b"").is_valid_at(now)
+        return KeyPair(certificate, key=b"").is_valid_at(now)
     except CertificateError:
         return False
 
@@ -260,7 +298,7 @@ def _server_context(pair: KeyPair) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     try:
-        # The ssl module loads keys only from files. This one has mode 0600.
+        # The ssl module loads keys only from files. The temporary file has mode 0600.
         with tempfile.NamedTemporaryFile() as file:
             file.write(pair.certificate + b"\n" + pair.key)
             file.flush()

@@ -10,11 +10,18 @@ import orjson
 
 from homelab_api.meta import JsonObject, KubeObject
 from homelab_autoscaler.runtime import deadline
-from homelab_autoscaler.runtime.client.hooks import RequestCheck, RequestInfo, ResponseObserver, Write, WriteObserver
 from homelab_autoscaler.runtime.client.patch import ApplyPatch, JsonPatch, MergePatch, Patch, merge
-from homelab_autoscaler.runtime.client.paths import collection_path, object_path, with_query
-from homelab_autoscaler.runtime.client.retry import RetryPolicy
-from homelab_autoscaler.runtime.client.transport import DEFAULT_TIMEOUT, Transport
+from homelab_autoscaler.runtime.client.request import (
+    RequestCheck,
+    RequestInfo,
+    ResponseObserver,
+    Write,
+    WriteObserver,
+    collection_path,
+    object_path,
+    with_query,
+)
+from homelab_autoscaler.runtime.client.transport import DEFAULT_TIMEOUT, RetryPolicy, Transport
 from homelab_autoscaler.runtime.errors import (
     ApiError,
     GoneError,
@@ -284,10 +291,7 @@ class Client:
         request_info = RequestInfo("delete", kind, namespace or "", name)
         reply = self._request_json(request_info, "DELETE", object_path(kind.resource, name, namespace), body=body)
         if self._write_observers:
-            metadata = reply.get("metadata") if reply.get("kind") != "Status" else None
-            is_deleting = bool(metadata and metadata.get("deletionTimestamp"))
-            deleted_uid = metadata.get("uid", "") if metadata else (reply.get("details") or {}).get("uid", "")
-            version = metadata.get("resourceVersion", "") if metadata and is_deleting else ""
+            deleted_uid, version = _deleted_uid_and_version(reply)
             self._notify_write(Write(kind, namespace or "", name, uid or deleted_uid, version, deleted=True))
 
     def evict(self, pod: Pod, *, grace_period: int | None = None, dry_run: bool = False) -> None:
@@ -322,7 +326,7 @@ class Client:
         """Register a callback for each successful write. It runs in the writing thread."""
         self._write_observers.append(observer)
 
-    def on_answer(self, observer: ResponseObserver) -> None:
+    def on_response(self, observer: ResponseObserver) -> None:
         """Register a callback for the outcome of each request.
 
         It runs in the calling thread before the call returns.
@@ -393,16 +397,35 @@ class Client:
                 if reply.status < 400:
                     return reply
                 error = from_reply(reply.status, reply.body, reply.headers, self._clock.now())
+                # Only a JSON patch has `test` operations. For other requests, the same response is a validation error.
                 if isinstance(error, PatchTestError) and content_type != JsonPatch.content_type:
                     error = InvalidError(error.message, status=error.status, details=error.details)
             delay = self._retry.delay(error, attempt, repeatable=repeatable, rng=self._rng)
             elapsed = self._clock.monotonic() - started
             time_left = deadline.remaining(self._clock)
-            budget = self._retry.total - elapsed if time_left is None else min(time_left, self._retry.total - elapsed)
-            if delay is None or delay > budget or self._clock.sleep(delay, self._closing):
+            budget = self._retry.total - elapsed
+            if time_left is not None:
+                budget = min(budget, time_left)
+            if not self._wait_before_retry(delay, budget):
                 try:
                     raise error
                 finally:
                     # The traceback refers to this frame. Keeping the variable would create a reference cycle, which
                     # would keep all objects of the callers alive until the next garbage collection.
                     del error
+
+    def _wait_before_retry(self, delay: float | None, budget: float) -> bool:
+        """Sleep for `delay` seconds. Return False if there is no retry, it would be too late, or the client closes."""
+        if delay is None or delay > budget:
+            return False
+        was_closed = self._clock.sleep(delay, self._closing)
+        return not was_closed
+
+
+def _deleted_uid_and_version(reply: JsonObject) -> tuple[str, str]:
+    """Read the response to a delete, which is the object or a Status. The version is empty if the object is gone."""
+    metadata = reply.get("metadata")
+    if reply.get("kind") == "Status" or not metadata:
+        return (reply.get("details") or {}).get("uid", ""), ""
+    version = metadata.get("resourceVersion", "") if metadata.get("deletionTimestamp") else ""
+    return metadata.get("uid", ""), version

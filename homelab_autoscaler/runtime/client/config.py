@@ -136,6 +136,7 @@ def _from_files(path: str, context: str | None) -> ClientConfig:
     return _from_kubernetes_configuration(configuration, _context_namespace(content, context), path)
 
 
+# For each section of a kubeconfig: the key of an entry's settings, and the settings that are file paths.
 _PATH_FIELDS: Final = {
     "clusters": ("cluster", ("certificate-authority",)),
     "users": ("user", ("client-certificate", "client-key", "tokenFile")),
@@ -152,21 +153,22 @@ def _merge_kubeconfigs(files: list[tuple[Path, Any]]) -> JsonObject:
         ConfigError: A file is not a kubeconfig.
     """
     merged: JsonObject = {"apiVersion": "v1", "kind": "Config", "current-context": ""}
-    entries: dict[str, dict[str, JsonObject]] = {"clusters": {}, "contexts": {}, "users": {}}
+    entries_by_section: dict[str, dict[str, JsonObject]] = {"clusters": {}, "contexts": {}, "users": {}}
     for file, content in files:
         if content is None:
             continue
         if not isinstance(content, dict):
             raise ConfigError(f"kubeconfig {file} cannot be used: it is no mapping")
         merged["current-context"] = merged["current-context"] or content.get("current-context") or ""
-        for kind, found in entries.items():
-            for entry in content.get(kind) or []:
-                found.setdefault(str(entry["name"]), _resolve_paths(entry, kind, file.resolve().parent))
-    return merged | {kind: list(found.values()) for kind, found in entries.items()}
+        for section, by_name in entries_by_section.items():
+            for entry in content.get(section) or []:
+                by_name.setdefault(str(entry["name"]), _resolve_paths(entry, section, file.resolve().parent))
+    return merged | {section: list(by_name.values()) for section, by_name in entries_by_section.items()}
 
 
-def _resolve_paths(entry: JsonObject, kind: str, folder: Path) -> JsonObject:
-    key, fields = _PATH_FIELDS.get(kind, ("context", ()))
+def _resolve_paths(entry: JsonObject, section: str, folder: Path) -> JsonObject:
+    """Return a kubeconfig entry whose relative paths have been resolved against `folder`."""
+    key, fields = _PATH_FIELDS.get(section, ("context", ()))
     part = dict(entry.get(key) or {})
     for field_name in fields:
         if part.get(field_name):

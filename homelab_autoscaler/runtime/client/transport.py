@@ -1,7 +1,7 @@
-"""HTTP requests and watch streams to one API server, over a urllib3 connection pool.
+"""HTTP requests and watch streams to one API server, and the policy for retrying failed requests.
 
-This layer never retries, because only `Client` knows which requests are safe to repeat. A response with any status is
-returned. A failure to get a response is raised as `TransportError`.
+`Transport` returns a response with any status, and raises `TransportError` if it gets no response. It never retries.
+`Client` applies the `RetryPolicy`, because only the client knows which requests are safe to repeat.
 """
 
 from __future__ import annotations
@@ -10,14 +10,25 @@ import contextlib
 import ssl
 import threading
 from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import urllib3
 from urllib3 import exceptions
 
-from homelab_autoscaler.runtime.errors import StallError, TransportError
+from homelab_autoscaler.runtime.errors import (
+    ApiError,
+    InternalServerError,
+    ServerTimeoutError,
+    StallError,
+    TooManyRequestsError,
+    TransportError,
+    UnavailableError,
+)
 
 if TYPE_CHECKING:
+    import random
+
     from homelab_autoscaler.runtime.client.config import ClientConfig
     from homelab_autoscaler.runtime.clock import Clock
 
@@ -46,6 +57,11 @@ class Reply(NamedTuple):
     status: int
     headers: Mapping[str, str]
     body: bytes
+
+
+class _CachedCredential(NamedTuple):
+    authorization: str | None
+    fetched_at: float
 
 
 class Transport:
@@ -77,13 +93,14 @@ class Transport:
         self._clock = clock
         self._pool = config.make_pool(pool_size)
         self._headers = {"Accept": accept, "User-Agent": user_agent}
-        self._credential: tuple[str | None, float] | None = None
+        self._credential: _CachedCredential | None = None
         self._observer = observer
         self._on_date = on_date
         url = urllib3.util.parse_url(config.host)
         # A proxy tunnels HTTPS, but forwards plain HTTP. To forward a request, it needs the absolute URL.
         is_forwarded = self._pool.proxy is not None and url.scheme == "http"
-        self._prefix = (config.host if is_forwarded else url.path or "").rstrip("/")
+        prefix = config.host if is_forwarded else (url.path or "")
+        self._prefix = prefix.rstrip("/")
 
     def request(
         self,
@@ -122,7 +139,7 @@ class Transport:
         """
         headers = self._request_headers()
         with self._translating_errors("GET", target):
-            response = self._send("GET", target, headers, None, inactivity)
+            response = self._send("GET", target, headers, body=None, timeout=inactivity)
             result = Stream(target, response) if response.status < 400 else _read_reply(response)
         self._record_status("GET", response.status)
         return result
@@ -148,17 +165,21 @@ class Transport:
 
     def _request_headers(self) -> dict[str, str]:
         # Getting the credential can read a file or run an exec plugin.
-        now, cached = self._clock.monotonic(), self._credential
-        if cached is None or now - cached[1] >= CREDENTIAL_AGE:
-            cached = self._credential = (self._authorization(), now)
-        return {**self._headers, "Authorization": cached[0]} if cached[0] else dict(self._headers)
+        now = self._clock.monotonic()
+        cached = self._credential
+        if cached is None or now - cached.fetched_at >= CREDENTIAL_AGE:
+            cached = self._credential = _CachedCredential(self._authorization(), now)
+        headers = dict(self._headers)
+        if cached.authorization:
+            headers["Authorization"] = cached.authorization
+        return headers
 
     @contextlib.contextmanager
     def _translating_errors(self, method: str, target: str) -> Iterator[None]:
         try:
             yield
         except (exceptions.HTTPError, OSError) as error:
-            self._record_status(method, 0)
+            self._record_status(method, status=0)
             message = f"{method} {self.host}{target}: {_describe(error)}"
             raise TransportError(message, sent=_may_have_been_sent(error)) from error
 
@@ -238,3 +259,60 @@ class Stream:
     def _release(self) -> None:
         self._response.close()
         self._response.release_conn()
+
+
+@dataclass(frozen=True, slots=True)
+class RetryPolicy:
+    """Limits and delays for the retries that `Client` makes.
+
+    | Response | GET, PUT, DELETE, merge and apply patches | POST and JSON patches |
+    |---|---|---|
+    | 429 | Retry after Retry-After or a backoff | The same |
+    | 503 with Retry-After | Retry after that time | The same |
+    | 500, 502, 503, 504 | Retry after a backoff | No retry, because the write may be committed |
+    | No response | Retry after a backoff | Retry only if the request was not sent |
+
+    A 429 caused by a PodDisruptionBudget does not indicate overload and is never retried.
+
+    Attributes:
+        attempts: The maximum number of attempts.
+        total: Seconds after which no further attempt starts.
+        base: Seconds before the first retry if the server sends no Retry-After. It doubles for each retry.
+        cap: The maximum of that delay, before jitter.
+    """
+
+    attempts: int = 5
+    total: float = 30.0
+    base: float = 0.2
+    cap: float = 5.0
+
+    def delay(self, error: ApiError, attempt: int, *, repeatable: bool, rng: random.Random) -> float | None:
+        """Return the seconds to wait before the next attempt, or None to give up.
+
+        Args:
+            error: The error of the last attempt.
+            attempt: The number of attempts so far.
+            repeatable: Whether the request is idempotent.
+            rng: The source of jitter.
+        """
+        if attempt >= self.attempts or not _is_retriable(error, repeatable=repeatable):
+            return None
+        if error.retry_after is not None:
+            return error.retry_after
+        backoff = min(self.cap, self.base * 2.0 ** (attempt - 1))
+        return backoff * (1 + 0.5 * rng.random())  # Up to 50% jitter.
+
+
+NO_RETRY = RetryPolicy(attempts=1)
+
+
+def _is_retriable(error: ApiError, *, repeatable: bool) -> bool:
+    if isinstance(error, TooManyRequestsError):
+        return not error.disruption_budget
+    if isinstance(error, UnavailableError) and error.retry_after is not None:
+        return True
+    if isinstance(error, TransportError):
+        return repeatable or not error.sent
+    if isinstance(error, InternalServerError | UnavailableError | ServerTimeoutError):
+        return repeatable
+    return False

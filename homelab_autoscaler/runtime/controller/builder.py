@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, TypeVar
 
 from homelab_api.meta import KubeObject
+from homelab_autoscaler.runtime.controller.controller import DEFAULT_RESYNC, ControllerSpec, WatchSpec
 from homelab_autoscaler.runtime.controller.handler import enqueue_mapped, enqueue_owner, enqueue_self
-from homelab_autoscaler.runtime.controller.spec import DEFAULT_RESYNC, ControllerSpec, WatchSpec
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from homelab_autoscaler.runtime.controller import Controller
+    from homelab_autoscaler.runtime.controller.controller import Controller
     from homelab_autoscaler.runtime.controller.predicate import Predicate
     from homelab_autoscaler.runtime.controller.reconcile import Reconciler, Request
     from homelab_autoscaler.runtime.manager import Manager
@@ -81,7 +81,7 @@ class ControllerBuilder:
         predicate: Predicate | None = None,
         *,
         namespace: str | None = None,
-        quick: bool = False,
+        in_informer_thread: bool = False,
     ) -> ControllerBuilder:
         """Watch another kind, and enqueue the requests that `map_object` returns for a changed object.
 
@@ -90,10 +90,10 @@ class ControllerBuilder:
             map_object: Maps an object to requests. For an update, it is called with the old and the new object.
             predicate: Filters the events.
             namespace: Watch only this namespace.
-            quick: Run both functions in the informer's thread, without an event buffer. Use it only if they do no
-                more than an index lookup.
+            in_informer_thread: Call `map_object` and `predicate` in the informer's thread, which saves a thread and an
+                event buffer. They then block cache updates, so they must do no more than an index lookup.
         """
-        self._spec.watches.append(WatchSpec(kind, enqueue_mapped(map_object), predicate, namespace, quick))
+        self._spec.watches.append(WatchSpec(kind, enqueue_mapped(map_object), predicate, namespace, in_informer_thread))
         return self
 
     def with_options(

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import threading
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from homelab_autoscaler.runtime.cache import is_older, object_key
@@ -33,26 +33,39 @@ _current: ContextVar[_ActiveReconcile | None] = ContextVar("reconciling", defaul
 class Recording:
     """The context manager that `ConsistencyGate.recording` returns."""
 
-    __slots__ = ("_owner", "_token")
+    __slots__ = ("_active", "_token")
 
-    def __init__(self, owner: _ActiveReconcile) -> None:
-        self._owner = owner
+    def __init__(self, active: _ActiveReconcile) -> None:
+        self._active = active
 
     def __enter__(self) -> Self:
-        self._token: Token[_ActiveReconcile | None] = _current.set(self._owner)
+        self._token: Token[_ActiveReconcile | None] = _current.set(self._active)
         return self
 
     def __exit__(self, *_: object) -> None:
         _current.reset(self._token)
 
 
+class _AwaitedVersion(NamedTuple):
+    """The resourceVersion of a write, and the store's `rewinds` count at that time, which an etcd restore changes."""
+
+    version: str
+    rewinds: int
+
+
 @dataclass(slots=True)
 class _PendingWrites:
-    """What the cache must still observe: a version for each kind and namespace, and the deletion of objects."""
+    """What the cache must still observe before an object is reconciled again.
+
+    Attributes:
+        uid: The UID of the reconciled object.
+        versions: The latest write, by kind and namespace.
+        deleted: The UIDs of deleted objects, by kind and object key.
+    """
 
     uid: str
-    versions: dict[tuple[type[KubeObject], str], tuple[str, int]]
-    deleted: dict[tuple[type[KubeObject], str], str]
+    versions: dict[tuple[type[KubeObject], str], _AwaitedVersion] = field(default_factory=dict)
+    deleted: dict[tuple[type[KubeObject], str], str] = field(default_factory=dict)
 
 
 class ConsistencyGate:
@@ -75,7 +88,7 @@ class ConsistencyGate:
         """Return a context manager that attributes the writes inside it to this request."""
         return Recording(_ActiveReconcile(self, request))
 
-    def open_for(self, request: Request) -> bool:
+    def is_open_for(self, request: Request) -> bool:
         """Return whether the cache contains all writes from earlier reconciles of this object."""
         if not self._pending:
             return True
@@ -102,7 +115,7 @@ class ConsistencyGate:
         with self._lock:
             self._pending.pop(request, None)
 
-    def note(self, request: Request, write: Write) -> None:
+    def record_write(self, request: Request, write: Write) -> None:
         """Record a write from a reconcile of this object.
 
         A write that the cache already contains is ignored. So is a write for a deleted object, because no later
@@ -118,15 +131,15 @@ class ConsistencyGate:
                 self._pending.pop(request, None)
                 return
             if pending is None or pending.uid != uid:
-                pending = self._pending[request] = _PendingWrites(uid, {}, {})
+                pending = self._pending[request] = _PendingWrites(uid)
             if write.deleted and not write.resource_version:
                 if write.uid:
                     pending.deleted[(write.kind, object_key(write.namespace, write.name))] = write.uid
             elif write.resource_version.isdigit():
                 key = (write.kind, write.namespace)
                 known = pending.versions.get(key)
-                if known is None or is_older(known[0], write.resource_version):
-                    pending.versions[key] = (write.resource_version, informer.store.rewinds)
+                if known is None or is_older(known.version, write.resource_version):
+                    pending.versions[key] = _AwaitedVersion(write.resource_version, informer.store.rewinds)
 
     def _drop_observed(self, pending: _PendingWrites) -> None:
         for (kind, namespace), (version, rewinds) in list(pending.versions.items()):
@@ -134,7 +147,8 @@ class ConsistencyGate:
             if informer is None or informer.store.rewinds != rewinds or _has_reached(informer, version):
                 del pending.versions[(kind, namespace)]
         for (kind, key), uid in list(pending.deleted.items()):
-            informer = self._cache.covering(kind, key.rpartition("/")[0])
+            namespace, _, _ = key.rpartition("/")
+            informer = self._cache.covering(kind, namespace)
             cached = None if informer is None else informer.store.get(key)
             if cached is None or cached.uid != uid or cached.deleting:
                 del pending.deleted[(kind, key)]
@@ -157,8 +171,8 @@ def record_writes(client: Client) -> None:
     """Report each write of a client to the gate of the reconcile that makes it."""
 
     def observe(write: Write) -> None:
-        owner = _current.get()
-        if owner is not None:
-            owner.gate.note(owner.request, write)
+        active = _current.get()
+        if active is not None:
+            active.gate.record_write(active.request, write)
 
     client.on_write(observe)

@@ -40,11 +40,16 @@ def enqueue_owner(owner: type[KubeObject], *, controller_only: bool = False) -> 
             Request(obj.namespace if resource.namespaced else "", reference.name)
             for reference in obj.metadata.owner_references
             if reference.kind == resource.kind
-            and reference.api_version.rpartition("/")[0] == resource.group
+            and _api_group(reference.api_version) == resource.group
             and (reference.controller or not controller_only)
         ]
 
     return enqueue_mapped(owners)
+
+
+def _api_group(api_version: str) -> str:
+    group, _, _version = api_version.rpartition("/")
+    return group
 
 
 def enqueue_mapped(map_object: Callable[[Any], Iterable[Request]]) -> EventMapper:

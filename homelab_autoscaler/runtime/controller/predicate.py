@@ -43,17 +43,7 @@ def changed(*parts: Callable[[Any], object]) -> Predicate:
     return predicate
 
 
-def labels_changed(event: Event[Any]) -> bool:
-    """Drop updates that do not change the labels."""
-    return _labels(event)
-
-
-_labels = changed(lambda obj: obj.metadata.labels)
-
-
-def annotations_changed(event: Event[Any]) -> bool:
-    """Drop updates that do not change the annotations."""
-    return _annotations(event)
-
-
-_annotations = changed(lambda obj: obj.metadata.annotations)
+labels_changed: Predicate = changed(lambda obj: obj.metadata.labels)
+"""Drops updates that do not change the labels."""
+annotations_changed: Predicate = changed(lambda obj: obj.metadata.annotations)
+"""Drops updates that do not change the annotations."""

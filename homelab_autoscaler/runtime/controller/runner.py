@@ -117,13 +117,14 @@ class ControllerRunner:
         predicate: Predicate | None = None,
         resync_period: float | None = None,
         *,
-        quick: bool = False,
+        in_informer_thread: bool = False,
     ) -> None:
         """Enqueue requests for the events of an informer, starting at `warm_up` or now if that has happened.
 
-        A custom mapper or predicate runs in its own thread so that it cannot block the informer, unless `quick`.
+        A custom mapper or predicate gets its own thread, so that it cannot block the informer. `in_informer_thread`
+        turns that off.
         """
-        direct = quick or (predicate is None and mapper is enqueue_self)
+        direct = in_informer_thread or (predicate is None and mapper is enqueue_self)
         handler = self._handler(mapper, predicate)
 
         def register() -> Registration[Any]:
@@ -160,8 +161,12 @@ class ControllerRunner:
                 self._warm = True
                 self._registrations = [register() for register in self._watches]
         deadline_at = self._clock.monotonic() + self._sync_timeout
-        ready = all(r.wait_for_sync(stop, deadline_at - self._clock.monotonic()) for r in self._registrations)
-        ready = ready and self._cache.wait_for_sync(stop, max(0.0, deadline_at - self._clock.monotonic()))
+        ready = all(
+            registration.wait_for_sync(stop, deadline_at - self._clock.monotonic())
+            for registration in self._registrations
+        )
+        if ready:
+            ready = self._cache.wait_for_sync(stop, max(0.0, deadline_at - self._clock.monotonic()))
         if not ready and not stop.is_set():
             missing = ", ".join(self._cache.unsynced()) or "events not yet delivered"
             raise CacheSyncError(
@@ -207,7 +212,7 @@ class ControllerRunner:
 
     def process(self, request: Request, priority: int = 0) -> None:
         """Reconcile one request, record metrics and requeue it if necessary. Reconciler errors are not raised."""
-        if self._gate is not None and not self._gate.open_for(request):
+        if self._gate is not None and not self._gate.is_open_for(request):
             self._stale_total.inc()
             self.queue.add(request, after=STALE_CACHE_DELAY, priority=priority)
             return
@@ -224,6 +229,7 @@ class ControllerRunner:
             self._result_total[outcome].inc()
 
     def _reconcile(self, request: Request, priority: int, started: float) -> str:
+        """Call the reconciler, requeue the request if necessary, and return the `result` label for the metrics."""
         try:
             with deadline.time_limit(self._clock, self._timeout):
                 if self._gate is None:
@@ -235,7 +241,7 @@ class ControllerRunner:
             self._count_timeout(started, error)
             self._handle_error(request, priority, error)
             return "error"
-        self._count_timeout(started, None)
+        self._count_timeout(started, error=None)
         return self._handle_result(request, priority, result)
 
     def _handle_result(self, request: Request, priority: int, result: Result | None) -> str:

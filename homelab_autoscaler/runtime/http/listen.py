@@ -32,7 +32,10 @@ def parse_address(address: str) -> tuple[str, int]:
     host, separator, port = address.rpartition(":")
     name = host[1:-1] if host.startswith("[") and host.endswith("]") else host
     is_valid_port = port.isascii() and port.isdigit() and int(port) <= 65535
-    if not separator or not is_valid_port or "[" in name or "]" in name or (name != host) != (":" in name):
+    has_brackets = name != host
+    is_ipv6 = ":" in name
+    is_valid_host = has_brackets == is_ipv6 and "[" not in name and "]" not in name
+    if not (separator and is_valid_host and is_valid_port):
         raise ValueError(f'"{address}" is no address: write host:port or :port, like 127.0.0.1:8080 or [::1]:8080')
     return name, int(port)
 
@@ -58,15 +61,11 @@ def listen(host: str, port: int, backlog: int = 128) -> list[socket.socket]:
 
 def _listen_on_all_addresses(port: int, backlog: int) -> socket.socket:
     try:
-        return _listen_dual_stack(port, backlog)
+        return _listener(socket.AF_INET6, ("::", port), backlog, only_ipv6=False)
     except OSError as error:
         if error.errno not in _FAMILY_UNAVAILABLE:
             raise
     return _listener(socket.AF_INET, ("0.0.0.0", port), backlog)  # noqa: S104 - the caller asked for every address
-
-
-def _listen_dual_stack(port: int, backlog: int) -> socket.socket:
-    return _listener(socket.AF_INET6, ("::", port), backlog, only_ipv6=False)
 
 
 def _listen_on_loopback(port: int, backlog: int) -> list[socket.socket]:

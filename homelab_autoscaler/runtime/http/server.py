@@ -33,6 +33,7 @@ _SHUTDOWN_TIMEOUT: Final = 1.0
 _BACKLOG: Final = 1024
 _MIN_COMPRESSED_SIZE: Final = 1024
 _GZIP: Final = re.compile(r"gzip(;q=(1|0\.0*[1-9])[.\d]*)?")
+"""Matches an Accept-Encoding entry that allows gzip: one without a quality value, or with one above 0."""
 
 _log = structlog.get_logger("homelab_autoscaler.runtime.http")
 # aiohttp logs each malformed request with a traceback and the offending header, which may contain a token.
@@ -84,7 +85,8 @@ class HttpServer:
                 listener.close()
 
     async def _serve(self, stop: StopSignal) -> None:
-        loop, stopped = asyncio.get_running_loop(), asyncio.Event()
+        loop = asyncio.get_running_loop()
+        stopped = asyncio.Event()
         loop.set_default_executor(self._executor)
         runner = web.AppRunner(
             self._app,
@@ -129,7 +131,11 @@ class HttpServer:
         handshake.add_done_callback(self._handshakes.discard)
 
     def _make_room(self) -> None:
-        # Rejecting the new connection instead would let one client block the kubelet's probes.
+        """At the connection limit, close the oldest connection of the address that has the most.
+
+        Rejecting the new connection instead would let one client block the kubelet's probes.
+        """
+        # Forget closed connections, whose file descriptor is -1.
         self._peers = {connection: peer for connection, peer in self._peers.items() if connection.fileno() != -1}
         if len(self._peers) >= self._max_connections:
             counts = Counter(self._peers.values())

@@ -1,8 +1,7 @@
 """Leader election with a Lease. Start with `LeaderElector`."""
 
-from homelab_autoscaler.runtime.leaderelection.elector import LeaderElector
+from homelab_autoscaler.runtime.leaderelection.elector import LeaderElectionOptions, LeaderElector, new_identity
 from homelab_autoscaler.runtime.leaderelection.leadership import Leadership, LeadershipLost, always_leading
-from homelab_autoscaler.runtime.leaderelection.options import LeaderElectionOptions, new_identity
 
 __all__ = [
     "LeaderElectionOptions",

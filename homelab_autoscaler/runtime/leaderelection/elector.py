@@ -7,6 +7,9 @@ machines are never compared, so only a difference in clock rate affects the safe
 from __future__ import annotations
 
 import random
+import socket
+import uuid
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 import structlog
@@ -24,7 +27,6 @@ from homelab_autoscaler.runtime.errors import (
     UnauthorizedError,
 )
 from homelab_autoscaler.runtime.leaderelection.leadership import Leadership, LeadershipLost
-from homelab_autoscaler.runtime.leaderelection.options import JITTER, LeaderElectionOptions
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -33,7 +35,52 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.stop import StopSignal
 
+RETRY_JITTER_FACTOR = 1.2
+"""A standby replica waits `retry_period`, plus a random time of up to this many retry periods, as in client-go."""
 _log = structlog.get_logger("homelab_autoscaler.runtime.election")
+
+
+def new_identity() -> str:
+    """Return a unique identity of the form `<hostname>_<uuid>`."""
+    return f"{socket.gethostname()}_{uuid.uuid4()}"
+
+
+@dataclass(frozen=True, slots=True)
+class LeaderElectionOptions:
+    """The Lease and the timing of leader election. Durations are in seconds.
+
+    Attributes:
+        name: The name of the Lease.
+        namespace: The namespace of the Lease. Defaults to the namespace of the client configuration.
+        lease_duration: How long other replicas wait after the last observed change before they take over.
+        renew_deadline: How long the leader tries to renew the Lease before it gives up leadership.
+        retry_period: The interval between attempts.
+        identity: The holder identity of this process.
+
+    Raises:
+        ValueError: `lease_duration > renew_deadline > 1.2 * retry_period` is not true.
+    """
+
+    name: str
+    namespace: str | None = None
+    lease_duration: float = 15.0
+    renew_deadline: float = 10.0
+    retry_period: float = 2.0
+    identity: str = field(default_factory=new_identity)
+
+    def __post_init__(self) -> None:
+        if not self.name:
+            raise ValueError("leader election needs the name of a Lease")
+        if self.retry_period <= 0 or self.renew_deadline <= self.retry_period * RETRY_JITTER_FACTOR:
+            raise ValueError(
+                f"leader election: renew_deadline ({self.renew_deadline:g} s) must be longer than "
+                f"{RETRY_JITTER_FACTOR:g} x retry_period ({self.retry_period:g} s), which must be positive"
+            )
+        if self.lease_duration <= self.renew_deadline:
+            raise ValueError(
+                f"leader election: lease_duration ({self.lease_duration:g} s) must be longer than "
+                f"renew_deadline ({self.renew_deadline:g} s)"
+            )
 
 
 class LeaderElector:
@@ -84,7 +131,7 @@ class LeaderElector:
             if self._try_acquire_or_renew():
                 log.info("acquired leadership", transitions=self.leadership.transitions)
                 return True
-            if self._clock.sleep(self._options.retry_period * (1 + JITTER * self._rng.random()), stop):
+            if self._clock.sleep(self._options.retry_period * (1 + RETRY_JITTER_FACTOR * self._rng.random()), stop):
                 break
         return False
 
@@ -146,7 +193,9 @@ class LeaderElector:
     def _try_acquire_or_renew(self) -> bool:
         started = self._clock.monotonic()
         try:
-            succeeded = self._try_fast_path(started) or self._try_slow_path(started)
+            succeeded = self._try_fast_path(started)
+            if not succeeded:
+                succeeded = self._try_slow_path(started)
         except ApiError as error:
             self._last_error = str(error)
             _log.warning("election request failed", error=self._last_error)
@@ -167,6 +216,7 @@ class LeaderElector:
         return True
 
     def _try_slow_path(self, started: float) -> bool:
+        """Read the Lease, and then create, renew or acquire it. Return whether this process holds it."""
         if self.leadership.is_leader() and self._on_slow_path is not None:
             self._on_slow_path()
         try:
@@ -224,7 +274,8 @@ class LeaderElector:
 
     def _observe(self, lease: Lease) -> None:
         version = lease.metadata.resource_version
-        if self._observed is not None and is_older(version, known := self._observed.metadata.resource_version):
+        known = version if self._observed is None else self._observed.metadata.resource_version
+        if is_older(version, known):
             # This detects a restore from a backup. A watch from a future version can stay silent without an error, but
             # every replica regularly reads the Lease without a cache.
             self.leadership.resign()

@@ -26,14 +26,15 @@ from homelab_autoscaler.runtime.server_clock import ServerClock
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.controller import Controller
+    from homelab_autoscaler.runtime.controller.controller import ControllerSpec
     from homelab_autoscaler.runtime.controller.reconcile import Reconciler
-    from homelab_autoscaler.runtime.controller.spec import ControllerSpec
     from homelab_autoscaler.runtime.http.server import HttpServer
     from homelab_autoscaler.runtime.manager.options import ManagerOptions, Runnable
     from homelab_autoscaler.runtime.stop import StopSignal
 
 _log = structlog.get_logger("homelab_autoscaler.runtime.manager")
 _ELECTION_TOLERANCE = 5.0
+"""Seconds after the Lease has expired at which the liveness check of a leader that still runs fails."""
 
 
 class GracePeriodExceeded(Exception):  # noqa: N818 - named like an event
@@ -67,12 +68,11 @@ class Manager:
         if isinstance(self.clock, ServerClock):
             self.clock.on_step(_log_clock_step)
         observer = self.metrics.observe_request(options.config.host)
-        agent = options.name
         transport = Transport(
             options.config,
             self.clock,
             pool_size=options.pool_size,
-            user_agent=agent,
+            user_agent=options.name,
             observer=observer,
             on_date=self.clock.observe_date if isinstance(self.clock, ServerClock) else None,
         )
@@ -80,18 +80,18 @@ class Manager:
         self.leadership: Leadership = (
             self._elector.leadership if self._elector else always_leading(self.clock, new_identity())
         )
-        manager_name = options.field_manager or options.name
+        field_manager = options.field_manager or options.name
         self.client = Client(
             options.config,
             self.clock,
             transport=transport,
-            field_manager=manager_name,
+            field_manager=field_manager,
             guard=self.leadership.check,
         )
         record_writes(self.client)
         # The cache has its own connections, because each watch occupies one for minutes.
         watch_transport = Transport(
-            options.config, self.clock, pool_size=options.pool_size, user_agent=agent, observer=observer
+            options.config, self.clock, pool_size=options.pool_size, user_agent=options.name, observer=observer
         )
         self.cache = Cache(watch_transport, self.clock, options=options.reflector)
         self.cache.on_failure(self.metrics.observe_watch)
@@ -99,24 +99,25 @@ class Manager:
         events_client = Client(
             options.config,
             self.clock,
-            transport=Transport(options.config, self.clock, pool_size=2, user_agent=agent, observer=observer),
-            field_manager=manager_name,
+            transport=Transport(options.config, self.clock, pool_size=2, user_agent=options.name, observer=observer),
+            field_manager=field_manager,
             retry=NO_RETRY,
         )
         sink = CoreSink(events_client, self.clock, options.name, self.leadership.identity)
         self.recorder = EventRecorder(
             sink, self.clock, on_dropped=lambda cause: self.metrics.events_dropped.labels(cause).inc()
         )
-        self._clients = [self.client, events_client]
-        for client in self._clients:
-            client.on_answer(self.metrics.observe_response)
-        self._transports = [watch_transport]
+        self._events_client = events_client
+        for client in (self.client, events_client):
+            client.on_response(self.metrics.observe_response)
+        self._watch_transport = watch_transport
         self._lock = threading.Condition()
         self._failure: Exception | None = None
         self._lost: LeadershipLost | None = None
         self._ran = False
         self._stopping = False
         self._controllers: dict[str, ControllerRunner] = {}
+        # Each group of runnables is one stage of the startup and the shutdown.
         self._servers = self._group("server")
         self._webhooks = self._group("webhook")
         self._caches = self._group("cache")
@@ -132,17 +133,18 @@ class Manager:
         Raises:
             GroupStopped: The manager is stopping.
         """
-        (self._leaders if needs_leader else self._non_leaders).add(runnable)
+        group = self._leaders if needs_leader else self._non_leaders
+        group.add(runnable)
 
     def add_controller(self, spec: ControllerSpec, reconciler: Reconciler) -> Controller:
         """Create a controller, register its informers and run it with the manager.
 
         Raises:
-            GroupStopped: the manager is stopping.
-            ValueError: a controller of that name was added before.
+            GroupStopped: The manager is stopping.
+            ValueError: A controller of that name was added before.
         """
-        gated = self.options.read_your_writes if spec.read_your_writes is None else spec.read_your_writes
-        engine = ControllerRunner(
+        read_your_writes = self.options.read_your_writes if spec.read_your_writes is None else spec.read_your_writes
+        runner = ControllerRunner(
             spec.name,
             reconciler,
             self.clock,
@@ -153,17 +155,19 @@ class Manager:
             reconcile_timeout=spec.reconcile_timeout,
             rate_limiter=spec.rate_limiter,
             sync_timeout=self.options.cache_sync_timeout,
-            gate=ConsistencyGate(self.cache, spec.kind) if gated else None,
+            gate=ConsistencyGate(self.cache, spec.kind) if read_your_writes else None,
         )
         for watch in spec.watches:
             informer = self.cache.informer(watch.kind, namespace=watch.namespace)
-            engine.watch(informer, watch.mapper, watch.predicate, spec.resync_period, quick=watch.quick)
+            runner.watch(
+                informer, watch.mapper, watch.predicate, spec.resync_period, in_informer_thread=watch.in_informer_thread
+            )
         with self._lock:
             if spec.name in self._controllers:
                 raise ValueError(f'a controller named "{spec.name}" exists already: metrics need unique names')
-            self._controllers[spec.name] = engine
-        self.add(engine, needs_leader=spec.needs_leader)
-        return engine
+            self._controllers[spec.name] = runner
+        self.add(runner, needs_leader=spec.needs_leader)
+        return runner
 
     def add_webhook(self, runnable: Runnable) -> None:
         """Add a webhook server, which starts before the caches and stops after them."""
@@ -214,8 +218,8 @@ class Manager:
             missing = ", ".join(self.cache.unsynced())
             raise CacheSyncError(f"no complete list within {self.options.cache_sync_timeout:g} s of: {missing}")
         self._non_leaders.start()
-        for engine in list(self._controllers.values()):
-            engine.warm_up(stop)
+        for runner in list(self._controllers.values()):
+            runner.warm_up(stop)
         if stop.is_set():
             return
         if self._elector is None:
@@ -241,27 +245,28 @@ class Manager:
         with self._lock:
             self._stopping = True
         _log.info("stopping", grace=timeout)
-        hung: list[str] = []
-        for group in (self._non_leaders, self._leaders, self._caches, self._webhooks, self._servers):
+        hung: list[str] = []  # The names of the runnables that did not stop in time.
+        stop_order = (self._non_leaders, self._leaders, self._caches, self._webhooks, self._servers)
+        for group in stop_order:
             group.signal()
             hung += group.join(_time_left(deadline, self.clock))
             if hung and timeout != 0:
                 break
         self._raise_if_lost()
-        for client in self._clients[:1]:
-            client.close()
+        self.client.close()  # Ends the retries of runnables that are still running.
         self._elections.signal()
         self._elections.join(_time_left(deadline, self.clock))
+        # A hung runnable may still be writing. The Lease is then left to expire, which delays the next leader.
         if self._elector is not None and not hung:
             self._elector.release()
         self.leadership.resign()
-        for group in (self._non_leaders, self._leaders, self._caches, self._webhooks, self._servers, self._recorders):
+        # This includes the groups that were skipped above because a runnable hung.
+        for group in (*stop_order, self._recorders):
             group.signal()
         hung += self._recorders.join(_time_left(deadline, self.clock))
-        for client in self._clients:
-            client.close()
-        for transport in self._transports:
-            transport.close()
+        self.client.close()
+        self._events_client.close()
+        self._watch_transport.close()
         if hung and timeout != 0 and self._failure is None:
             self._failure = GracePeriodExceeded(
                 f"not stopped within the grace period of {timeout:g} s: {', '.join(sorted(set(hung)))}"
@@ -330,9 +335,9 @@ class Manager:
             retry=NO_RETRY,
             timeout=max(1.0, election.renew_deadline / 2),
         )
-        client.on_answer(self.metrics.observe_response)
-        slow = self.metrics.leader_slowpath.labels(election.name)
-        return LeaderElector(client, self.clock, election, namespace, on_slow_path=slow.inc)
+        client.on_response(self.metrics.observe_response)
+        slow_path_total = self.metrics.leader_slowpath.labels(election.name)
+        return LeaderElector(client, self.clock, election, namespace, on_slow_path=slow_path_total.inc)
 
     def _http_servers(self) -> list[HttpServer]:
         health, metrics = self.options.health_address, self.options.metrics_address
@@ -355,7 +360,7 @@ class Manager:
         return servers
 
     def _add_default_checks(self) -> None:
-        def caches() -> None:
+        def check_caches() -> None:
             missing = self.cache.unsynced()
             if missing:
                 raise RuntimeError(f"not listed yet: {', '.join(missing)}")
@@ -363,14 +368,14 @@ class Manager:
             if self.cache.informers() and silence > self.options.cache_max_silence:
                 raise RuntimeError(f"nothing heard of a watched kind for {silence:.0f} s")
 
-        def election() -> None:
+        def check_election() -> None:
             options = self.options.leader_election
             age = self.leadership.since_renewal()
             if options is not None and age is not None and age > options.lease_duration + _ELECTION_TOLERANCE:
                 raise RuntimeError(f"the lease was renewed {age:.0f} s ago, yet this process still runs")
 
-        self.checks.add_readyz("informers", caches)
-        self.checks.add_healthz("leader-election", election)
+        self.checks.add_readyz("informers", check_caches)
+        self.checks.add_healthz("leader-election", check_election)
         self.checks.add_healthz("ping", lambda: None)
 
 

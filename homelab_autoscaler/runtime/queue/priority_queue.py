@@ -8,7 +8,6 @@ import threading
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
 from homelab_autoscaler.runtime.queue.metrics import QueueMetrics, WorkqueueMetrics
-from homelab_autoscaler.runtime.queue.rate_limiter import ExponentialLimiter
 
 if TYPE_CHECKING:
     from collections.abc import Hashable
@@ -22,6 +21,36 @@ _STALE_ITEMS_ALLOWED: Final = 64
 
 class QueueShutDown(Exception):  # noqa: N818 - the normal way for a worker to end
     """The queue has been shut down."""
+
+
+class ExponentialLimiter(Generic[K]):
+    """A delay that doubles from `base` to `cap` seconds. Failures are counted separately for each key."""
+
+    def __init__(self, base: float = 0.005, cap: float = 1000.0) -> None:
+        if base <= 0 or cap < base:
+            raise ValueError(f"an exponential limiter needs 0 < base <= cap, got base={base} cap={cap}")
+        self._base = base
+        self._cap = cap
+        self._lock = threading.Lock()
+        self._failures: dict[K, int] = {}
+
+    def when(self, key: K) -> float:
+        """Count a failure of the key and return the seconds to wait before the retry."""
+        with self._lock:
+            count = self._failures.get(key, 0)
+            self._failures[key] = count + 1
+        # 2.0 ** 1024 overflows a float; the cap is reached long before.
+        return min(self._cap, self._base * 2.0 ** min(count, 1000))
+
+    def forget(self, key: K) -> None:
+        """Reset the failure count of the key."""
+        with self._lock:
+            self._failures.pop(key, None)
+
+    def retries(self, key: K) -> int:
+        """Return the failure count of the key."""
+        with self._lock:
+            return self._failures.get(key, 0)
 
 
 class _Entry(Generic[K]):
@@ -62,10 +91,12 @@ class PriorityQueue(Generic[K]):
         self._timer = threading.Condition(self._lock)
         self._has_timekeeper = False
         self._entries: dict[K, _Entry[K]] = {}
+        # Two heaps, of (-priority, sequence, entry) and of (ready_at, sequence, entry). A changed entry gets a
+        # new heap item. The old item becomes stale and is skipped when it reaches the top.
         self._ready: list[tuple[int, int, _Entry[K]]] = []
         self._waiting: list[tuple[float, int, _Entry[K]]] = []
         self._ready_count = 0
-        self._processing: dict[K, tuple[float, int]] = {}
+        self._processing: dict[K, float] = {}  # When the processing of each key started.
         self._sequence = itertools.count()
         self._shutting_down = False
         self._metrics.track_running(lambda: self.processing().values())
@@ -83,8 +114,8 @@ class PriorityQueue(Generic[K]):
         """
         delay = after if after is not None and after > 0 else 0.0
         if rate_limited:
-            limit = self._limiter.when(key)
-            delay = limit if after is None or after <= 0 else min(limit, after)
+            backoff = self._limiter.when(key)
+            delay = min(backoff, delay) if delay > 0 else backoff
         with self._lock:
             if not self._shutting_down:
                 self._merge(key, priority or 0, delay)
@@ -124,10 +155,10 @@ class PriorityQueue(Generic[K]):
     def done(self, key: K) -> None:
         """Mark a key as processed. Has no effect if the key is not being processed."""
         with self._lock:
-            taken = self._processing.pop(key, None)
-            if taken is None:
+            started = self._processing.pop(key, None)
+            if started is None:
                 return
-            self._metrics.work_duration.observe(max(0.0, self._clock.monotonic() - taken[0]))
+            self._metrics.work_duration.observe(max(0.0, self._clock.monotonic() - started))
             entry = self._entries.get(key)
             if entry is not None and entry.parked:
                 entry.parked = False
@@ -153,17 +184,18 @@ class PriorityQueue(Generic[K]):
         """Return the remaining delay in seconds of each delayed key."""
         with self._lock:
             now = self._clock.monotonic()
-            return {k: e.ready_at - now for k, e in self._entries.items() if e.ready_at is not None}
+            return {key: entry.ready_at - now for key, entry in self._entries.items() if entry.ready_at is not None}
 
     def processing(self) -> dict[K, float]:
         """Return the seconds for which each key has been in progress."""
         with self._lock:
             now = self._clock.monotonic()
-            return {key: max(0.0, now - since) for key, (since, _) in self._processing.items()}
+            return {key: max(0.0, now - since) for key, since in self._processing.items()}
 
     # The following methods require the lock.
 
     def _merge(self, key: K, priority: int, delay: float) -> None:
+        """Queue a key. If it is already queued, keep the higher priority and the earlier time."""
         self._promote_due()
         now = self._clock.monotonic()
         ready_at = now + delay if delay > 0 else None
@@ -179,18 +211,11 @@ class PriorityQueue(Generic[K]):
             else:
                 self._make_delayed(entry)
             return
-        raised = priority > entry.priority
         if entry.ready_at is None:
-            if raised:
-                self._metrics.depth(entry.priority).dec()
-                self._metrics.depth(priority).inc()
-                entry.priority = priority
-                entry.sequence = next(self._sequence)
-                if not entry.parked:
-                    heapq.heappush(self._ready, (-priority, entry.sequence, entry))
+            if priority > entry.priority:
+                self._raise_ready_priority(entry, priority)
             return
-        if raised:
-            entry.priority = priority
+        entry.priority = max(entry.priority, priority)
         if ready_at is None:
             entry.ready_at = None
             entry.sequence = next(self._sequence)
@@ -198,6 +223,14 @@ class PriorityQueue(Generic[K]):
         elif ready_at < entry.ready_at:
             entry.ready_at = ready_at
             self._make_delayed(entry)
+
+    def _raise_ready_priority(self, entry: _Entry[K], priority: int) -> None:
+        self._metrics.depth(entry.priority).dec()
+        self._metrics.depth(priority).inc()
+        entry.priority = priority
+        entry.sequence = next(self._sequence)
+        if not entry.parked:
+            heapq.heappush(self._ready, (-priority, entry.sequence, entry))
 
     def _make_ready(self, entry: _Entry[K]) -> None:
         entry.added_at = self._clock.monotonic()
@@ -223,13 +256,18 @@ class PriorityQueue(Generic[K]):
 
     def _compact_delayed(self) -> None:
         """Remove stale heap items. A key that becomes ready early leaves its old item in the heap."""
-        self._waiting = [item for item in self._waiting if self._is_current(item[0], item[2])]
+        self._waiting = [
+            (ready_at, sequence, entry)
+            for ready_at, sequence, entry in self._waiting
+            if self._is_current(ready_at, entry)
+        ]
         heapq.heapify(self._waiting)
 
     def _is_current(self, ready_at: float, entry: _Entry[K]) -> bool:
         return self._entries.get(entry.key) is entry and entry.ready_at == ready_at
 
     def _promote_due(self) -> None:
+        """Make the keys ready whose delay has passed."""
         if not self._waiting:
             return
         now = self._clock.monotonic()
@@ -246,14 +284,10 @@ class PriorityQueue(Generic[K]):
 
     def _pop_ready(self) -> _Entry[K] | None:
         while self._ready:
-            priority, sequence, entry = heapq.heappop(self._ready)
-            if (
-                self._entries.get(entry.key) is entry
-                and entry.ready_at is None
-                and not entry.parked
-                and entry.sequence == sequence
-                and entry.priority == -priority
-            ):
+            negated_priority, sequence, entry = heapq.heappop(self._ready)
+            is_ready = self._entries.get(entry.key) is entry and entry.ready_at is None and not entry.parked
+            is_latest_item = entry.sequence == sequence and entry.priority == -negated_priority
+            if is_ready and is_latest_item:
                 return entry
         return None
 
@@ -263,7 +297,7 @@ class PriorityQueue(Generic[K]):
         self._ready_count -= 1
         self._metrics.depth(entry.priority).dec()
         self._metrics.queue_duration.observe(max(0.0, now - entry.added_at))
-        self._processing[entry.key] = (now, entry.priority)
+        self._processing[entry.key] = now
         if self._ready or (self._waiting and not self._has_timekeeper):
             self._wake_one()
         return entry.key, entry.priority
@@ -272,7 +306,8 @@ class PriorityQueue(Generic[K]):
         if self._waiting and not self._has_timekeeper:
             self._has_timekeeper = True
             try:
-                self._clock.wait(self._timer, max(0.0, self._waiting[0][0] - self._clock.monotonic()))
+                next_ready_at, _, _ = self._waiting[0]
+                self._clock.wait(self._timer, max(0.0, next_ready_at - self._clock.monotonic()))
             finally:
                 self._has_timekeeper = False
         else:

@@ -114,8 +114,8 @@ class CorrelationResult:
 
 @dataclass(slots=True)
 class _SimilarEvents:
-    messages: tuple[int, ...]
-    last: float
+    message_hashes: tuple[int, ...]
+    last_seen_at: float
 
 
 @dataclass(slots=True)
@@ -150,7 +150,7 @@ class Correlator:
             return None
         seen = self._seen.get(key)
         if seen is None:
-            seen = _EventHistory(0, event.at, None)
+            seen = _EventHistory(count=0, first=event.at, name=None)
             self._seen.put(key, seen)
         seen.count += 1
         return CorrelationResult(key, message, seen.count, seen.first, seen.name)
@@ -163,22 +163,22 @@ class Correlator:
 
     def restart(self, result: CorrelationResult, event: RecordedEvent) -> CorrelationResult:
         """Start a new Event because the one to patch no longer exists. Events expire after an hour."""
-        self._seen.put(result.key, _EventHistory(1, event.at, None))
+        self._seen.put(result.key, _EventHistory(count=1, first=event.at, name=None))
         return replace(result, count=1, first=event.at, stored_name=None)
 
     def _aggregate(self, aggregate_key: int, message: str) -> tuple[str, int]:
+        """Return the message to write and the key of its series. Too many similar events are combined into one."""
         now = self._clock.monotonic()
         similar = self._similar.get(aggregate_key)
-        if similar is None or now - similar.last > self._options.similar_window:
+        if similar is None or now - similar.last_seen_at > self._options.similar_window:
             similar = _SimilarEvents((), now)
             self._similar.put(aggregate_key, similar)
-        similar.last = now
-        key, limit = hash((aggregate_key, message)), self._options.similar_limit
-        if key not in similar.messages:
-            similar.messages = (*similar.messages, key)[-limit:]
-        if len(similar.messages) < limit:
+        similar.last_seen_at = now
+        key = hash((aggregate_key, message))
+        limit = self._options.similar_limit
+        if key not in similar.message_hashes:
+            similar.message_hashes = (*similar.message_hashes, key)[-limit:]
+        if len(similar.message_hashes) < limit:
             return message, key
-        return (
-            COMBINED_PREFIX + message,
-            aggregate_key,
-        )  # One Event represents all similar ones and shows the latest message.
+        # One Event represents all similar ones and shows the latest message.
+        return COMBINED_PREFIX + message, aggregate_key

@@ -33,6 +33,7 @@ MAX_ATTEMPTS = 12
 RETRY_AFTER = 10.0
 MESSAGE_LIMIT = 1024
 DEDUPE_WINDOW = 120.0
+_DEDUPE_TABLE_SIZE = 4096
 _RETRIABLE_ERRORS = (TransportError, TooManyRequestsError, InternalServerError, UnavailableError, ServerTimeoutError)
 _log = structlog.get_logger("homelab_autoscaler.runtime.recorder")
 
@@ -40,7 +41,7 @@ _log = structlog.get_logger("homelab_autoscaler.runtime.recorder")
 class EventSink(Protocol):
     """The destination of recorded events. `CoreSink` writes them to the API server."""
 
-    def write(self, observation: RecordedEvent) -> bool:
+    def write(self, event: RecordedEvent) -> bool:
         """Write an event. Return False if it was dropped as spam. May be called again after an ApiError."""
         ...
 
@@ -76,7 +77,7 @@ class EventRecorder:
         self._rng = rng or random.Random()  # noqa: S311 - only used for jitter
         self._condition = threading.Condition()
         self._queue: deque[RecordedEvent] = deque()
-        self._recent: LruTable[float] = LruTable(4096)
+        self._recent: LruTable[float] = LruTable(_DEDUPE_TABLE_SIZE)
         self._busy = False
         self._closed = False
         self._listeners: list[Callable[[KubeObject, RecordedEvent], None]] = []
@@ -114,7 +115,7 @@ class EventRecorder:
             uid=obj.uid or None,
             resource_version=obj.metadata.resource_version or None,
         )
-        observation = RecordedEvent(reference, type_, reason, message[:MESSAGE_LIMIT], self._clock.now())
+        event = RecordedEvent(reference, type_, reason, message[:MESSAGE_LIMIT], self._clock.now())
         with self._condition:
             if self._closed:
                 return
@@ -122,13 +123,13 @@ class EventRecorder:
                 return
             full = len(self._queue) >= self._queue_size
             if not full:
-                self._queue.append(observation)
+                self._queue.append(event)
                 self._condition.notify_all()
         if full:
-            self._report_dropped("queue full", observation)
+            self._report_dropped("queue full", event)
         for listener in self._listeners:
             try:
-                listener(obj, observation)
+                listener(obj, event)
             except Exception:  # noqa: BLE001 - a bug in a listener must not fail the reconcile
                 _log.exception("event listener failed", reason=reason)
 
@@ -142,18 +143,18 @@ class EventRecorder:
 
     def run(self, stop: StopSignal) -> None:
         """Write events until `stop` is set. Events that are still queued then get one attempt each."""
-        remove = stop.on_set(self._wake)
+        unsubscribe = stop.on_set(self._wake)
         try:
             while True:
-                observation = self._next(stop)
-                if observation is None:
+                event = self._next(stop)
+                if event is None:
                     return
-                self._write(observation, stop)
+                self._write(event, stop)
                 with self._condition:
                     self._busy = False
                     self._condition.notify_all()
         finally:
-            remove()
+            unsubscribe()
             with self._condition:
                 self._closed = True
 
@@ -177,36 +178,36 @@ class EventRecorder:
             self._busy = True
             return self._queue.popleft()
 
-    def _write(self, observation: RecordedEvent, stop: StopSignal) -> None:
+    def _write(self, event: RecordedEvent, stop: StopSignal) -> None:
         for attempt in range(1, MAX_ATTEMPTS + 1):
             try:
-                written = self._sink.write(observation)
+                written = self._sink.write(event)
             except _RETRIABLE_ERRORS as error:
                 if attempt == MAX_ATTEMPTS or stop.is_set():
-                    _log.warning("dropping event after retries", reason=observation.reason, error=str(error))
+                    _log.warning("dropping event after retries", reason=event.reason, error=str(error))
                     break
-                wait = RETRY_AFTER * (self._rng.random() if attempt == 1 else 1.0)
+                # Only the first delay is random, which is enough to spread out the retries of several processes.
+                wait = RETRY_AFTER * self._rng.random() if attempt == 1 else RETRY_AFTER
                 self._clock.sleep(wait, stop)
             except ApiError as error:
-                quiet = error.reason in {"AlreadyExists", "NotFound"} or "being terminated" in error.message
-                (_log.debug if quiet else _log.warning)(
-                    "API server rejected event", reason=observation.reason, error=str(error)
-                )
-                self._report_dropped("refused", observation)
+                is_expected = error.reason in {"AlreadyExists", "NotFound"} or "being terminated" in error.message
+                log = _log.debug if is_expected else _log.warning
+                log("API server rejected event", reason=event.reason, error=str(error))
+                self._report_dropped("refused", event)
                 return
             except Exception:  # noqa: BLE001 - a bug in a sink must not end the recorder
-                _log.exception("dropping event after an unexpected error", reason=observation.reason)
-                self._report_dropped("refused", observation)
+                _log.exception("dropping event after an unexpected error", reason=event.reason)
+                self._report_dropped("refused", event)
                 return
             else:
                 if not written:
-                    self._report_dropped("spam", observation)
+                    self._report_dropped("spam", event)
                 return
-        self._report_dropped("gave up", observation)
+        self._report_dropped("gave up", event)
 
-    def _report_dropped(self, cause: str, observation: RecordedEvent) -> None:
+    def _report_dropped(self, cause: str, event: RecordedEvent) -> None:
         if cause == "queue full":
-            _log.warning("dropping event because the queue is full", reason=observation.reason)
+            _log.warning("dropping event because the queue is full", reason=event.reason)
         if self._on_dropped is not None:
             self._on_dropped(cause)
 

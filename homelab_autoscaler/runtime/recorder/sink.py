@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
 
 DEFAULT_NAMESPACE = "default"
+_MAX_NAME_PREFIX = 230
+"""Leaves room for the suffix within the 253 characters of an object name."""
 
 
 def _namespace(reference: ObjectReference) -> str:
@@ -38,7 +40,7 @@ class _EventNamer:
     def next(self, reference: ObjectReference, at: datetime) -> str:
         nanoseconds = int(at.timestamp() * 1_000_000) * 1000
         self._last = max(self._last + 1, nanoseconds)
-        return f"{reference.name[:230]}.{self._last:x}"
+        return f"{reference.name[:_MAX_NAME_PREFIX]}.{self._last:x}"
 
 
 class CoreSink(EventSink):
@@ -61,43 +63,43 @@ class CoreSink(EventSink):
         self._instance = instance
         self._correlator = Correlator(clock, options)
         self._names = _EventNamer()
-        self._last_correlation: tuple[RecordedEvent, CorrelationResult | None] | None = None
+        self._last_event: RecordedEvent | None = None
+        self._last_result: CorrelationResult | None = None
 
-    def write(self, observation: RecordedEvent) -> bool:
+    def write(self, event: RecordedEvent) -> bool:
         """Create or patch the Event. Return False if it was dropped as spam."""
         # Reuse the result for a retry, so that the event is not counted twice.
-        if self._last_correlation is not None and self._last_correlation[0] is observation:
-            result = self._last_correlation[1]
-        else:
-            result = self._correlator.correlate(observation)
-            self._last_correlation = (observation, result)
+        if event is not self._last_event:
+            self._last_result = self._correlator.correlate(event)
+            self._last_event = event
+        result = self._last_result
         if result is None:
             return False
-        namespace = _namespace(observation.reference)
+        namespace = _namespace(event.reference)
         if result.stored_name is not None:
             body: JsonObject = {
                 "count": result.count,
-                "lastTimestamp": format_time(observation.at),
+                "lastTimestamp": format_time(event.at),
                 "message": result.message,
             }
             try:
                 self._client.patch(CoreEvent, result.stored_name, namespace, MergePatch(body))
             except NotFoundError:
-                result = self._correlator.restart(result, observation)
+                result = self._correlator.restart(result, event)
             else:
                 return True
-        name = self._names.next(observation.reference, observation.at)
+        name = self._names.next(event.reference, event.at)
         body = {
             "apiVersion": "v1",
             "kind": "Event",
             "metadata": {"name": name, "namespace": namespace},
-            "involvedObject": observation.reference.to_json(),
-            "type": observation.type,
-            "reason": observation.reason,
+            "involvedObject": event.reference.to_json(),
+            "type": event.type,
+            "reason": event.reason,
             "message": result.message,
             "count": result.count,
             "firstTimestamp": format_time(result.first),
-            "lastTimestamp": format_time(observation.at),
+            "lastTimestamp": format_time(event.at),
             "source": {"component": self._component},
             "reportingComponent": self._component,
             "reportingInstance": self._instance,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_autoscaler.runtime.clock import Clock
 
@@ -13,6 +13,11 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Latch
 
 _START = datetime(2026, 1, 1, tzinfo=UTC)
+
+
+class _Waiter(NamedTuple):
+    deadline: float
+    condition: threading.Condition
 
 
 class FakeClock(Clock):
@@ -25,7 +30,7 @@ class FakeClock(Clock):
         self._lock = threading.Condition()
         self._now = start
         self._monotonic = 1000.0
-        self._waiters: dict[int, tuple[float, threading.Condition]] = {}
+        self._waiters: dict[int, _Waiter] = {}
         self._next = 0
 
     def now(self) -> datetime:
@@ -48,7 +53,7 @@ class FakeClock(Clock):
             key = self._next
             self._next += 1
             deadline = self._monotonic + timeout
-            self._waiters[key] = (deadline, condition)
+            self._waiters[key] = _Waiter(deadline, condition)
             self._lock.notify_all()
         try:
             condition.wait()
@@ -75,8 +80,8 @@ class FakeClock(Clock):
         with self._lock:
             self._now += timedelta(seconds=seconds)
             self._monotonic += seconds
-            due = [key for key, (deadline, _) in self._waiters.items() if deadline <= self._monotonic]
-            conditions = [self._waiters.pop(key)[1] for key in due]
+            due = [key for key, waiter in self._waiters.items() if waiter.deadline <= self._monotonic]
+            conditions = [self._waiters.pop(key).condition for key in due]
         for condition in conditions:
             with condition:
                 condition.notify_all()
@@ -95,8 +100,8 @@ class FakeClock(Clock):
     def next_deadline(self) -> float | None:
         """Return the seconds until the next timeout, or None if no thread is waiting with one."""
         with self._lock:
-            times = [deadline for deadline, _ in self._waiters.values()]
-            return None if not times else min(times) - self._monotonic
+            times = [waiter.deadline for waiter in self._waiters.values()]
+            return min(times) - self._monotonic if times else None
 
     def wait_for_waiters(self, count: int = 1, real_timeout: float = 10.0) -> None:
         """Wait in real time until `count` threads are waiting with a virtual timeout.

@@ -63,7 +63,8 @@ class _Snapshots:
 
     def check(self) -> None:
         for obj in self._informer.store.list():
-            current, original = obj.to_json(), self._originals.get((obj.uid, obj.metadata.resource_version))
+            current = obj.to_json()
+            original = self._originals.get((obj.uid, obj.metadata.resource_version))
             if original is not None and current != original:
                 fields = sorted(
                     name for name in current.keys() | original.keys() if current.get(name) != original.get(name)

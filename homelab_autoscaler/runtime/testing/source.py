@@ -53,9 +53,9 @@ class FakeSource(ListWatch):
         with self._lock:
             stored = self._stamp(obj)
             key = key_of(stored)
-            kind = "MODIFIED" if key in self._objects else "ADDED"
+            event_type = "MODIFIED" if key in self._objects else "ADDED"
             self._objects[key] = stored
-            self._publish(WatchEvent(kind, stored))
+            self._publish(WatchEvent(event_type, stored))
             return stored
 
     def remove(self, namespace: str | None, name: str) -> JsonObject:
@@ -139,7 +139,7 @@ class FakeSource(ListWatch):
     def list(self, *, resource_version: str, limit: int, continue_token: str) -> ListPage:
         """Return one page. Unlike a real server, this also applies `limit` at version "0"."""
         with self._lock:
-            self.lists.append(resource_version if not continue_token else f"continue:{continue_token}")
+            self.lists.append(f"continue:{continue_token}" if continue_token else resource_version)
             self.pages.append(limit)
             if self.list_errors:
                 raise self.list_errors.popleft()
@@ -238,7 +238,8 @@ class FakeWatch(Watch):
     def push(self, event: WatchEvent) -> None:
         """Send an event, or hold it back if the source is on hold."""
         with self._condition:
-            (self._held if self._source.held else self._events).append(event)
+            buffer = self._held if self._source.held else self._events
+            buffer.append(event)
             self._condition.notify_all()
 
     def flush(self) -> None:

@@ -164,7 +164,12 @@ def field_path(location: Sequence[str | int]) -> str:
     """Format a location such as ("spec", "volumes", 0, "name") as `spec.volumes[0].name`."""
     path = ""
     for part in location:
-        path += f"[{part}]" if isinstance(part, int) else f".{part}" if path else part
+        if isinstance(part, int):
+            path += f"[{part}]"
+        elif path:
+            path += f".{part}"
+        else:
+            path = part
     return path
 
 
@@ -240,6 +245,6 @@ def _status(decision: Decision) -> JsonObject:
     if reason:
         status["reason"] = reason
     if decision.causes:
-        causes = [{"reason": c.reason, "field": c.path, "message": c.message} for c in decision.causes]
+        causes = [{"reason": cause.reason, "field": cause.path, "message": cause.message} for cause in decision.causes]
         status["details"] = {"causes": causes}
     return status

@@ -1,18 +1,23 @@
-"""The HTTPS server for admission webhooks."""
+"""The HTTPS server for admission webhooks.
+
+The size of a review is checked before its JSON is decoded. JSON tokens are limited as well as bytes, because a two-byte
+value can take a hundred bytes once it is decoded.
+"""
 
 from __future__ import annotations
 
 import asyncio
+import re
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import TYPE_CHECKING, Protocol
+from itertools import islice
+from typing import TYPE_CHECKING, Final, Protocol
 
 import structlog
 from aiohttp import web
 
 from homelab_api.meta import abbreviate
 from homelab_autoscaler.runtime.http.server import CLIENT_TIMEOUT, HttpServer
-from homelab_autoscaler.runtime.webhook import limits
 from homelab_autoscaler.runtime.webhook.admission import (
     AdmissionHandler,
     Decision,
@@ -31,6 +36,17 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.metrics import Metrics
     from homelab_autoscaler.runtime.stop import StopSignal
 
+BODY_LIMIT: Final = 7 * 1024 * 1024
+"""Enough for the old and the new version of the largest object that the API server accepts."""
+SMALL_BODY: Final = 128 * 1024
+"""A body up to this size is read without waiting for other requests."""
+TOKEN_LIMIT: Final = 100_000
+SMALL_TOKEN_COUNT: Final = 5_000
+
+_JSON_TOKEN: Final = re.compile(rb'"(?:[^"\\]++|\\.)*+"?|[\[{,]')
+"""Matches a string, an opening bracket or a comma. The possessive quantifiers (`++`, `*+`) prevent backtracking."""
+_UID: Final = re.compile(rb'"uid":\s*"([\w-]+)"')
+_UID_SEARCH_BYTES: Final = 1024
 _MAX_LOGGED_LENGTH = 2000
 _MAX_LARGE_BODIES = 2
 _log = structlog.get_logger("homelab_autoscaler.runtime.webhook")
@@ -117,12 +133,12 @@ class WebhookServer:
         size = request.content_length
         if size is None:
             raise web.HTTPLengthRequired(text="Content-Length is needed\n")
-        if size > limits.BODY_LIMIT:
-            raise web.HTTPRequestEntityTooLarge(limits.BODY_LIMIT, size, text="the review is too large\n")
+        if size > BODY_LIMIT:
+            raise web.HTTPRequestEntityTooLarge(BODY_LIMIT, size, text="the review is too large\n")
         # `request.read()` would keep the body in memory for as long as the connection stays idle afterwards.
         try:
             async with asyncio.timeout(CLIENT_TIMEOUT):
-                if size <= limits.SMALL_BODY:
+                if size <= SMALL_BODY:
                     return await self._respond(path, handler, await request.content.readexactly(size))
                 # Until it is read, a waiting body stays in the client's buffers and takes little of our memory.
                 async with self._large_bodies:
@@ -137,7 +153,7 @@ class WebhookServer:
         in_flight.inc()
         status = 500
         try:
-            if len(body) <= limits.SMALL_BODY and sum(map(body.count, b"[{,")) <= limits.SMALL_TOKEN_COUNT:
+            if _is_small(body):
                 status, reply = await asyncio.to_thread(self._decide, path, handler, body)
             else:  # Large reviews have their own thread, so that ordinary reviews do not wait for them.
                 future = self._large_worker.submit(self._decide_large, path, handler, body)
@@ -150,12 +166,12 @@ class WebhookServer:
         return web.Response(status=status, body=reply, content_type=content_type)
 
     def _decide_large(self, path: str, handler: AdmissionHandler, body: bytes) -> tuple[int, bytes]:
-        if limits.count_tokens(body) <= limits.TOKEN_LIMIT:
+        if _count_tokens(body) <= TOKEN_LIMIT:
             return self._decide(path, handler, body)
         # Deny instead of returning an error. With failurePolicy Ignore, an error would admit a padded object.
-        message = f"the review has more than {limits.TOKEN_LIMIT} JSON tokens: shorten the object's lists and maps"
+        message = f"the review has more than {TOKEN_LIMIT} JSON tokens: shorten the object's lists and maps"
         _log.info("denied", webhook=path, message=message)
-        return 200, write_review(limits.leading_uid(body), deny(message))
+        return 200, write_review(_leading_uid(body), deny(message))
 
     def _decide(self, path: str, handler: AdmissionHandler, body: bytes) -> tuple[int, bytes]:
         try:
@@ -183,3 +199,19 @@ class WebhookServer:
                 message=decision.text[:_MAX_LOGGED_LENGTH],
             )
         return 200, write_review(request.uid, decision)
+
+
+def _is_small(body: bytes) -> bool:
+    """Return whether a review is cheap to decode. Counting brackets and commas estimates its tokens quickly."""
+    return len(body) <= SMALL_BODY and sum(map(body.count, b"[{,")) <= SMALL_TOKEN_COUNT
+
+
+def _count_tokens(body: bytes) -> int:
+    """Count the strings, arrays, objects and commas in a JSON text. Stop at `TOKEN_LIMIT + 1`."""
+    return sum(1 for _ in islice(_JSON_TOKEN.finditer(body), TOKEN_LIMIT + 1))
+
+
+def _leading_uid(body: bytes) -> str:
+    """Return the review's uid without decoding it, or "". The API server writes the uid before the objects."""
+    uid_match = _UID.search(body, 0, _UID_SEARCH_BYTES)
+    return uid_match[1].decode() if uid_match else ""

@@ -41,11 +41,13 @@ from homelab_autoscaler.reclaim.auto_return import (
 )
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.schedule.backend.base import (
+    MAX_BACKOFF,
     BackendResult,
     MachineRefs,
     ObservedMachine,
     RemovalCause,
     RemovalRequest,
+    creation_backoff,
 )
 from homelab_autoscaler.schedule.slot_schedule import effective_schedule
 from homelab_autoscaler.schedule.stagger import StartupStagger
@@ -61,8 +63,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.reclaim.manual_power_on import ManualPowerOn
 
 _REQUEUE_DELAY: Final = timedelta(seconds=1)
-_MIN_BACKOFF: Final = timedelta(seconds=10)
-_MAX_BACKOFF: Final = timedelta(minutes=5)
 _USER_RELEASE_REASONS: Final = frozenset({Reason.DELETED_BY_HAND, Reason.ABANDONED})
 """End reasons that mean a user deliberately released the machine."""
 _AUTOSCALER_RELEASE_REASONS: Final = frozenset({Reason.NODE_DELETED, Reason.CANCELLED_BY_DECREASE})
@@ -105,7 +105,9 @@ class SlotBackend:
             return ObservedMachine(conditions=(_slot_not_found(machine),))
         conflict = self._slot_conflict(machine)
         owning_claim = snapshot.owning_claim
-        if conflict is not None or owning_claim is None or (owning_claim.active and _ignores_schedule(owning_claim)):
+        if owning_claim is not None and owning_claim.active and _ignores_schedule(owning_claim):
+            owning_claim = None
+        if conflict is not None or owning_claim is None:
             return ObservedMachine(
                 reclaimed=snapshot.is_reclaimed,
                 returning=snapshot.is_returning,
@@ -171,27 +173,22 @@ class SlotBackend:
         """
         del observed
         snapshot = self._read_slot(machine)
-        reclaim = snapshot.reclaim if snapshot is not None else None
-        handled = last_handled_request(snapshot.slot) if snapshot is not None else None
-        if (
-            snapshot is None
-            or reclaim is None
-            or handled is None
-            or not snapshot.is_reclaim_complete(reclaim)
-            or reclaim.deleting
-        ):
+        if snapshot is None:
+            return BackendResult()
+        reclaim = snapshot.reclaim
+        handled = last_handled_request(snapshot.slot)
+        is_reclaimed = reclaim is not None and snapshot.is_reclaim_complete(reclaim) and not reclaim.deleting
+        if reclaim is None or handled is None or not is_reclaimed:
             return BackendResult()
         status = with_disabled_generation(machine, slot_reclaim_status(machine, reclaim, handled, now), reclaim.uid)
-        return_at = (
-            slot_return_time(machine, reclaim, status, window_open=window_open)
-            if self._slot_conflict(machine) is None
-            else None
-        )
-        if return_at is None or now < return_at:
+        return_at = None
+        if self._slot_conflict(machine) is None:
+            return_at = slot_return_time(machine, reclaim, status, window_open=window_open)
+        if return_at is None:
+            return BackendResult(reclaim=status)
+        if now < return_at:
             return BackendResult(
-                reclaim=status,
-                requeue_at=return_at,
-                conditions=(return_delayed_condition(return_at),) if return_at else (),
+                reclaim=status, requeue_at=return_at, conditions=(return_delayed_condition(return_at),)
             )
         counted_record = count_return(status, now)
         if counted_record is not None:
@@ -211,15 +208,15 @@ class SlotBackend:
         follows another schedule, do nothing, even for the kill switch.
         """
         del observed, now
-        snapshot = self._read_slot(machine) if self._slot_conflict(machine) is None else None
-        if (
-            snapshot is not None
-            and removal.cause is RemovalCause.WINDOW
-            and _was_powered_on_by_owner(snapshot, machine)
-        ):
+        if self._slot_conflict(machine) is not None:
+            return BackendResult()
+        snapshot = self._read_slot(machine)
+        if snapshot is None:
+            return BackendResult()
+        if removal.cause is RemovalCause.WINDOW and _was_powered_on_by_owner(snapshot, machine):
             self._manual_power_on.reclaim_for_owner(snapshot.slot, "the machine was on before its window opened")
             return BackendResult()
-        for claim in snapshot.claims if snapshot is not None else ():
+        for claim in snapshot.claims:
             if _should_delete(claim, machine, removal.cause):
                 self._factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=removal.drain_timeout)
         return BackendResult()
@@ -251,12 +248,9 @@ class SlotBackend:
     def _sync_scale_down_annotation(self, machine: ScheduledMachine, *, scheduled: bool) -> None:
         """Update the node's scale-down-disabled annotation. After a failure, a later reconcile tries again."""
         snapshot = self._read_slot(machine)
-        if (
-            snapshot is None
-            or snapshot.node is None
-            or snapshot.owning_claim is None
-            or snapshot.owning_claim.phase is not ClaimPhase.READY
-        ):
+        if snapshot is None or snapshot.node is None:
+            return
+        if snapshot.owning_claim is None or snapshot.owning_claim.phase is not ClaimPhase.READY:
             return
         protect = should_disable_scale_down(snapshot.owning_claim, scheduled=scheduled)
         with suppress(ConflictError, NotFoundError):
@@ -271,16 +265,16 @@ class SlotBackend:
             return BackendResult(done=False, conditions=(conflict,))
         invalid = self._validate_slot(snapshot)
         if invalid is not None:
-            return _waiting(MachineReason.SLOT_INVALID, f"slot {snapshot.slot.name}: {invalid.message}", None)
+            return _waiting(MachineReason.SLOT_INVALID, f"slot {snapshot.slot.name}: {invalid.message}")
         same_node = self._deps.slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
         other_slots = [slot.name for slot in same_node if slot.uid != snapshot.slot.uid]
         state = AvailabilityInput(
-            snapshot.slot,
-            snapshot.claims,
-            snapshot.jobs,
-            snapshot.node,
-            snapshot.is_reclaimed and not snapshot.is_returning,
-            other_slots,
+            slot=snapshot.slot,
+            claims=snapshot.claims,
+            jobs=snapshot.jobs,
+            node=snapshot.node,
+            reclaimed=snapshot.is_reclaimed and not snapshot.is_returning,
+            conflicting_slots=other_slots,
         )
         powered_on = snapshot.power is PowerState.ON
         for obstacle in find_obstacles(state, now, self._deps.settings):
@@ -310,14 +304,11 @@ def _was_powered_on_by_owner(snapshot: SlotSnapshot, machine: ScheduledMachine) 
     A claim that took over during a shutdown does not count, because it inherited the pending shutdown.
     """
     owning_claim = snapshot.owning_claim
-    return (
-        snapshot.has_machine_owner
-        and snapshot.is_kubelet_running
-        and owning_claim is not None
-        and _should_delete(owning_claim, machine, RemovalCause.WINDOW)
-        and owning_claim.status.power_requested_at is None
-        and not owning_claim.status.inherited_debt
-    )
+    if not snapshot.has_machine_owner or not snapshot.is_kubelet_running:
+        return False
+    if owning_claim is None or not _should_delete(owning_claim, machine, RemovalCause.WINDOW):
+        return False
+    return owning_claim.status.power_requested_at is None and not owning_claim.status.inherited_debt
 
 
 def _was_created_for(claim: NodeClaim, machine: ScheduledMachine) -> bool:
@@ -332,12 +323,12 @@ def _ignores_schedule(claim: NodeClaim) -> bool:
 
 def _status_refs(snapshot: SlotSnapshot, claim: NodeClaim) -> MachineRefs:
     node = snapshot.node
-    node_is_up = node is not None and (claim.phase is ClaimPhase.READY or snapshot.power is PowerState.ON)
-    return MachineRefs(
-        node=ObjectRef(api_version="v1", kind="Node", name=node.name, uid=node.uid) if node_is_up and node else None,
-        provider_id=node.spec.provider_id if node_is_up and node else "",
-        claim=ClaimRef(name=claim.name, uid=claim.uid, call=claim.spec.call),
-    )
+    claim_ref = ClaimRef(name=claim.name, uid=claim.uid, call=claim.spec.call)
+    is_running = claim.phase is ClaimPhase.READY or snapshot.power is PowerState.ON
+    if node is None or not is_running:
+        return MachineRefs(claim=claim_ref)
+    node_ref = ObjectRef(api_version="v1", kind="Node", name=node.name, uid=node.uid)
+    return MachineRefs(node=node_ref, provider_id=node.spec.provider_id, claim=claim_ref)
 
 
 def _claim_condition(snapshot: SlotSnapshot, owning_claim: NodeClaim) -> Condition:
@@ -365,12 +356,12 @@ def _released_at(machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetim
         if claim.wants_machine:
             return None
         reason = claim.status.reason if claim.phase.terminal else end_reason(claim)
-        was_ready, ended_at = (
-            claim.status.ready_at is not None,
-            claim.metadata.deletion_timestamp or claim.status.finished_at,
-        )
+        was_ready = claim.status.ready_at is not None
+        ended_at = claim.metadata.deletion_timestamp or claim.status.finished_at
     elif last is not None and last.uid == claim_ref.uid:
-        reason, was_ready, ended_at = last.reason, last.reached_ready, last.withdrawn_at or last.finished_at
+        reason = last.reason
+        was_ready = last.reached_ready
+        ended_at = last.withdrawn_at or last.finished_at
     else:
         # The claim was deleted before its startup began and left no record.
         return now if claim_ref.call and SOURCES[claim_ref.call].early_deletion_is_deliberate else None
@@ -381,14 +372,15 @@ def _released_at(machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetim
 def _failure_backoff(slot: Node, now: datetime) -> BackendResult | None:
     """Return a waiting result while a schedule's failed startup is in exponential backoff, otherwise None."""
     last = slot.status.last_claim
-    if last is None or last.call is not SCHEDULE.call or last.phase is not ClaimPhase.FAILED or not last.finished_at:
+    if last is None or last.finished_at is None:
+        return None
+    if last.call is not SCHEDULE.call or last.phase is not ClaimPhase.FAILED:
         return None
     if last.reason is Reason.EMERGENCY_RECLAIM:
         return None  # A reclaim is not a startup failure.
-    delay = min(_MIN_BACKOFF * 2 ** min(max(last.attempt - 1, 0), 8), _MAX_BACKOFF)
-    retry_at = last.finished_at + delay
-    if not now < retry_at <= now + _MAX_BACKOFF:
-        return None
+    retry_at = last.finished_at + creation_backoff(last.attempt)
+    if not now < retry_at <= now + MAX_BACKOFF:
+        return None  # The backoff is over, or the clock has been set back.
     text = f"claim {last.name} failed ({last.reason}): the next one follows at {format_time(retry_at)}"
     return _waiting(MachineReason.MACHINE_CREATION_FAILED, text, retry_at)
 
@@ -399,7 +391,7 @@ def _slot_not_found(machine: ScheduledMachine) -> Condition:
     return _machine_ready(False, MachineReason.SLOT_NOT_FOUND, text)
 
 
-def _waiting(reason: MachineReason, text: str, requeue_at: datetime | None) -> BackendResult:
+def _waiting(reason: MachineReason, text: str, requeue_at: datetime | None = None) -> BackendResult:
     return BackendResult(done=False, requeue_at=requeue_at, conditions=(_machine_ready(False, reason, text),))
 
 

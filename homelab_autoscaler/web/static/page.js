@@ -1,20 +1,20 @@
 // Adds local times, copy buttons and live updates. The page also works without this script.
 
-const RETRY = 15_000;
+const RETRY_MS = 15_000;
 const main = document.querySelector("main");
 const badge = document.getElementById("live");
 
 // Timestamps come from the API server, and the browser's clock may be wrong.
-const ahead = Date.parse(document.documentElement.dataset.now) - Date.now();
+const serverAheadMs = Date.parse(document.documentElement.dataset.now) - Date.now();
 const clock = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
 
 function relative(at) {
-  const left = (at - Date.now() - ahead) / 1000;
+  const left = (at - Date.now() - serverAheadMs) / 1000;
   const seconds = Math.abs(left);
   if (seconds < 10) return "just now";
   const [size, unit] = [[86400, "d"], [3600, "h"], [60, "min"], [1, "s"]].find(([size]) => seconds >= 2 * size);
-  const far = `${Math.round(seconds / size)} ${unit}`;
-  return left > 0 ? `in ${far}` : `${far} ago`;
+  const distance = `${Math.round(seconds / size)} ${unit}`;
+  return left > 0 ? `in ${distance}` : `${distance} ago`;
 }
 
 function localize(root) {
@@ -42,28 +42,31 @@ function patch(old, fresh) {
   if (!old.tagName || old.tagName !== fresh.tagName || old.id !== fresh.id) return old.replaceWith(fresh);
   for (const name of old.getAttributeNames()) if (!fresh.hasAttribute(name)) old.removeAttribute(name);
   for (const { name, value } of fresh.attributes) old.setAttribute(name, value);
-  const [had, has] = [[...old.childNodes], [...fresh.childNodes]];
-  has.forEach((child, index) => (had[index] ? patch(had[index], child) : old.append(child)));
-  had.slice(has.length).forEach((child) => child.remove());
+  const oldChildren = [...old.childNodes];
+  const freshChildren = [...fresh.childNodes];
+  freshChildren.forEach((child, index) => (oldChildren[index] ? patch(oldChildren[index], child) : old.append(child)));
+  oldChildren.slice(freshChildren.length).forEach((child) => child.remove());
 }
 
-let loads = 0;
+let loadCount = 0;
 
 async function load() {
-  loads += 1;
-  const answer = await fetch(location.pathname, { signal: AbortSignal.timeout(RETRY) });
-  const fresh = parse(await answer.text()).querySelector("main");
-  if (!fresh) throw new Error(`no page, but ${answer.status}`);
+  loadCount += 1;
+  const response = await fetch(location.pathname, { signal: AbortSignal.timeout(RETRY_MS) });
+  const fresh = parse(await response.text()).querySelector("main");
+  if (!fresh) throw new Error(`no page, but ${response.status}`);
   const focused = document.activeElement.closest("tr")?.id;
   patch(main, fresh);
   if (focused) document.getElementById(focused)?.querySelector("a").focus({ preventScroll: true });
 }
 
+// `life` identifies the server process, `number` is its revision, and `parts` maps element ids to their new HTML.
 // `loaded` means that the page was fetched after this change arrived, so it already includes the change.
 async function apply({ life, number, parts }, loaded) {
   const shown = main.dataset;
   if (loaded || (life === shown.life && number <= Number(shown.number))) return;
   if (shown.row) {
+    // This is the page of one machine. It is not updated from fragments.
     if (!parts || shown.row in parts || parts.events || parts.standing) await load();
   } else if (parts && life === shown.life && number === Number(shown.number) + 1) {
     for (const [id, html] of Object.entries(parts)) patch(document.getElementById(id), parse(html).firstElementChild);
@@ -73,29 +76,31 @@ async function apply({ life, number, parts }, loaded) {
   }
 }
 
-function say(text, kind) {
+function setBadge(text, className) {
   if (badge.textContent !== text) badge.textContent = text;
-  badge.className = kind;
+  badge.className = className;
 }
 
-let turn = Promise.resolve();
+let updateQueue = Promise.resolve();
 let failed = false;
-let again;
+let retryTimer;
 
 // Takes a change, or null if there is no stream.
-function hear(change) {
+function enqueueUpdate(change) {
   if (document.hidden) return;
-  const before = loads;
-  turn = turn.then(async () => {
-    clearTimeout(again);
+  const before = loadCount;
+  updateQueue = updateQueue.then(async () => {
+    clearTimeout(retryTimer);
     try {
-      await (change && !failed ? apply(change, loads > before) : load());
+      if (change && !failed) await apply(change, loadCount > before);
+      else await load();
       failed = false;
-      say(...(change ? ["live", "ready"] : ["reloads every 15 s", ""]));
+      if (change) setBadge("live", "ready");
+      else setBadge("reloads every 15 s", "");
     } catch {
       failed = true;
-      say("no connection: this may be old", "lost");
-      if (change) again = setTimeout(hear, RETRY, change);
+      setBadge("no connection: this may be old", "lost");
+      if (change) retryTimer = setTimeout(enqueueUpdate, RETRY_MS, change);
     }
   });
 }
@@ -104,17 +109,17 @@ function hear(change) {
 
 const tabs = new BroadcastChannel("page");
 let latest; // Set only in the tab that owns the stream.
-let visit;
+let streamAbort;
 
 tabs.onmessage = ({ data }) => {
-  if (data !== "joined") hear(data);
+  if (data !== "joined") enqueueUpdate(data);
   else if (latest !== undefined) tabs.postMessage(latest && { ...latest, parts: null });
 };
 
-function tell(change) {
+function broadcast(change) {
   latest = change;
   tabs.postMessage(change);
-  hear(change);
+  enqueueUpdate(change);
 }
 
 function listen(signal, release) {
@@ -125,11 +130,11 @@ function listen(signal, release) {
     stream.close();
     timer = setTimeout(listen, after, signal, release);
   };
-  stream.addEventListener("change", ({ data }) => tell(JSON.parse(data)));
+  stream.addEventListener("change", ({ data }) => broadcast(JSON.parse(data)));
   stream.addEventListener("reload", () => reopen(0)); // The new stream's first event shows that changes were missed.
   stream.onerror = () => {
-    reopen(latest ? 2000 : RETRY);
-    tell(null);
+    reopen(latest ? 2000 : RETRY_MS);
+    broadcast(null);
   };
   signal.onabort = () => {
     stream.close();
@@ -139,11 +144,11 @@ function listen(signal, release) {
   };
 }
 
-function attend() {
-  visit?.abort();
+function onVisibilityChange() {
+  streamAbort?.abort();
   if (document.hidden) return;
-  visit = new AbortController();
-  const { signal } = visit;
+  streamAbort = new AbortController();
+  const { signal } = streamAbort;
   const hold = () => new Promise((release) => listen(signal, release));
   localize(document);
   tabs.postMessage("joined");
@@ -159,6 +164,8 @@ main.addEventListener("click", async ({ target }) => {
   setTimeout(() => (target.textContent = "Copy"), 2000);
 });
 document.documentElement.classList.toggle("scripted", "clipboard" in navigator);
-document.addEventListener("visibilitychange", attend);
-setInterval(() => document.hidden || localize(main), 5000);
-attend();
+document.addEventListener("visibilitychange", onVisibilityChange);
+setInterval(() => {
+  if (!document.hidden) localize(main);
+}, 5000);
+onVisibilityChange();

@@ -88,11 +88,12 @@ class OwnerGraph:
 
     def blocking(self, uid: str) -> list[GraphEntry]:
         """Return the dependents that block a foreground deletion of this UID."""
-        return [
-            dependent
-            for dependent in self.dependents(uid)
-            if (reference := dependent.reference_to(uid)) is not None and reference.get("blockOwnerDeletion")
-        ]
+        blockers = []
+        for dependent in self.dependents(uid):
+            reference = dependent.reference_to(uid)
+            if reference is not None and reference.get("blockOwnerDeletion"):
+                blockers.append(dependent)
+        return blockers
 
     def put(self, obj: JsonObject) -> set[str]:
         """Add or update an object, and return the UIDs that need a sync."""
@@ -133,8 +134,10 @@ class OwnerGraph:
                 del self._dependents[owner]
 
     def _waiting(self, owners: Iterable[str]) -> set[str]:
-        return {
-            owner
-            for owner in owners
-            if (entry := self._entries.get(owner)) is not None and (entry.is_deleting_dependents or entry.is_orphaning)
-        }
+        """Return the UIDs of those owners whose deletion is waiting for their dependents."""
+        waiting = set()
+        for owner in owners:
+            entry = self._entries.get(owner)
+            if entry is not None and (entry.is_deleting_dependents or entry.is_orphaning):
+                waiting.add(owner)
+        return waiting

@@ -261,9 +261,7 @@ def template_hash(template: JsonObject) -> str:
 
 def _controlled_by(items: list[JsonObject], owner: JsonObject) -> list[JsonObject]:
     uid = objects.uid(owner)
-    return [
-        item for item in items if (reference := objects.controller_of(item)) is not None and reference.get("uid") == uid
-    ]
+    return [item for item in items if (objects.controller_of(item) or {}).get("uid") == uid]
 
 
 def _owner_reference(owner: JsonObject) -> JsonObject:

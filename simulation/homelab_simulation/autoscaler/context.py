@@ -1,4 +1,4 @@
-"""What the steps of the loop share: their dependencies, the cluster snapshot and a base class."""
+"""The dependencies, cluster snapshot and base class that the steps of the simulated autoscaler's loop share."""
 
 from __future__ import annotations
 
@@ -32,10 +32,10 @@ class AutoscalerContext:
     """The dependencies and state of one autoscaler process."""
 
     cluster: Cluster
-    cloud: ProviderClient
+    provider: ProviderClient
     clock: Clock
     options: AutoscalerOptions
-    memory: AutoscalerState = field(default_factory=AutoscalerState)
+    state: AutoscalerState = field(default_factory=AutoscalerState)
 
 
 @dataclass(slots=True)
@@ -59,7 +59,7 @@ class ClusterSnapshot:
     templates: dict[str, JsonObject] = field(default_factory=dict)
 
     def schedulable_nodes(self) -> list[NodeState]:
-        """Return the nodes that can accept pods, plus placeholders for upcoming nodes."""
+        """Return the nodes that can accept pods, plus placeholders for nodes that are requested but not ready yet."""
         states = []
         for node in self.nodes:
             if self.ready[objects.name(node)] and not has_taint(node, TO_BE_DELETED_TAINT):
@@ -73,26 +73,26 @@ class ClusterSnapshot:
 
 
 class LoopStep:
-    """The base class for the steps of the loop."""
+    """The base class for the steps of the loop: observe, recover, scale up and scale down."""
 
     def __init__(self, context: AutoscalerContext) -> None:
         self._context = context
         self._cluster = context.cluster
-        self._cloud = context.cloud
+        self._provider = context.provider
         self._clock = context.clock
         self._options = context.options
         self._times = context.options.times
-        self._memory = context.memory
+        self._state = context.state
 
-    def add_journal_entry(self, kind: str, subject: str, text: str = "") -> None:
-        """Add an entry to the journal and log it."""
-        self._memory.journal.append(JournalEntry(self._clock.monotonic(), kind, subject, text))
-        log.info(kind, subject=subject, text=text)
+    def add_journal_entry(self, reason: str, subject: str = "", text: str = "") -> None:
+        """Log what the autoscaler did and record it for tests. See `JournalEntry` for the arguments."""
+        self._state.journal.append(JournalEntry(self._clock.monotonic(), reason, subject, text))
+        log.info(reason, subject=subject, text=text)
 
     def group_of(self, node: JsonObject) -> NodeGroup | None:
         """Return the node's group, or None if it has none or the call fails."""
         try:
-            return self._cloud.group_of(node)
+            return self._provider.group_of(node)
         except CallError as error:
             self.add_journal_entry("NodeSkipped", objects.name(node), str(error))
             return None
@@ -100,16 +100,6 @@ class LoopStep:
     def record_failure(self, snapshot: ClusterSnapshot, group: str, reason: str) -> None:
         """Record a failure and put the group in backoff. A group without a template gets no backoff."""
         now = self._clock.monotonic()
-        self._memory.failed_at = now
+        self._state.last_failure_at = now
         if group in snapshot.templates:
-            self._memory.back_off(group, reason, now, self._times)
-
-
-def without_taint(node: JsonObject, key: str) -> list[JsonObject]:
-    """Return the node's taints, except those with this key."""
-    return [taint for taint in objects.spec(node).get("taints") or [] if taint.get("key") != key]
-
-
-def unix_time(clock: Clock) -> str:
-    """Return the current Unix time as a string, which the autoscaler uses as a taint value."""
-    return str(int(clock.now().timestamp()))
+            self._state.back_off(group, reason, now, self._times)

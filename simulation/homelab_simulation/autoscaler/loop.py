@@ -25,7 +25,8 @@ if TYPE_CHECKING:
     from homelab_simulation.autoscaler.state import JournalEntry
 
 _ADVANCES_PER_SCAN: Final = 10
-_SCALING_ENTRY_KINDS: Final = frozenset({"ScaledUp", "ScaleDownStarted", "NodeDeleted"})
+"""How often node deletions are advanced between two iterations."""
+_SCALING_REASONS: Final = frozenset({"ScaledUp", "ScaleDownStarted", "NodeDeleted"})
 
 
 class Autoscaler:
@@ -33,14 +34,14 @@ class Autoscaler:
 
     Args:
         cluster: Access to nodes and pods.
-        cloud: The client for the cloud provider.
+        provider: The client for the cloud provider.
         clock: The source of time.
         options: The autoscaler's flags.
     """
 
-    def __init__(self, cluster: Cluster, cloud: ProviderClient, clock: Clock, options: AutoscalerOptions) -> None:
-        context = AutoscalerContext(cluster, cloud, clock, options)
-        self.memory = context.memory
+    def __init__(self, cluster: Cluster, provider: ProviderClient, clock: Clock, options: AutoscalerOptions) -> None:
+        context = AutoscalerContext(cluster, provider, clock, options)
+        self.state = context.state
         self.snapshot = ClusterSnapshot()
         self._context = context
         self._observer = ObserveStep(context)
@@ -65,9 +66,9 @@ class Autoscaler:
                     break
                 self.advance()
         try:
-            self._context.cloud.cleanup()
+            self._context.provider.cleanup()
         except CallError as error:
-            self._observer.add_journal_entry("CleanupFailed", "", str(error))
+            self._observer.add_journal_entry("CleanupFailed", text=str(error))
 
     def loop_once(self) -> bool:
         """Run one iteration and return whether it scaled anything.
@@ -75,25 +76,25 @@ class Autoscaler:
         Raises:
             CrashError: A provider response would have crashed the real autoscaler.
         """
-        before = len(self.memory.journal)
+        before = len(self.state.journal)
         try:
             self._run_iteration()
         except IterationAbortedError as aborted:
-            self._observer.add_journal_entry("LoopEnded", "", str(aborted))
+            self._observer.add_journal_entry("LoopEnded", text=str(aborted))
         except ApiError as error:
-            self._observer.add_journal_entry("LoopFailed", "", f"the API server: {error}")
-        return any(entry.kind in _SCALING_ENTRY_KINDS for entry in self.memory.journal[before:])
+            self._observer.add_journal_entry("LoopFailed", text=f"the API server: {error}")
+        return any(entry.reason in _SCALING_REASONS for entry in self.state.journal[before:])
 
     def advance(self) -> None:
         """Advance the node deletions in progress. If the API server is unreachable, they are retried later."""
         try:
             self._scale_down.advance()
         except ApiError as error:
-            self._observer.add_journal_entry("LoopFailed", "", f"the API server: {error}")
+            self._observer.add_journal_entry("LoopFailed", text=f"the API server: {error}")
 
-    def journal(self, kind: str) -> list[JournalEntry]:
-        """Return the journal entries of one kind, oldest first."""
-        return [entry for entry in self.memory.journal if entry.kind == kind]
+    def journal(self, reason: str) -> list[JournalEntry]:
+        """Return the journal entries with this reason, oldest first."""
+        return [entry for entry in self.state.journal if entry.reason == reason]
 
     def _run_iteration(self) -> None:
         options = self._context.options

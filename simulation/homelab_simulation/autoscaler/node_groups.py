@@ -28,7 +28,7 @@ _NOT_READY_TAINTS: Final = frozenset(
     f"node.kubernetes.io/{name}" for name in ("not-ready", "disk-pressure", "network-unavailable")
 )
 _STATUS_PREFIX: Final = "status-taint.cluster-autoscaler.kubernetes.io/"
-_STRIPPED_PREFIXES: Final = (
+_TRANSIENT_PREFIXES: Final = (
     *_STARTUP_PREFIXES,
     _STATUS_PREFIX,
     "node.kubernetes.io/",
@@ -89,7 +89,9 @@ def is_ready(node: JsonObject, startup_taints: Iterable[str], gpu_label: str = "
     The node needs healthy conditions and no not-ready or startup taint. If it has the GPU label, it also needs an
     allocatable GPU.
     """
-    if not objects.condition_is(node, "Ready") or any(objects.condition_is(node, kind) for kind in _BAD_CONDITIONS):
+    if not objects.condition_is(node, "Ready"):
+        return False
+    if any(objects.condition_is(node, condition) for condition in _BAD_CONDITIONS):
         return False
     keys = [str(taint.get("key")) for taint in objects.spec(node).get("taints") or []]
     # A node keeps the not-ready taint briefly after it becomes Ready, and no pod fits on it until then.
@@ -104,6 +106,11 @@ def is_ready(node: JsonObject, startup_taints: Iterable[str], gpu_label: str = "
 def has_taint(node: JsonObject, key: str) -> bool:
     """Return whether the node has a taint with this key."""
     return any(taint.get("key") == key for taint in objects.spec(node).get("taints") or [])
+
+
+def taints_except(node: JsonObject, key: str) -> list[JsonObject]:
+    """Return the node's taints, except those with this key."""
+    return [taint for taint in objects.spec(node).get("taints") or [] if taint.get("key") != key]
 
 
 def node_age(node: JsonObject, now: datetime) -> float:
@@ -136,7 +143,7 @@ def classify_node(group_state: GroupState, node: JsonObject, *, ready: bool, now
 def unregistered_instances(instances: Iterable[InstanceInfo], nodes: Iterable[JsonObject]) -> list[InstanceInfo]:
     """Return the instances that should have a node, but whose ID equals no node's providerID."""
     provider_ids = {provider_id(node) for node in nodes}
-    return [i for i in instances if not (i.deleting or i.error or i.running_with_error or i.id in provider_ids)]
+    return [instance for instance in instances if instance.expects_node and instance.id not in provider_ids]
 
 
 def as_template(node: JsonObject, group: str) -> JsonObject:
@@ -153,10 +160,10 @@ def as_template(node: JsonObject, group: str) -> JsonObject:
     }
 
 
-def template_states(template: JsonObject, count: int, first: int = 0) -> list[NodeState]:
+def template_states(template: JsonObject, count: int, first_number: int = 0) -> list[NodeState]:
     """Return empty placeholder nodes for nodes that do not exist yet."""
     states = []
-    for number in range(first, first + count):
+    for number in range(first_number, first_number + count):
         metadata = {**template["metadata"], "name": f"{objects.name(template)}-{number}"}
         states.append(NodeState({**template, "metadata": metadata}))
     return states
@@ -169,4 +176,4 @@ def is_cluster_healthy(ready: Mapping[str, bool], ok_unready: int, percentage: f
 
 
 def _is_transient_taint(key: str) -> bool:
-    return key in {TO_BE_DELETED_TAINT, DELETION_CANDIDATE_TAINT} or key.startswith(_STRIPPED_PREFIXES)
+    return key in {TO_BE_DELETED_TAINT, DELETION_CANDIDATE_TAINT} or key.startswith(_TRANSIENT_PREFIXES)

@@ -44,7 +44,7 @@ class Generation(Enum):
     def has_startup_time_per_group(self) -> bool:
         """Whether the node startup time is a per-group option.
 
-        The protocol lacks it, so returned options set it to 0.
+        The gRPC protocol has no such field, so the time is 0 for every group for which the provider returns options.
         """
         return self in {Generation.V1_35, Generation.V1_36}
 
@@ -84,7 +84,7 @@ Expander = Literal["least-waste", "price"]
 
 @dataclass(frozen=True, slots=True)
 class AutoscalerDurations:
-    """The autoscaler's durations in seconds. The names follow the real flags."""
+    """The autoscaler's durations in seconds. Where the real autoscaler has a flag, the name follows it."""
 
     scan_interval: float = 10.0
     scale_down_unneeded_time: float = 600.0
@@ -101,9 +101,12 @@ class AutoscalerDurations:
     max_pod_eviction_time: float = 120.0
     max_graceful_termination: float = 600.0
     new_pod_delay: float = 2.0
+    """Younger pods do not trigger a scale-up."""
     template_stability: float = 60.0
+    """How long a node must be ready before it becomes the template for its group."""
     instance_refresh: float = 120.0
-    deletion_memory: float = 300.0
+    deletion_taint_expiry: float = 300.0
+    """A node that still exists this long after its deletion can be scaled down again."""
 
     def scaled(self, factor: float) -> Self:
         """Return a copy with every duration divided by `factor`.

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from homelab_simulation.autoscaler.options import AutoscalerOptions
 
 FAKE_NODE_REASON: Final = "k8s.io/cluster-autoscaler/fake-node-reason"
-_NANOSECONDS: Final = 1e9
+_NANOSECONDS_PER_SECOND: Final = 1e9
 
 
 class CrashError(Exception):
@@ -77,6 +77,11 @@ class InstanceInfo:
     deleting: bool = False
     error: tuple[str, str] | None = None
     running_with_error: bool = False
+
+    @property
+    def expects_node(self) -> bool:
+        """Whether the autoscaler expects a node to register for this instance."""
+        return not (self.deleting or self.error or self.running_with_error)
 
 
 @dataclass(frozen=True, slots=True)
@@ -188,14 +193,14 @@ class ProviderClient:
         flags = self._options
         times = flags.times
         defaults = GroupOptions(
-            flags.utilization_threshold,
-            flags.gpu_utilization_threshold,
-            times.scale_down_unneeded_time,
-            times.scale_down_unready_time,
-            times.max_node_provision_time,
-            times.max_node_startup_time,
-            flags.zero_or_max,
-            flags.ignore_daemon_sets,
+            utilization_threshold=flags.utilization_threshold,
+            gpu_utilization_threshold=flags.gpu_utilization_threshold,
+            unneeded_time=times.scale_down_unneeded_time,
+            unready_time=times.scale_down_unready_time,
+            provision_time=times.max_node_provision_time,
+            startup_time=times.max_node_startup_time,
+            zero_or_max=flags.zero_or_max,
+            ignore_daemon_sets=flags.ignore_daemon_sets,
         )
         request = pb.NodeGroupAutoscalingOptionsRequest(id=group, defaults=self._encode_options(defaults))
         try:
@@ -275,7 +280,7 @@ class ProviderClient:
         if self._options.generation.uses_old_fields:
             old = (message.scaleDownUnneededTime, message.scaleDownUnreadyTime, message.MaxNodeProvisionTime)
             for field, seconds in zip(old, durations, strict=True):
-                field.duration = int(seconds * _NANOSECONDS)
+                field.duration = int(seconds * _NANOSECONDS_PER_SECOND)
         if self._options.generation.uses_new_fields:
             new = (
                 message.scaleDownUnneededDuration,
@@ -310,7 +315,7 @@ class ProviderClient:
         if generation.uses_new_fields and message.HasField(new_field):
             return float(getattr(message, new_field).ToTimedelta().total_seconds())
         if generation.uses_old_fields and message.HasField(old_field):
-            return float(getattr(message, old_field).duration) / _NANOSECONDS
+            return float(getattr(message, old_field).duration) / _NANOSECONDS_PER_SECOND
         if generation.crashes_without_durations:
             raise CrashError(f"group {group}: options without {old_field}")
         return 0.0

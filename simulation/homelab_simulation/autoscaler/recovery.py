@@ -18,10 +18,10 @@ class RecoveryStep(LoopStep):
     def update_scale_up_requests(self, snapshot: ClusterSnapshot) -> None:
         """Drop fulfilled scale-up requests. Drop timed-out ones too, and put their groups in backoff."""
         now = self._clock.monotonic()
-        for group_id, request in list(self._memory.requests.items()):
+        for group_id, request in list(self._state.scale_up_requests.items()):
             group_state = snapshot.group_states.get(group_id)
             if group_state is None or group_state.missing() <= 0:
-                del self._memory.requests[group_id]
+                del self._state.scale_up_requests[group_id]
                 continue
             if now - request.at <= group_state.options.provision_time:
                 continue
@@ -29,13 +29,13 @@ class RecoveryStep(LoopStep):
                 "ScaleUpTimedOut", group_id, f"{request.increase} asked, {group_state.missing()} missing"
             )
             self.record_failure(snapshot, group_id, "timed out")
-            del self._memory.requests[group_id]
+            del self._state.scale_up_requests[group_id]
             if self._options.generation.reverts_timed_out_scale_ups:
                 self._revert_scale_up(group_id, request.increase)
 
     def _revert_scale_up(self, group: str, increase: int) -> None:
         try:
-            self._cloud.decrease(group, -increase)
+            self._provider.decrease(group, -increase)
         except CallError as error:
             self.add_journal_entry("TakeBackFailed", group, str(error))
         else:
@@ -48,16 +48,16 @@ class RecoveryStep(LoopStep):
         remains and no backoff starts. The pods may then trigger a scale-up of any group, including the same one.
         """
         for group_state in snapshot.group_states.values():
-            new_errors = [instance for instance in group_state.errors if instance.id not in self._memory.errors_seen]
-            request = self._memory.requests.get(group_state.id)
+            new_errors = [instance for instance in group_state.errors if instance.id not in self._state.errors_seen]
+            request = self._state.scale_up_requests.get(group_state.id)
             if new_errors and request is not None and group_state.missing() > 0:
-                first = new_errors[0].error
-                self.add_journal_entry("ScaleUpFailed", group_state.id, ": ".join(first) if first else "")
+                code_and_message = new_errors[0].error or ()
+                self.add_journal_entry("ScaleUpFailed", group_state.id, ": ".join(code_and_message))
                 request.increase -= len(new_errors)
                 if request.increase <= 0:
-                    del self._memory.requests[group_state.id]
+                    del self._state.scale_up_requests[group_state.id]
                 self.record_failure(snapshot, group_state.id, "create error")
-        self._memory.errors_seen = {i.id for group_state in snapshot.group_states.values() for i in group_state.errors}
+        self._state.errors_seen = {i.id for group_state in snapshot.group_states.values() for i in group_state.errors}
 
     def remove_long_unregistered(self, snapshot: ClusterSnapshot) -> bool:
         """Delete instances that did not register in time, down to minSize. Return whether any was deleted."""
@@ -66,18 +66,20 @@ class RecoveryStep(LoopStep):
             if not group_state.overdue:
                 continue
             try:
-                max_removable = self._cloud.target_size(group_state.id) - group_state.group.min_size
-                self._cloud.group_options(group_state.id)
+                max_removable = self._provider.target_size(group_state.id) - group_state.group.min_size
+                self._provider.group_options(group_state.id)  # Unused, but the real autoscaler makes this call.
                 to_delete = group_state.overdue[: max(0, max_removable)]
                 if not to_delete:
                     continue
-                self._cloud.delete(group_state.id, [fake_node(instance.id, "unregistered") for instance in to_delete])
+                self._provider.delete(
+                    group_state.id, [fake_node(instance.id, "unregistered") for instance in to_delete]
+                )
             except CallError as error:
                 self.add_journal_entry("UnregisteredNotRemoved", group_state.id, str(error))
                 return removed
             for instance in to_delete:
                 self.add_journal_entry("UnregisteredRemoved", instance.id)
-            self._memory.instances.pop(group_state.id, None)
+            self._state.instances.pop(group_state.id, None)
             removed = True
         return removed
 
@@ -91,13 +93,15 @@ class RecoveryStep(LoopStep):
         failed = group_state.errors
         reason = "create-error"
         try:
-            if self._cloud.group_options(group_state.id).zero_or_max:
-                failed, reason = self._cloud.instances(group_state.id), ""  # Delete healthy instances too.
-            self._cloud.delete(group_state.id, [fake_node(instance.id, reason) for instance in failed])
+            if self._provider.group_options(group_state.id).zero_or_max:
+                # The group scales only as a whole, so delete its healthy instances too.
+                failed = self._provider.instances(group_state.id)
+                reason = ""
+            self._provider.delete(group_state.id, [fake_node(instance.id, reason) for instance in failed])
         except CallError as error:
             self.add_journal_entry("CreateErrorNotCleaned", group_state.id, str(error))
         else:
-            self._memory.instances.pop(group_state.id, None)
+            self._state.instances.pop(group_state.id, None)
 
     def fix_target_sizes(self, snapshot: ClusterSnapshot) -> None:
         """Lower a target size that has exceeded the group's nodes and instances for the whole provision time.
@@ -111,16 +115,16 @@ class RecoveryStep(LoopStep):
             waiting = len(group_state.unregistered) + len(group_state.overdue)
             difference = registered - group_state.target
             if group_state.target <= registered + waiting or (registered == 0 and waiting == 0):
-                self._memory.mismatch_since.pop(group_state.id, None)
+                self._state.mismatch_since.pop(group_state.id, None)
                 continue
-            previous_difference, since = self._memory.mismatch_since.get(group_state.id, (difference, now))
+            previous_difference, since = self._state.mismatch_since.get(group_state.id, (difference, now))
             if previous_difference != difference:
                 since = now
-            self._memory.mismatch_since[group_state.id] = (difference, since)
+            self._state.mismatch_since[group_state.id] = (difference, since)
             if now - since <= group_state.options.provision_time:
                 continue
             try:
-                self._cloud.decrease(group_state.id, difference)
+                self._provider.decrease(group_state.id, difference)
             except CallError as error:
                 self.add_journal_entry("SizeNotFixed", group_state.id, str(error))
             else:

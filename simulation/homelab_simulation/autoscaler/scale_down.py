@@ -5,12 +5,13 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import TYPE_CHECKING, Final
 
-from homelab_simulation.autoscaler.context import LoopStep, unix_time, without_taint
+from homelab_simulation.autoscaler.context import LoopStep
 from homelab_simulation.autoscaler.node_groups import (
     DELETION_CANDIDATE_TAINT,
     SCALE_DOWN_DISABLED,
     TO_BE_DELETED_TAINT,
     has_taint,
+    taints_except,
 )
 from homelab_simulation.autoscaler.provider_client import CallError, CrashError
 from homelab_simulation.autoscaler.scale_up import place_pods
@@ -93,7 +94,8 @@ def is_removable(
     moving = pods_to_move(node, pods)
     if any(blocks_scale_down(pod, skip_system_pods=skip_system_pods) for pod in moving):
         return False
-    return not place_pods(moving, list(others))
+    unplaced = place_pods(moving, list(others))
+    return not unplaced
 
 
 def _is_daemon_or_static(pod: JsonObject) -> bool:
@@ -117,68 +119,74 @@ class ScaleDownStep(LoopStep):
         """Find the unneeded nodes, and start deleting those that have been unneeded for long enough."""
         now = self._clock.monotonic()
         unneeded = self._unneeded_nodes(snapshot)
-        since = self._memory.unneeded_since
-        self._memory.unneeded_since = {name: since.get(name, now) for name in unneeded}
+        since = self._state.unneeded_since
+        self._state.unneeded_since = {name: since.get(name, now) for name in unneeded}
         self._update_candidate_taints(snapshot, unneeded)
-        times = self._times
-        for at, delay in (
-            (self._memory.added_at, times.scale_down_delay_after_add),
-            (self._memory.removed_at, times.scale_down_delay_after_delete),
-            (self._memory.failed_at, times.scale_down_delay_after_failure),
-        ):
-            if at is not None and now - at < delay:
-                return
+        if self._is_in_cooldown(now):
+            return
         started = 0
         for name in unneeded:
             if started >= self._options.max_empty_bulk_delete:
                 break
-            started += self._try_start_deletion(snapshot, name, now)
+            if self._try_start_deletion(snapshot, name, now):
+                started += 1
+
+    def _is_in_cooldown(self, now: float) -> bool:
+        """Return whether a recent scale-up, scale-down or failure still delays scale-down."""
+        cooldowns = (
+            (self._state.last_scale_up_at, self._times.scale_down_delay_after_add),
+            (self._state.last_scale_down_at, self._times.scale_down_delay_after_delete),
+            (self._state.last_failure_at, self._times.scale_down_delay_after_failure),
+        )
+        return any(since is not None and now - since < delay for since, delay in cooldowns)
+
+    def _new_taint(self, key: str, effect: str) -> JsonObject:
+        """Return a taint whose value is the current Unix time, as the real autoscaler writes it."""
+        return {"key": key, "value": str(int(self._clock.now().timestamp())), "effect": effect}
 
     def _try_start_deletion(self, snapshot: ClusterSnapshot, name: str, now: float) -> bool:
         node = next(node for node in snapshot.nodes if objects.name(node) == name)
         group_state = snapshot.group_states[snapshot.group_of_node[name]]
         try:
-            options = self._cloud.group_options(group_state.id)
-            target = self._cloud.target_size(group_state.id)
+            options = self._provider.group_options(group_state.id)
+            target = self._provider.target_size(group_state.id)
         except CallError as error:
             self.add_journal_entry("ScaleDownRefused", name, str(error))
             return False
         required_time = options.unneeded_time if snapshot.ready[name] else options.unready_time
-        if now - self._memory.unneeded_since[name] < required_time:
+        if now - self._state.unneeded_since[name] < required_time:
             return False
-        deleting_count = sum(deletion.group == group_state.id for deletion in self._memory.deletions.values())
+        deleting_count = sum(deletion.group == group_state.id for deletion in self._state.deletions.values())
         if target - deleting_count <= group_state.group.min_size:
             return False
         taints = [
-            *without_taint(node, DELETION_CANDIDATE_TAINT),
-            {"key": TO_BE_DELETED_TAINT, "value": unix_time(self._clock), "effect": "NoSchedule"},
+            *taints_except(node, DELETION_CANDIDATE_TAINT),
+            self._new_taint(TO_BE_DELETED_TAINT, "NoSchedule"),
         ]
         cordon = True if self._options.generation.cordons else None
         if not self._cluster.update_node(node, taints, unschedulable=cordon):
             return False
-        self._memory.deletions[name] = NodeDeletion(name, group_state.id, now)
+        self._state.deletions[name] = NodeDeletion(name, group_state.id, now)
         self.add_journal_entry("ScaleDownStarted", name)
         return True
 
     def _unneeded_nodes(self, snapshot: ClusterSnapshot) -> list[str]:
         """Return the names of the removable nodes, starting with the one that has been unneeded the longest."""
-        unneeded = []
+        unneeded: list[str] = []
         now = self._clock.monotonic()
-        excluded: set[str] = set()
         for node in snapshot.nodes:
             name = objects.name(node)
             group_id = snapshot.group_of_node.get(name)
-            if group_id is None or name in self._memory.deletions:
+            if group_id is None or name in self._state.deletions:
                 continue
-            deleted_at = self._memory.deleted_at.get(name)
-            if has_taint(node, TO_BE_DELETED_TAINT) and not (
-                deleted_at is not None and now - deleted_at >= self._times.deletion_memory
-            ):
+            deleted_at = self._state.deleted_at.get(name)
+            taint_expired = deleted_at is not None and now - deleted_at >= self._times.deletion_taint_expiry
+            if has_taint(node, TO_BE_DELETED_TAINT) and not taint_expired:
                 continue
             others = [
                 state
                 for state in snapshot.schedulable_nodes()
-                if objects.name(state.node) != name and objects.name(state.node) not in excluded
+                if objects.name(state.node) != name and objects.name(state.node) not in unneeded
             ]
             options = snapshot.group_states[group_id].options
             ready = snapshot.ready[name]
@@ -186,42 +194,36 @@ class ScaleDownStep(LoopStep):
                 node, snapshot.pods, others, options, ready=ready, skip_system_pods=self._options.skip_system_pods
             ):
                 unneeded.append(name)
-                excluded.add(name)
-        return sorted(unneeded, key=lambda name: (self._memory.unneeded_since.get(name, now), name))
+        return sorted(unneeded, key=lambda name: (self._state.unneeded_since.get(name, now), name))
 
     def _update_candidate_taints(self, snapshot: ClusterSnapshot, unneeded: Sequence[str]) -> None:
         """Add or remove the deletion candidate taint on a limited number of nodes, looking up their groups again."""
         changes = 0
         for node in snapshot.nodes:
             name = objects.name(node)
-            is_tainted, is_unneeded = has_taint(node, DELETION_CANDIDATE_TAINT), name in unneeded
-            if (
-                is_tainted == is_unneeded
-                or changes >= self._options.max_soft_taints
-                or has_taint(node, TO_BE_DELETED_TAINT)
-            ):
+            is_unneeded = name in unneeded
+            is_up_to_date = has_taint(node, DELETION_CANDIDATE_TAINT) == is_unneeded
+            if is_up_to_date or changes >= self._options.max_soft_taints or has_taint(node, TO_BE_DELETED_TAINT):
                 continue
             if self.group_of(node) is None:
                 continue
-            taint = {"key": DELETION_CANDIDATE_TAINT, "value": unix_time(self._clock), "effect": "PreferNoSchedule"}
-            taints = (
-                [*without_taint(node, DELETION_CANDIDATE_TAINT), taint]
-                if is_unneeded
-                else without_taint(node, DELETION_CANDIDATE_TAINT)
-            )
-            changes += self._cluster.update_node(node, taints, unschedulable=None)
+            taints = taints_except(node, DELETION_CANDIDATE_TAINT)
+            if is_unneeded:
+                taints.append(self._new_taint(DELETION_CANDIDATE_TAINT, "PreferNoSchedule"))
+            if self._cluster.update_node(node, taints, unschedulable=None):
+                changes += 1
 
     def advance(self) -> None:
         """Advance each deletion: wait after tainting, evict the pods, wait for them, then call the provider."""
-        if not self._memory.deletions:
+        if not self._state.deletions:
             return
         nodes = {objects.name(node): node for node in self._cluster.nodes()}
         pods = self._cluster.pods()
         now = self._clock.monotonic()
-        for deletion in list(self._memory.deletions.values()):
+        for deletion in list(self._state.deletions.values()):
             node = nodes.get(deletion.node)
             if node is None:
-                del self._memory.deletions[deletion.node]
+                del self._state.deletions[deletion.node]
             elif now - deletion.tainted_at >= self._times.node_delete_delay_after_taint:
                 self._drain(deletion, node, pods, now)
 
@@ -235,9 +237,12 @@ class ScaleDownStep(LoopStep):
         ]
         if deletion.evicting_since is None:
             deletion.evicting_since = now
-        limit = self._times.max_pod_eviction_time
+        eviction_timed_out = now - deletion.evicting_since > self._times.max_pod_eviction_time
         for pod in remaining:
-            if not objects.is_deleting(pod) and not self._cluster.evict(pod) and now - deletion.evicting_since > limit:
+            if objects.is_deleting(pod):
+                continue
+            evicted = self._cluster.evict(pod)
+            if not evicted and eviction_timed_out:
                 self._abort_deletion(deletion, node, f"pod {objects.name(pod)} cannot be evicted")
                 return
         if remaining and now - deletion.evicting_since <= self._times.max_graceful_termination:
@@ -246,7 +251,7 @@ class ScaleDownStep(LoopStep):
 
     def _delete_via_provider(self, deletion: NodeDeletion, node: JsonObject) -> None:
         try:
-            group = self._cloud.group_of(node)
+            group = self._provider.group_of(node)
         except CallError as error:
             self._abort_deletion(deletion, node, str(error))
             return
@@ -256,22 +261,22 @@ class ScaleDownStep(LoopStep):
             self._abort_deletion(deletion, node, "it has no group any more")
             return
         try:
-            self._cloud.delete(deletion.group, [node])
+            self._provider.delete(deletion.group, [node])
         except CallError as error:
             self._abort_deletion(deletion, node, str(error))
             return
         now = self._clock.monotonic()
-        del self._memory.deletions[deletion.node]
-        self._memory.deleted_at[deletion.node] = now
-        self._memory.removed_at = now
-        self._memory.unneeded_since.pop(deletion.node, None)
+        del self._state.deletions[deletion.node]
+        self._state.deleted_at[deletion.node] = now
+        self._state.last_scale_down_at = now
+        self._state.unneeded_since.pop(deletion.node, None)
         self.add_journal_entry("NodeDeleted", deletion.node)
         if self._options.generation.queries_template_after_delete:
-            self._observer.template(deletion.group)
+            self._observer.provider_template(deletion.group)  # Only the call matters, not its result.
 
     def _abort_deletion(self, deletion: NodeDeletion, node: JsonObject, reason: str) -> None:
         """Abort a deletion, and remove the node's taint and cordon."""
-        del self._memory.deletions[deletion.node]
-        self._memory.failed_at = self._clock.monotonic()
-        self._cluster.update_node(node, without_taint(node, TO_BE_DELETED_TAINT), unschedulable=False)
+        del self._state.deletions[deletion.node]
+        self._state.last_failure_at = self._clock.monotonic()
+        self._cluster.update_node(node, taints_except(node, TO_BE_DELETED_TAINT), unschedulable=False)
         self.add_journal_entry("ScaleDownFailed", deletion.node, reason)

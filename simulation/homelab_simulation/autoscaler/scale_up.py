@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     from homelab_simulation.autoscaler.node_groups import GroupState
 
 _WASTE_RESOURCES: Final = ("cpu", "memory")
+_PRICE_PERIOD: Final = 3600.0
+"""The price expander compares the cost of this many seconds."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,12 +50,8 @@ def unschedulable_pods(pods: Sequence[JsonObject], now: datetime, delay: float) 
         is_unschedulable = scheduled.get("status") == "False" and scheduled.get("reason") == "Unschedulable"
         created = objects.parse_time(objects.metadata(pod).get("creationTimestamp"))
         is_old_enough = created is None or (now - created).total_seconds() >= delay
-        if (
-            is_unschedulable
-            and is_old_enough
-            and not objects.spec(pod).get("nodeName")
-            and not objects.is_deleting(pod)
-        ):
+        needs_node = not objects.spec(pod).get("nodeName") and not objects.is_deleting(pod)
+        if is_unschedulable and is_old_enough and needs_node:
             result.append(pod)
     return result
 
@@ -82,11 +80,15 @@ def estimate_nodes(group: str, template: JsonObject, pods: Sequence[JsonObject],
     states: list[NodeState] = []
     placed = []
     for pod in sorted(pods, key=_pod_size, reverse=True):
-        if place_pods([pod], states):
-            new_node = template_states(template, 1, len(states))
-            if len(states) >= limit or place_pods([pod], new_node):
+        fits_on_planned_node = not place_pods([pod], states)
+        if not fits_on_planned_node:
+            if len(states) >= limit:
                 continue
-            states.extend(new_node)
+            new_nodes = template_states(template, count=1, first_number=len(states))
+            unplaced = place_pods([pod], new_nodes)
+            if unplaced:
+                continue
+            states.extend(new_nodes)
         placed.append(pod)
     return ExpansionOption(group, len(states), placed, template) if states else None
 
@@ -106,9 +108,6 @@ def _pod_size(pod: JsonObject) -> tuple[Fraction, Fraction]:
     return (requests.get("cpu", Fraction(0)), requests.get("memory", Fraction(0)))
 
 
-_PRICE_PERIOD: Final = 3600.0
-
-
 class ScaleUpStep(LoopStep):
     """The step of the loop that adds nodes."""
 
@@ -125,14 +124,15 @@ class ScaleUpStep(LoopStep):
             for pod in unplaced:
                 self.add_journal_entry("NotTriggerScaleUp", objects.name(pod))
             return True
-        self._cloud.gpu_types()
+        self._provider.gpu_types()  # Unused, but the real autoscaler makes this call.
         best = self._best_option(candidates)
         if best is None:
             return True
         self._increase(snapshot, best.group, best.count)
+        # The real autoscaler reads all target sizes again after a scale-up.
         for group_id in snapshot.group_states:
             try:
-                self._cloud.target_size(group_id)
+                self._provider.target_size(group_id)
             except CallError as error:
                 self.add_journal_entry("SizeUnknown", group_id, str(error))
         return True
@@ -143,24 +143,27 @@ class ScaleUpStep(LoopStep):
         for group_id in sorted(snapshot.group_states):
             group_state = snapshot.group_states[group_id]
             template = snapshot.templates.get(group_id)
-            if template is None or self._memory.is_backed_off(group_id, now) or not self._is_group_healthy(group_state):
+            if template is None or self._state.is_backed_off(group_id, now) or not self._is_group_healthy(group_state):
                 continue
             try:
-                target = self._cloud.target_size(group_id)
-                options = self._cloud.group_options(group_id)
+                target = self._provider.target_size(group_id)
+                options = self._provider.group_options(group_id)
             except CallError as error:
                 self.add_journal_entry("GroupSkipped", group_id, str(error))
                 continue
             headroom = group_state.group.max_size - target
-            candidate = estimate_nodes(group_id, template, pods, headroom) if headroom > 0 else None
-            if candidate is not None and options.zero_or_max:
+            if headroom <= 0:
+                continue
+            candidate = estimate_nodes(group_id, template, pods, headroom)
+            if candidate is None:
+                continue
+            if options.zero_or_max:
                 candidate = ExpansionOption(group_id, headroom, candidate.pods, template)
-            if candidate is not None:
-                candidates.append(candidate)
+            candidates.append(candidate)
         return candidates
 
     def _is_group_healthy(self, group_state: GroupState) -> bool:
-        request = self._memory.requests.get(group_state.id)
+        request = self._state.scale_up_requests.get(group_state.id)
         expected = group_state.target - (request.increase if request else 0) - len(group_state.deleted)
         unready = expected - len(group_state.ready)
         share = self._options.max_total_unready_percentage / 100
@@ -173,31 +176,35 @@ class ScaleUpStep(LoopStep):
         start = self._clock.now().timestamp()
         for candidate in candidates:
             try:
-                nodes_price = self._cloud.node_price(candidate.template, start, _PRICE_PERIOD) * candidate.count
-                pods_price = sum(self._cloud.pod_price(start, _PRICE_PERIOD) for _ in candidate.pods)
+                nodes_price = self._provider.node_price(candidate.template, start, _PRICE_PERIOD) * candidate.count
+                pods_price = sum(self._provider.pod_price(start, _PRICE_PERIOD) for _ in candidate.pods)
             except CallError as error:
                 self.add_journal_entry("NotPriced", candidate.group, str(error))
                 continue
-            priced.append((nodes_price / pods_price if pods_price else nodes_price, candidate.group, candidate))
-        return min(priced)[2] if priced else None
+            relative_price = nodes_price / pods_price if pods_price else nodes_price
+            priced.append((relative_price, candidate.group, candidate))
+        if not priced:
+            return None
+        _price, _group, cheapest = min(priced)
+        return cheapest
 
     def _increase(self, snapshot: ClusterSnapshot, group: str, count: int) -> None:
         try:
-            self._cloud.increase(group, count)
+            self._provider.increase(group, count)
         except CallError as error:
             # The request is not tracked, even if the provider accepted it and only the response was lost.
             self.add_journal_entry("FailedToScaleUp", group, str(error))
             self.record_failure(snapshot, group, str(error))
             return
-        self._memory.request(group, count, self._clock.monotonic())
-        self._memory.instances.pop(group, None)
+        self._state.record_scale_up(group, count, self._clock.monotonic())
+        self._state.instances.pop(group, None)
         self.add_journal_entry("ScaledUp", group, f"+{count}")
 
     def enforce_min_size(self, snapshot: ClusterSnapshot) -> None:
         """Scale up the groups that are below their minSize."""
         for group_state in snapshot.group_states.values():
             try:
-                missing = group_state.group.min_size - self._cloud.target_size(group_state.id)
+                missing = group_state.group.min_size - self._provider.target_size(group_state.id)
             except CallError:
                 continue
             if missing > 0:

@@ -43,10 +43,17 @@ class GroupBackoff:
 
 @dataclass(frozen=True, slots=True)
 class JournalEntry:
-    """An entry in the autoscaler's journal. The real autoscaler would emit an Event or a log line."""
+    """An entry in the autoscaler's journal. The real autoscaler would emit an Event or a log line.
+
+    Attributes:
+        at: When the entry was added.
+        reason: What happened, in the style of an Event reason, for example `ScaledUp`.
+        subject: The name of the group, node or pod that the entry is about, if any.
+        text: Details, such as an error message.
+    """
 
     at: float
-    kind: str
+    reason: str
     subject: str
     text: str = ""
 
@@ -70,9 +77,22 @@ class NodeDeletion:
 
 @dataclass(slots=True)
 class AutoscalerState:
-    """All state of one autoscaler process. Times are monotonic clock readings."""
+    """All state of one autoscaler process. Times are monotonic clock readings.
 
-    requests: dict[str, ScaleUpRequest] = field(default_factory=dict)
+    Attributes:
+        scale_up_requests: Unfinished scale-ups, by group ID.
+        backoffs: The latest backoff, by group ID.
+        instances: The cached instances, by group ID.
+        unregistered_since: When an instance was first seen without a node, by instance ID.
+        mismatch_since: The node count minus the target size, and when that difference was first seen, by group ID.
+        errors_seen: The IDs of the instances whose creation error has been handled.
+        templates: Templates made from healthy nodes, by group ID.
+        unneeded_since: When a node became removable, by node name.
+        deletions: Deletions in progress, by node name.
+        deleted_at: When the provider accepted a deletion, by node name.
+    """
+
+    scale_up_requests: dict[str, ScaleUpRequest] = field(default_factory=dict)
     backoffs: dict[str, GroupBackoff] = field(default_factory=dict)
     instances: dict[str, list[InstanceInfo]] = field(default_factory=dict)
     instances_listed_at: float | None = None
@@ -83,9 +103,9 @@ class AutoscalerState:
     unneeded_since: dict[str, float] = field(default_factory=dict)
     deletions: dict[str, NodeDeletion] = field(default_factory=dict)
     deleted_at: dict[str, float] = field(default_factory=dict)
-    added_at: float | None = None
-    removed_at: float | None = None
-    failed_at: float | None = None
+    last_scale_up_at: float | None = None
+    last_scale_down_at: float | None = None
+    last_failure_at: float | None = None
     journal: list[JournalEntry] = field(default_factory=list)
     old_taints_cleaned: bool = False
 
@@ -102,12 +122,12 @@ class AutoscalerState:
             duration = min(previous.duration * 2, times.max_backoff)
         self.backoffs[group] = GroupBackoff(now + duration, duration, now, reason)
 
-    def request(self, group: str, delta: int, now: float) -> None:
+    def record_scale_up(self, group: str, delta: int, now: float) -> None:
         """Record a scale-up that the provider accepted."""
-        existing = self.requests.get(group)
+        existing = self.scale_up_requests.get(group)
         if existing is None:
-            self.requests[group] = ScaleUpRequest(delta, now)
+            self.scale_up_requests[group] = ScaleUpRequest(delta, now)
         else:
             existing.increase += delta
             existing.at = now
-        self.added_at = now
+        self.last_scale_up_at = now

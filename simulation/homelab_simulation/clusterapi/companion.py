@@ -1,4 +1,4 @@
-"""Runs the simulated Cluster API as a companion of a sandbox cluster."""
+"""Runs the simulated Cluster API as a companion: an add-on that starts and stops with a sandbox cluster."""
 
 from __future__ import annotations
 

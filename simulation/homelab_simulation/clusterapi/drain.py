@@ -60,5 +60,6 @@ async def _evict(client: ApiClient, pod: JsonObject) -> None:
     try:
         await client.create(resources.path(resources.PODS, namespace, name, "eviction"), body)
     except ApiStatusError as error:
+        # The pod is gone (404), was replaced (409), or is protected by a PodDisruptionBudget (429).
         if error.code not in (404, 409, 429):
             raise

@@ -142,11 +142,12 @@ def _machine_status(*, v1beta1: bool) -> JsonObject:
     )
 
 
-def _ready_status(initialized: str, *, v1beta1: bool) -> JsonObject:
+def _ready_status(initialization_field: str, *, v1beta1: bool) -> JsonObject:
+    """Return the status schema of a provider object. v1beta2 replaces `ready` with a field in `initialization`."""
     common = {"dataSecretName": _STRING, "failureReason": _STRING, "failureMessage": _STRING}
     if v1beta1:
         return _object(**common, ready=_BOOLEAN)
-    return _object(**common, initialization=_object(**{initialized: _BOOLEAN}))
+    return _object(**common, initialization=_object(**{initialization_field: _BOOLEAN}))
 
 
 def _conditions() -> JsonObject:

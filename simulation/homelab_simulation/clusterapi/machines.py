@@ -1,7 +1,7 @@
 """Cluster API's Machine controller, as seen by a client that creates and deletes Machines.
 
 On creation, the Machine adopts its bootstrap and infrastructure objects and waits for both. It then waits for a node
-with its provider ID.
+with its provider ID. The infrastructure object is a SimulatedChassis, so the code calls it `chassis`.
 
 On deletion, these steps run in order: drain the node, wait for volumes to detach, then delete the infrastructure
 object, the bootstrap object and the node. The Machine's timeouts limit the first two steps. A timeout that is 0 or
@@ -75,7 +75,9 @@ class MachineController(Controller[ObjectKey]):
 
     def _node_changed(self, node: JsonObject | None) -> None:
         provider_id = objects.spec(node).get("providerID") if node is not None else None
-        for machine in self._machines.items() if provider_id else ():
+        if not provider_id:
+            return
+        for machine in self._machines.items():
             if objects.spec(machine).get("providerID") == provider_id:
                 self.queue.add(objects.key(machine))
 
@@ -88,18 +90,17 @@ class MachineController(Controller[ObjectKey]):
         if cluster is None or objects.spec(cluster).get("paused"):
             return None
         if objects.is_deleting(machine):
+            if FINALIZER not in objects.finalizers(machine):
+                return None
             has_control_plane = bool(objects.spec(cluster).get("controlPlaneRef"))
-            return (
-                await self._reconcile_delete(machine, has_control_plane=has_control_plane)
-                if FINALIZER in objects.finalizers(machine)
-                else None
-            )
+            return await self._reconcile_delete(machine, has_control_plane=has_control_plane)
         return await self._reconcile_normal(machine)
 
     async def _reconcile_normal(self, machine: JsonObject) -> float | None:
         spec = objects.spec(machine)
         labels = {_CLUSTER_NAME_LABEL: spec["clusterName"]}
-        if FINALIZER not in objects.finalizers(machine) or not labels.items() <= objects.labels(machine).items():
+        is_labeled = objects.labels(machine).get(_CLUSTER_NAME_LABEL) == spec["clusterName"]
+        if FINALIZER not in objects.finalizers(machine) or not is_labeled:
             metadata = {
                 "finalizers": [*(entry for entry in objects.finalizers(machine) if entry != FINALIZER), FINALIZER],
                 "labels": labels,
@@ -125,12 +126,7 @@ class MachineController(Controller[ObjectKey]):
 
     def _status(self, chassis: JsonObject, secret: str | None, provider_id: str | None) -> JsonObject:
         chassis_status = objects.status(chassis)
-        failure = {key: chassis_status[key] for key in ("failureReason", "failureMessage") if chassis_status.get(key)}
-        if "failureMessage" in failure:
-            description = f'{chassis["apiVersion"]}, Kind={chassis["kind"]} with name "{objects.name(chassis)}"'
-            failure["failureMessage"] = (
-                f"Failure detected from referenced resource {description}: {chassis_status['failureMessage']}"
-            )
+        failure = _failure_fields(chassis)
         provisioned = bool(
             chassis_status.get("ready") or (chassis_status.get("initialization") or {}).get("provisioned")
         )
@@ -142,8 +138,12 @@ class MachineController(Controller[ObjectKey]):
             phase = "Failed"  # v1beta2 no longer uses this phase.
         elif node is not None:
             phase = "Running"
+        elif provisioned:
+            phase = "Provisioned"
+        elif secret:
+            phase = "Provisioning"
         else:
-            phase = "Provisioned" if provisioned else "Provisioning" if secret else "Pending"
+            phase = "Pending"
         status: JsonObject = {"phase": phase}
         if self._kinds.is_v1beta1:
             status |= {"bootstrapReady": bool(secret), "infrastructureReady": provisioned, **failure}
@@ -152,18 +152,16 @@ class MachineController(Controller[ObjectKey]):
                 "bootstrapDataSecretCreated": bool(secret),
                 "infrastructureProvisioned": provisioned,
             }
-            status |= {"deprecated": {"v1beta1": failure}} if failure else {}
+            if failure:
+                status["deprecated"] = {"v1beta1": failure}
         if node is not None:
             status["nodeRef"] = self._node_ref(node)
         return status
 
     def _node_ref(self, node: JsonObject) -> JsonObject:
-        name = objects.name(node)
-        return (
-            {"apiVersion": "v1", "kind": "Node", "name": name, "uid": objects.uid(node)}
-            if self._kinds.is_v1beta1
-            else {"name": name}
-        )
+        if self._kinds.is_v1beta1:
+            return {"apiVersion": "v1", "kind": "Node", "name": objects.name(node), "uid": objects.uid(node)}
+        return {"name": objects.name(node)}
 
     async def _adopt(
         self, machine: JsonObject, resource: ResourceInfo, reference: JsonObject | None
@@ -217,9 +215,8 @@ class MachineController(Controller[ObjectKey]):
     async def _drain_and_detach(self, machine: JsonObject, node: str) -> str | None:
         """Drain the node and check its volumes. Return a message about what is pending, or None when done."""
         machine_annotations = objects.annotations(machine)
-        if SKIP_DRAIN not in machine_annotations and not await self._has_timed_out(
-            machine, "nodeDrainTimeout", "nodeDrainStartTime"
-        ):
+        drain_fields = ("nodeDrainTimeout", "nodeDrainStartTime")
+        if SKIP_DRAIN not in machine_annotations and not await self._has_timed_out(machine, *drain_fields):
             remaining = await drain(self.client, node)
             if remaining:
                 return f"drain of node {node} is not completed: {', '.join(remaining)}"
@@ -270,3 +267,13 @@ class MachineController(Controller[ObjectKey]):
         except ApiStatusError as error:
             if error.code != 404:
                 raise
+
+
+def _failure_fields(chassis: JsonObject) -> JsonObject:
+    """Return the `failureReason` and `failureMessage` that a Machine takes over from its infrastructure object."""
+    status = objects.status(chassis)
+    failure = {key: status[key] for key in ("failureReason", "failureMessage") if status.get(key)}
+    if "failureMessage" in failure:
+        source = f'{chassis["apiVersion"]}, Kind={chassis["kind"]} with name "{objects.name(chassis)}"'
+        failure["failureMessage"] = f"Failure detected from referenced resource {source}: {status['failureMessage']}"
+    return failure

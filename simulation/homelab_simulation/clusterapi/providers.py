@@ -53,7 +53,7 @@ class BootstrapController(Controller[ObjectKey]):
         ready: JsonObject = (
             {"ready": True} if self._kinds.is_v1beta1 else {"initialization": {"dataSecretCreated": True}}
         )
-        body = {"status": {"dataSecretName": key[1], **ready}}
+        body = {"status": {"dataSecretName": objects.name(bootstrap), **ready}}
         await self.client.patch(resources.path(self._kinds.bootstrap, *key, sub="status"), body)
         return None
 
@@ -131,10 +131,11 @@ class ChassisController(Controller[ObjectKey]):
         if remaining > 0:
             return float(remaining)
         # The provider ID is stable, so a recreated machine matches a Node left over from an earlier one.
-        provider_id = f"simulated://{key[0]}/{key[1]}"
+        namespace, name = key
+        provider_id = f"simulated://{namespace}/{name}"
         if spec.get("fault") != "NoNode" and objects.uid(chassis) not in self._kubelet_tasks:
-            kubelet = self._kubelet(NodeSpec(key[1], provider_id=provider_id))
-            task = asyncio.get_running_loop().create_task(kubelet.run(), name=f"kubelet {key[1]}")
+            kubelet = self._kubelet(NodeSpec(name, provider_id=provider_id))
+            task = asyncio.get_running_loop().create_task(kubelet.run(), name=f"kubelet {name}")
             self._kubelet_tasks[objects.uid(chassis)] = task
         if spec.get("providerID") != provider_id:
             await self._patch(key, {"spec": {"providerID": provider_id}})

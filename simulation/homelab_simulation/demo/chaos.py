@@ -19,15 +19,15 @@ LEASE_FLAGS: Final = ("--lease-duration=3s", "--renew-deadline=2s", "--retry-per
 """A new manager must wait for the old Lease to expire. A short Lease lets ten kills fit into a minute."""
 _POLL_INTERVAL: Final = 0.1
 _TICK: Final = 0.02
-_IDLE_CLOCK_RATE: Final = 0.03
+_IDLE_SPEED: Final = 0.03
+"""The speed of the countdown while the pool is idle, relative to real time."""
 
 
 class ManagerKiller:
     """A context manager that kills the manager with SIGKILL at random times, from a background thread.
 
-    The kills should hit the manager while it is working. Their times are therefore drawn uniformly on a special clock.
-    That clock runs normally during power operations, very slowly while the pool is idle, and not at all while there is
-    no leader.
+    The kills should hit the manager while it is working. The countdown to the next kill therefore runs at full speed
+    during power operations, very slowly while the pool is idle, and not at all while there is no leader.
     """
 
     def __init__(
@@ -49,7 +49,7 @@ class ManagerKiller:
             holder: Returns the identity of the current leader. It may raise ApiError.
             busy: Returns whether any machine is booting or shutting down.
             kills: The number of kills.
-            length: The seconds over which the kills are spread, on the clock that the class describes.
+            length: The total length of the countdowns is at most this many seconds.
             seed: The random seed for the kill times, or None to pick one.
         """
         self.seed = random.randrange(10**6) if seed is None else seed  # noqa: S311 - not used for security
@@ -81,15 +81,17 @@ class ManagerKiller:
 
     def _run(self) -> None:
         for number, gap in enumerate(self._gaps, start=1):
-            while gap > 0:
+            remaining = gap
+            while remaining > 0:
                 if self._stop.wait(_TICK):
                     return
-                gap -= _TICK if self._busy() else _TICK * _IDLE_CLOCK_RATE  # noqa: PLW2901 - counts down
+                speed = 1.0 if self._busy() else _IDLE_SPEED
+                remaining -= _TICK * speed
             victim = self._children.named("manager")
-            leader = self._leader()
+            old_leader = self._leader()
             victim.process.kill()
             self._screen.info(f"kill {number} of {len(self._gaps)}: pid {victim.pid}")
-            while self._leader() in ("", leader):
+            while self._leader() in ("", old_leader):  # Wait for a new leader.
                 if self._stop.wait(_POLL_INTERVAL):
                     return
         self._done.set()

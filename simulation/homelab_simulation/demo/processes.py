@@ -33,7 +33,7 @@ class ChildProcess:
         log: The file that receives its stdout and stderr.
         started_at: The Unix time just before the process was started.
         command: The command line.
-        revive: Whether to restart the process when it exits.
+        restart_on_exit: Whether to restart the process when it exits.
     """
 
     name: str
@@ -41,7 +41,7 @@ class ChildProcess:
     log: Path
     started_at: float
     command: tuple[str, ...]
-    revive: bool = False
+    restart_on_exit: bool = False
 
     @property
     def pid(self) -> int:
@@ -75,7 +75,12 @@ class ChildProcesses:
             self.stop()
 
     def start(
-        self, name: str, arguments: Sequence[str], module: str = "homelab_autoscaler.cli", *, revive: bool = False
+        self,
+        name: str,
+        arguments: Sequence[str],
+        module: str = "homelab_autoscaler.cli",
+        *,
+        restart_on_exit: bool = False,
     ) -> ChildProcess:
         """Start a Python module with the current interpreter.
 
@@ -83,17 +88,17 @@ class ChildProcesses:
             name: The name for messages and for the log file.
             arguments: The command-line arguments.
             module: The module to run. Defaults to the `homelab-autoscaler` CLI.
-            revive: Make `check` restart the process when it exits, instead of raising an error.
+            restart_on_exit: Make `check` restart the process when it exits, instead of raising an error.
         """
-        return self.run(name, (sys.executable, "-m", module, *arguments), revive=revive)
+        return self.run(name, (sys.executable, "-m", module, *arguments), restart_on_exit=restart_on_exit)
 
-    def run(self, name: str, command: Sequence[str], *, revive: bool = False) -> ChildProcess:
-        """Start any command. `name` and `revive` work as in `start`."""
-        child = self._launch(name, tuple(command), revive=revive)
+    def run(self, name: str, command: Sequence[str], *, restart_on_exit: bool = False) -> ChildProcess:
+        """Start any command. `name` and `restart_on_exit` work as in `start`."""
+        child = self._launch(name, tuple(command), restart_on_exit=restart_on_exit)
         self._children.append(child)
         return child
 
-    def _launch(self, name: str, command: tuple[str, ...], *, revive: bool) -> ChildProcess:
+    def _launch(self, name: str, command: tuple[str, ...], *, restart_on_exit: bool) -> ChildProcess:
         log = self._directory / f"{name.replace(' ', '-')}.log"
         started_at = time.time()
         with log.open("ab") as output:
@@ -104,7 +109,7 @@ class ChildProcesses:
                 stderr=subprocess.STDOUT,
                 start_new_session=True,  # Keeps Ctrl-C from the children, so that `stop` ends them in order.
             )
-        return ChildProcess(name, process, log, started_at, command, revive)
+        return ChildProcess(name, process, log, started_at, command, restart_on_exit)
 
     def named(self, name: str) -> ChildProcess:
         """Return the current process with this name.
@@ -124,7 +129,7 @@ class ChildProcesses:
             self._children.remove(child)
 
     def check(self) -> None:
-        """Check that all processes are running, and restart those that were started with `revive`.
+        """Check that all processes are running, and restart those that were started with `restart_on_exit`.
 
         Raises:
             CommandError: Another process has exited. The message includes the end of its log.
@@ -133,9 +138,9 @@ class ChildProcesses:
             code = child.process.poll()
             if code is None:
                 continue
-            if not child.revive:
+            if not child.restart_on_exit:
                 raise CommandError(f"{child.name} ended with exit code {code}; its last words:\n{child.tail()}")
-            self._children[index] = self._launch(child.name, child.command, revive=True)
+            self._children[index] = self._launch(child.name, child.command, restart_on_exit=True)
 
     def keep(self) -> list[ChildProcess]:
         """Leave the processes running when the context exits, and return them."""

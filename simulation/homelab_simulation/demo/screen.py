@@ -60,12 +60,14 @@ class SlotChangeTracker:
             before = self._last.get(view.slot)
             self._last[view.slot] = view
             if before is None or (before.phase, before.power) != (view.phase, view.power):
-                previous_state = f"{before.phase or '-'}/{before.power or '-'} -> " if before else ""
+                previous_state = f"{_phase_and_power(before)} -> " if before else ""
                 claim = f"  {view.claim}" if view.claim else ""
-                lines.append(
-                    f"{view.slot}: {previous_state}{view.phase or '-'}/{view.power or '-'}{claim}  ({view.reason})"
-                )
+                lines.append(f"{view.slot}: {previous_state}{_phase_and_power(view)}{claim}  ({view.reason})")
         return lines
+
+
+def _phase_and_power(slot: SlotSummary) -> str:
+    return f"{slot.phase or '-'}/{slot.power or '-'}"
 
 
 class PlainScreen:
@@ -144,7 +146,6 @@ class LiveScreen:
         self._messages = [*self._messages, f"[cyan]{elapsed:5.1f}s[/cyan]  {line}"][-_MAX_MESSAGES:]
 
     def _render(self) -> RenderableType:
-
         messages = Text("\n").join(Text.from_markup(line) for line in self._messages)
         parts: list[RenderableType] = [
             Text.from_markup(f"[bold cyan]{self._title}[/bold cyan]"),

@@ -63,7 +63,9 @@ class PowerCommand:
 def phase_spans(slot: Node, end: datetime) -> list[PhaseSpan]:
     """Return the slot's reported phases in order. The last one lasts until `end`."""
     transitions = slot.status.recent_transitions
-    ends = [*(transition.at for transition in transitions[1:]), end][: len(transitions)]
+    if not transitions:
+        return []
+    ends = [*(transition.at for transition in transitions[1:]), end]
     return [
         PhaseSpan(transition.to, transition.at, max(transition.at, until))
         for transition, until in zip(transitions, ends, strict=True)
@@ -72,12 +74,13 @@ def phase_spans(slot: Node, end: datetime) -> list[PhaseSpan]:
 
 def timeline_bar(periods: Sequence[PhaseSpan], start: datetime, end: datetime, width: int = _BAR_WIDTH) -> Text:
     """Draw the phases to scale as a bar. Every phase gets at least one character."""
-    total = max((end - start).total_seconds(), 1e-9)
+    total = max((end - start).total_seconds(), 1e-9)  # Avoids a division by zero.
     cells = ["off"] * width
     for period in periods:
         first = int((period.start - start).total_seconds() / total * width)
-        last = int((period.end - start).total_seconds() / total * width)
-        for index in range(max(0, min(first, width - 1)), max(0, min(max(first + 1, last), width))):
+        stop = int((period.end - start).total_seconds() / total * width)
+        stop = max(stop, first + 1)
+        for index in range(max(0, min(first, width - 1)), min(stop, width)):
             cells[index] = period.phase
     text = Text()
     for phase in cells:
@@ -98,7 +101,7 @@ def parse_ledger(lines: str) -> list[PowerCommand]:
 def manager_writes(writes: Iterable[dict[str, Any]]) -> Counter[str]:
     """Count the manager's committed writes by resource, excluding Lease renewals and Events."""
     return Counter(
-        f"{write['resource']}{'.' + write['group'] if write['group'] else ''}"
+        f"{write['resource']}.{write['group']}" if write["group"] else write["resource"]
         for write in writes
         if write["agent"] == "homelab-autoscaler" and write["resource"] not in UNCOUNTED_RESOURCES
     )
@@ -136,10 +139,8 @@ def autoscaling_report(outcome: ScenarioResult, time_factor: float) -> Renderabl
 def energy_summary(snapshot: PoolSnapshot, time_factor: float) -> Text:
     """Return the energy use recorded on the slots, multiplied by the time factor."""
     pools = {group.name: group for group in snapshot.groups}
-    # Use the weekly total, because the demo may run past midnight.
-    used = sum_energy([slot_energy(slot, pools.get(slot.group), snapshot.at) for slot in snapshot.slots]).periods[
-        EnergyPeriod.WEEK
-    ]
+    energy = sum_energy([slot_energy(slot, pools.get(slot.group), snapshot.at) for slot in snapshot.slots])
+    used = energy.periods[EnergyPeriod.WEEK]  # Not the daily total, because the demo may run past midnight.
     hours, kwh, cost, saved = (
         (value or 0) * time_factor for value in (used.on_hours, used.kwh, used.cost, used.saved_kwh)
     )
@@ -177,8 +178,7 @@ def timeline(slots: Sequence[Node]) -> Table:
     start, end = min(times), max(times)
     for slot in sorted(slots, key=lambda slot: slot.name):
         periods = phase_spans(slot, end)
-        durations = Text(" ")
-        durations = durations.join(
+        durations = Text(" ").join(
             Text(f"{period.phase} {period.seconds:.1f}s", style=PHASE_STYLES.get(period.phase, ""))
             for period in periods
             if period.seconds > 0

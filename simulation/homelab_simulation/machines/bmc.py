@@ -79,7 +79,7 @@ class BmcServer:
         try:
             return self._fleet[request.match_info["name"]]
         except KeyError as error:
-            raise _http_error(404, str(error.args[0])) from None
+            raise _HttpError(404, str(error.args[0])) from None
 
     async def _list_machines(self, _request: web.Request) -> web.Response:
         return web.json_response({"machines": [machine.to_json() for machine in self._fleet]})
@@ -88,7 +88,7 @@ class BmcServer:
         try:
             machine = self._fleet.add(machine_from_json(await _json_body(request), "machine"))
         except ValueError as error:
-            raise _http_error(400, str(error)) from None
+            raise _HttpError(400, str(error)) from None
         return web.json_response(machine.to_json(), status=201)
 
     async def _get_machine(self, request: web.Request) -> web.Response:
@@ -99,14 +99,14 @@ class BmcServer:
         body = await _json_body(request)
         sender = body.get("sender")
         if not isinstance(sender, str) or not sender:
-            raise _http_error(400, 'sender: say who sends the command, like {"command": "on", "sender": "my-job"}')
+            raise _HttpError(400, 'sender: say who sends the command, like {"command": "on", "sender": "my-job"}')
         try:
             result = machine.command(str(body.get("command")), sender)
         except ValueError as error:
-            raise _http_error(400, f"command: {error}") from None
+            raise _HttpError(400, f"command: {error}") from None
         await machine.wait_reply_delay()
         if not result.acknowledged:
-            raise _http_error(502, f'machine "{machine.name}" did not confirm "{body["command"]}"')
+            raise _HttpError(502, f'machine "{machine.name}" did not confirm "{body["command"]}"')
         return web.json_response({"machine": machine.name, "result": result.result})
 
     async def _post_event(self, request: web.Request) -> web.Response:
@@ -119,7 +119,7 @@ class BmcServer:
             "reboot": machine.reboot,
         }
         if event not in actions:
-            raise _http_error(400, f'event: "{event}" is not one of {", ".join(actions)}')
+            raise _HttpError(400, f'event: "{event}" is not one of {", ".join(actions)}')
         actions[event]()
         return web.json_response(machine.to_json())
 
@@ -128,7 +128,7 @@ class BmcServer:
         try:
             machine.change(machine.behaviour.changed(await _json_body(request)))
         except ValueError as error:
-            raise _http_error(400, str(error)) from None
+            raise _HttpError(400, str(error)) from None
         return web.json_response(machine.to_json())
 
     async def _get_ledger(self, request: web.Request) -> web.Response:
@@ -143,17 +143,13 @@ class _HttpError(Exception):
         self.status = status
 
 
-def _http_error(status: int, message: str) -> _HttpError:
-    return _HttpError(status, message)
-
-
 async def _json_body(request: web.Request) -> JsonObject:
     try:
         body: Any = json.loads(await request.read())
     except (ValueError, UnicodeDecodeError):
-        raise _http_error(400, "the body is not JSON") from None
+        raise _HttpError(400, "the body is not JSON") from None
     if not isinstance(body, dict):
-        raise _http_error(400, "the body must be a JSON object")
+        raise _HttpError(400, "the body must be a JSON object")
     return body
 
 

@@ -1,4 +1,7 @@
-"""Runs simulated machines, their BMC server and their power ledger as a companion of a sandbox cluster."""
+"""Runs simulated machines, their BMC server and their power ledger (the log of power commands).
+
+They run as a companion: an add-on that starts and stops with a sandbox cluster.
+"""
 
 from __future__ import annotations
 

@@ -61,6 +61,7 @@ def machine_from_json(entry: object, location: str) -> MachineSpec:
     taints = entry.get("taints") or []
     if not isinstance(taints, list) or not all(isinstance(item, dict) and item.get("key") for item in taints):
         raise ValueError(f"{location}.taints: must be a list of taints with key and effect")
+    # Without a capacity, NodeSpec uses its default. 110 is the kubelet's default pod limit.
     overrides: JsonObject = {"capacity": {"pods": "110", **capacity}} if capacity else {}
     node = NodeSpec(
         str(entry.get("nodeName") or name),

@@ -244,7 +244,7 @@ class Machine:
     async def _power_on(self) -> None:
         await self._context.clock.sleep(self.behaviour.firmware_delay)
         if self._power is Power.UP:
-            return  # This cancelled an `off` that had not started yet.
+            return  # Still up, because this `on` cancelled an `off` that had not taken effect yet.
         if self._suspended:
             await self._resume()
             return
@@ -278,12 +278,8 @@ class Machine:
         suspends = self._suspended or (self.behaviour.suspends and self._kubelet is not None)
         if self._power is Power.UP:
             self._set_power(Power.STOPPING)
-            if (
-                not suspends
-                and self.behaviour.announce_shutdown
-                and self._kubelet is not None
-                and not self._kubelet.hung
-            ):
+            announces = self.behaviour.announce_shutdown and not suspends
+            if announces and self._kubelet is not None and not self._kubelet.hung:
                 with contextlib.suppress(ApiStatusError, OSError):
                     await self._kubelet.report_shutdown()
             await self._context.clock.sleep(self.behaviour.stop_seconds)
@@ -304,7 +300,7 @@ class Machine:
         context = self._context
         node = self.spec.node_spec
         behaviour = self.behaviour
-        registered = replace(node, taints=(*node.taints, *behaviour.startup_taints))
+        tainted_node = replace(node, taints=(*node.taints, *behaviour.startup_taints))
         simulated = SimulatedRuntime(context.clock, 1.0 / context.factor)
         client = context.client(f"system:node:{node.name}")
         processes = context.processes(client, node.name) if context.processes is not None else None
@@ -312,7 +308,7 @@ class Machine:
         kubelet = Kubelet(
             client,
             context.clock,
-            registered,
+            tainted_node,
             self._runtime,
             context.timings,
             wall_clock=self._wall_clock,
@@ -336,13 +332,13 @@ class Machine:
     async def _clear_startup_taints(self, kubelet: Kubelet, startup_taints: tuple[JsonObject, ...]) -> None:
         """Remove the startup taints after the node is ready, as the agent of a network plugin does."""
         await kubelet.agent.became_ready.wait()
-        while self.behaviour.startup_taints_clear is None:
+        while self.behaviour.startup_taints_clear is None:  # None means never, until a test changes the behaviour.
             await self._context.clock.sleep(1.0 / self._context.factor)
         await self._context.clock.sleep(self.behaviour.startup_taints_clear)
         client = self._context.client(f"sandbox:node-agent:{self.name}")
         target = resources.path(resources.NODES, name=kubelet.agent.node.name)
         cleared = {(taint["key"], taint["effect"]) for taint in startup_taints}
-        while True:
+        while True:  # Retry until the patch succeeds.
             with contextlib.suppress(ApiStatusError, OSError):
                 node = await client.get(target)
                 remaining = [item for item in taints.taints_of(node) if (item["key"], item["effect"]) not in cleared]

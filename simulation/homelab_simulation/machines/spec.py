@@ -85,7 +85,7 @@ class Behaviour:
         Raises:
             ValueError: A field is unknown or has an invalid value.
         """
-        known = {item.name: item for item in fields(self)}
+        known = [item.name for item in fields(self)]
         checked: dict[str, Any] = {}
         for name, value in values.items():
             if name not in known:

@@ -18,8 +18,8 @@ from homelab_api import names
 from homelab_api.core import Lease
 from homelab_api.crd import definitions
 from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.cli.builtin_kinds import CustomResourceDefinition
 from homelab_autoscaler.cli.connection import cluster_config
+from homelab_autoscaler.cli.manager.preflight import CustomResourceDefinition
 from homelab_autoscaler.runtime import Client, NotFoundError, SystemClock
 from homelab_autoscaler.runtime.client.transport import Transport
 from homelab_simulation.demo import pool

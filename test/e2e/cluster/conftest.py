@@ -36,12 +36,12 @@ def e2e_environment(tmp_path_factory):
                 pytest.exit(
                     f"E2E_IMAGE is set, but the sandbox runs no image: set {POWER_URL} too", pytest.ExitCode.USAGE_ERROR
                 )
-            variables |= stack.enter_context(simulated_environment(tmp_path_factory.mktemp("ground"), ARTIFACTS_DIR))
+            variables |= stack.enter_context(simulated_environment(tmp_path_factory.mktemp("e2e"), ARTIFACTS_DIR))
         try:
-            described = Environment.of(variables)
+            environment = Environment.of(variables)
         except ValueError as error:
             pytest.exit(str(error), pytest.ExitCode.USAGE_ERROR)
-        yield described
+        yield environment
 
 
 @pytest.fixture(scope="session")
@@ -62,8 +62,10 @@ def power(e2e_environment):
 @pytest.fixture(scope="session")
 def installation(e2e_environment, cluster):
     found = Installation(e2e_environment, cluster)
-    if traces := found.leftovers():
-        text = f"this cluster has {traces[0]}, which the suite would delete: uninstall first, or take another cluster"
+    if leftovers := found.leftovers():
+        text = (
+            f"this cluster has {leftovers[0]}, which the suite would delete: uninstall first, or take another cluster"
+        )
         pytest.exit(text, pytest.ExitCode.USAGE_ERROR)
     yield found
     found.uninstall()
@@ -71,7 +73,7 @@ def installation(e2e_environment, cluster):
 
 @pytest.fixture(scope="session")
 def machines(installation, e2e_environment, cluster, power):
-    """Two test machines. Depends on `product`, which first rejects a cluster that is in use."""
+    """Two test machines. Depends on `installation`, which first rejects a cluster that is in use."""
     found = [Machine(name, node, power, cluster, e2e_environment.exec_command) for name, node in power.nodes().items()]
     if len(found) < 2:
         pytest.exit(f"{POWER_URL} lists {len(found)} machines: the scenarios need two", pytest.ExitCode.USAGE_ERROR)
@@ -117,7 +119,7 @@ def pytest_runtest_makereport(item):
     """Collect diagnostics from the cluster before fixtures clean up."""
     report = yield
     if SCENARIO_CONTEXT in item.stash and (report.failed or report.when == "call"):
-        cluster, product, pool = item.stash[SCENARIO_CONTEXT]
+        cluster, installation, pool = item.stash[SCENARIO_CONTEXT]
         timeline = ""
         with _report_collection_errors(report):
             timeline = artifacts.render_timeline(pool)
@@ -125,7 +127,7 @@ def pytest_runtest_makereport(item):
         if report.failed:
             folder = ARTIFACTS_DIR / item.name / report.when
             report.user_properties.append(("kept", f"Logs and objects: {folder}"))
-            files = {"failure.txt": report.longreprtext, "timeline.txt": timeline, **product.past_logs}
+            files = {"failure.txt": report.longreprtext, "timeline.txt": timeline, **installation.past_logs}
             with _report_collection_errors(report):
                 artifacts.save_artifacts(cluster, folder, files)
     return report

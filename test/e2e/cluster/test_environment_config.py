@@ -8,10 +8,10 @@ from installed.cluster import ROOT
 
 
 def test_error_lists_every_missing_unknown_or_invalid_variable():
-    with pytest.raises(ValueError, match=r"docs/e2e\.md") as refused:
+    with pytest.raises(ValueError, match=r"docs/e2e\.md") as rejected:
         Environment.of({"E2E_POWER_URL": "10.0.0.2:80", "E2E_IMG": "mine:1", "HOME": "/"})
 
-    assert dict(re.findall(r'(\w+)="(.*?)": ', str(refused.value))) == {
+    assert dict(re.findall(r'(\w+)="(.*?)": ', str(rejected.value))) == {
         "KUBECONFIG": "",
         "E2E_POWER_URL": "10.0.0.2:80",
         "E2E_IMAGE": "",

@@ -77,18 +77,19 @@ def test_cluster_is_created_and_deleted_whether_scenarios_pass_or_fail(host, fai
     assert done.returncode == code, done.stderr
     calls = (host / "calls").read_text()
     assert "make test-cluster ARGS=-m cluster -k 'drain or cut'" in calls
-    assert ("kind export logs" in calls, (host / "clusters").read_text()) == (bool(code), "")
+    assert ("kind export logs" in calls) == bool(code), "logs are exported only after a failure"
+    assert (host / "clusters").read_text() == ""
     result = (host / "result.txt").read_text().splitlines()
     assert {f"Result: {'FAILED' if code else 'passed'}", "Autoscaler: Cluster Autoscaler"} <= set(result)
     if not code:
         first, second = (host / "versions").read_text().splitlines()
         assert first != second
-        ground = Environment.of(
+        environment = Environment.of(
             dict(entry.partition("=")[::2] for entry in (host / "environment").read_text().split("\0"))
         )
-        assert ground.kubeconfig == str(host / "kubeconfig")
-        assert f"make image IMAGE={ground.image} " in calls
-        assert f"image.tar {ground.image}\nkind load" in calls
+        assert environment.kubeconfig == str(host / "kubeconfig")
+        assert f"make image IMAGE={environment.image} " in calls
+        assert f"image.tar {environment.image}\nkind load" in calls
 
 
 def test_existing_cluster_is_not_modified(host):
@@ -96,7 +97,8 @@ def test_existing_cluster_is_not_modified(host):
 
     done = run(host)
 
-    assert (done.returncode, (host / "clusters").read_text()) == (1, "homelab-e2e")
+    assert done.returncode == 1
+    assert (host / "clusters").read_text() == "homelab-e2e"
     assert "KIND_CLUSTER" in done.stderr
 
 
@@ -115,13 +117,14 @@ def test_power_endpoint_controls_only_its_own_containers(host, url):
 
     power.switch("one", "off")
     with (host / "halt").open("w"):  # The container keeps stopping until this FIFO is closed.
-        assert (power.is_on("one"), http_request("GET", system).json()["PowerState"]) == (True, "PoweringOff")
+        assert power.is_on("one") is True
+        assert http_request("GET", system).json()["PowerState"] == "PoweringOff"
         with pytest.raises(HttpStatusError, match="502"):
             power.switch("one", "on")
     eventually(lambda: not power.is_on("one"), "it is off")
     http_request("POST", f"{system}/Actions/ComputerSystem.Reset", {"ResetType": "On"})
     power.switch("one", "on")
-    power.cut("two")
+    power.cut_power("two")
     for machine, command, error in (
         ("two", "on", "502 docker start two: it does not work"),
         ("one", "dance", '400 .*"on" or "off"'),
@@ -142,13 +145,14 @@ def test_power_endpoint_controls_only_its_own_containers(host, url):
 
 def test_endpoint_starts_only_the_stopped_container_that_a_magic_packet_names(host, url):
     power = PowerEndpoint(url)
-    power.cut("one")
-    cards = {name: power.wake_on_lan(name) for name in ("one", "two")}
+    power.cut_power("one")
+    wake_settings = {name: power.wake_on_lan(name) for name in ("one", "two")}
 
     with socket.socket(type=socket.SOCK_DGRAM) as sender:
+        # A valid packet has 16 repetitions and "two" is already running, so only the last packet has an effect.
         for name, repetitions in (("one", 15), ("two", 16), ("one", 16)):
-            mac = bytes.fromhex(cards[name]["mac"].replace(":", ""))
-            sender.sendto(b"\xff" * 6 + mac * repetitions, ("127.0.0.1", cards[name]["port"]))
+            mac = bytes.fromhex(wake_settings[name]["mac"].replace(":", ""))
+            sender.sendto(b"\xff" * 6 + mac * repetitions, ("127.0.0.1", wake_settings[name]["port"]))
 
     eventually(lambda: power.is_on("one"), "the container is running")
     assert [(entry.machine, entry.sender) for entry in power.ledger()] == [("one", "magic packet from 127.0.0.1")]

@@ -111,7 +111,7 @@ def test_failed_startup_fails_claim_and_powers_machine_off(pool, cluster, machin
     machine = machines[0]
     pool.define(machine, startupPodSpec=pool.script(machine, "on", code=1))
 
-    pool.claim(machine)
+    pool.create_claim(machine)
 
     (claim,) = cluster.until("the claim fails", lambda: pool.claims(machine, "failed"))
     assert claim["status"]["reason"] == "StartupJobFailed"
@@ -124,7 +124,7 @@ def test_invalid_image_is_reported_early_and_machine_stays_off(pool, cluster, ma
     image = "registry.invalid/mistyped:1"
     pool.define(machine, startupPodSpec=pool.script(machine, "on") | {"image": image})
 
-    pool.claim(machine)
+    pool.create_claim(machine)
 
     cluster.until("the claim names the image", lambda: image in str(pool.claims(machine)[0].get("status")))
     assert not pool.claims(machine, "failed"), "reported only after the Job timed out"
@@ -138,7 +138,7 @@ def test_drain_waits_until_pdb_allows_eviction(pool, installation, cluster, work
     machine, other = machines
     pool.define(machine)
     pool.define(other)
-    pool.claim(machine)
+    pool.create_claim(machine)
     pool.until_ready(machine)
     workload.scale(1)
     workload.create_pdb()
@@ -147,7 +147,7 @@ def test_drain_waits_until_pdb_allows_eviction(pool, installation, cluster, work
     pool.delete_claim(machine)
 
     cluster.until("the drain is blocked", lambda: condition_is(pool.slot(machine), "DrainBlocked"))
-    pool.claim(other)
+    pool.create_claim(other)
     pool.until_ready(other)
     assert pod in str(pool.slot(machine)["status"]["conditions"])
     assert machine.node()["spec"]["unschedulable"]
@@ -166,13 +166,13 @@ def test_operator_crash_during_startup_and_shutdown_repeats_no_command(pool, ins
     pool.define(machine)
     pool.define(other)
 
-    pool.claim(machine)
-    cluster.until("the machine is told to start", lambda: pool.commands(machine))
+    pool.create_claim(machine)
+    cluster.until("the machine receives the power-on command", lambda: pool.commands(machine))
     installation.kill_manager()
     pool.until_ready(machine)
 
     pool.delete_claim(machine)
-    cluster.until("the machine is told to stop", lambda: "off" in pool.commands(machine))
+    cluster.until("the machine receives the power-off command", lambda: "off" in pool.commands(machine))
     installation.kill_manager()
     pool.until_off(machine)
     assert pool.commands(machine) == ["on", "off"]
@@ -183,10 +183,10 @@ def test_power_loss_is_detected_and_claim_recovers_when_machine_returns(pool, in
     other, machine = machines
     pool.define(machine)
     pool.define(other)
-    pool.claim(machine)
+    pool.create_claim(machine)
     before = uid(pool.until_ready(machine)), uid(machine.node())
 
-    power.cut(machine.name)
+    power.cut_power(machine.name)
 
     cluster.until(
         "the claim reports the machine as off", lambda: condition_is(pool.claims(machine)[0], "MachineObservedOff")
@@ -205,8 +205,8 @@ def test_duplicate_claims_created_while_webhook_is_down_are_resolved(request, po
     request.addfinalizer(installation.start_manager)
     installation.scale(MANAGER, 0)
 
-    pool.claim(machine, "first")
-    pool.claim(machine, "second")
+    pool.create_claim(machine, "first")
+    pool.create_claim(machine, "second")
     installation.start_manager()
 
     owner = pool.until_ready(machine)
@@ -228,7 +228,7 @@ def test_upgrade_and_rollback_change_the_build_and_power_nothing_on_or_off(
     running, stopped = machines
     pool.define(running)
     pool.define(stopped)
-    pool.claim(running)
+    pool.create_claim(running)
     before = uid(pool.until_ready(running)), uid(running.node())
     original = installation.running_version()
 
@@ -288,7 +288,7 @@ def test_wake_on_lan_powers_a_machine_on_and_ssh_powers_it_off(pool, installatio
     pool.define(machine, power={"startup": {"wakeOnLan": power.wake_on_lan(machine.name)}, "shutdown": {"ssh": ssh}})
     pool.define(other)
 
-    pool.claim(machine)
+    pool.create_claim(machine)
     pool.until_ready(machine)
 
     machine.run(f"""
@@ -344,7 +344,7 @@ def test_uninstall_leaves_no_running_machine_and_no_objects(pool, installation, 
     machine, other = machines
     pool.define(machine)
     pool.define(other)
-    pool.claim(machine)
+    pool.create_claim(machine)
     pool.until_ready(machine)
     assert machine.name in installation.command("uninstall-check", code=1)
     installation.doctor()

@@ -59,8 +59,10 @@ def test_each_component_builds_on_default_install(component, tmp_path):
     (tmp_path / "kustomization.yaml").write_text(yaml.safe_dump(content))
     built = list(yaml.load_all(kubectl("kustomize", str(tmp_path)).stdout, yaml.CSafeLoader))
     plain = list(yaml.load_all(kubectl("kustomize", DEFAULT).stdout, yaml.CSafeLoader))
-    only_patches = component in {"components/guaranteed", "components/notify"}
-    assert len(built) == len(plain) if only_patches else len(built) > len(plain)
+    if component in {"components/guaranteed", "components/notify"}:  # These only patch existing objects.
+        assert len(built) == len(plain)
+    else:
+        assert len(built) > len(plain)
     assert built != plain
     deployment = next(body for body in built if body["kind"] == "Deployment")
     arguments = deployment["spec"]["template"]["spec"]["containers"][0]["args"]

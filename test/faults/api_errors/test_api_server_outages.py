@@ -18,11 +18,11 @@ RECOVERY_SECONDS = 15 * 60
 """Seconds after any outage within which a machine must reach its requested state."""
 
 
-JOB_TTL = 600
+JOB_TTL_SECONDS = 600
 
 
 def unreachable(_method, target, _body):
-    raise TransportError(f"{target}: nobody answers", sent=False)
+    raise TransportError(f"{target}: no response", sent=False)
 
 
 def read_only(method, target, _body):
@@ -50,20 +50,21 @@ class Outage:
         operator.paused_kinds.clear()
 
 
-@pytest.mark.parametrize(("how", "minutes"), [(unreachable, 1), (read_only, 10), (unreachable, 60)])
+@pytest.mark.parametrize(("fail_request", "minutes"), [(unreachable, 1), (read_only, 10), (unreachable, 60)])
 class TestApiServerOutage:
     """The API server is unreachable, or rejects writes because etcd is full or has no quorum."""
 
     @pytest.mark.slow
     @pytest.mark.requirement("FAULT-23")
-    def test_startup_is_neither_repeated_nor_lost(self, cluster, how, minutes):
-        cluster.machine()
-        claim = cluster.claim()
-        cluster.until("asked to start", lambda: cluster.commands() == ["on"])
-        Outage(cluster, how).run_for(minutes * 60)
+    def test_startup_is_neither_repeated_nor_lost(self, cluster, fail_request, minutes):
+        cluster.add_machine()
+        claim = cluster.create_claim()
+        cluster.until("power-on sent", lambda: cluster.commands() == ["on"])
+        Outage(cluster, fail_request).run_for(minutes * 60)
         cluster.run(RECOVERY_SECONDS)
         if minutes * 60 < cluster.settings.boot_budget:
-            assert (cluster.phase(claim), cluster.slot().status.phase) == ("ready", "ready")
+            assert cluster.phase(claim) == "ready"
+            assert cluster.slot().status.phase == "ready"
             assert cluster.commands() == ["on"]
         else:
             assert cluster.reason(claim) in {"DeadlineExceeded", "StuckTransition"}, (
@@ -74,33 +75,38 @@ class TestApiServerOutage:
 
     @pytest.mark.slow
     @pytest.mark.requirement("FAULT-24")
-    def test_ready_machine_stays_ready(self, cluster, how, minutes):
-        cluster.machine()
-        claim = cluster.ready()
-        Outage(cluster, how).run_for(minutes * 60)
+    def test_ready_machine_stays_ready(self, cluster, fail_request, minutes):
+        cluster.add_machine()
+        claim = cluster.claim_and_wait_until_ready()
+        Outage(cluster, fail_request).run_for(minutes * 60)
         cluster.run(RECOVERY_SECONDS)
-        assert (cluster.phase(claim), cluster.slot().status.phase) == ("ready", "ready")
+        assert cluster.phase(claim) == "ready"
+        assert cluster.slot().status.phase == "ready"
         assert cluster.commands() == ["on"]
 
     @pytest.mark.slow
     @pytest.mark.requirement("FAULT-25")
-    def test_shutdown_finishes_afterwards_with_one_command(self, cluster, how, minutes):
-        cluster.machine(stop_seconds=30)
-        claim = cluster.ready()
+    def test_shutdown_finishes_afterwards_with_one_command(self, cluster, fail_request, minutes):
+        cluster.add_machine(stop_seconds=30)
+        claim = cluster.claim_and_wait_until_ready()
         cluster.delete_claim(claim)
-        cluster.until("asked to stop", lambda: cluster.commands() == ["on", "off"])
-        Outage(cluster, how).run_for(minutes * 60)
+        cluster.until("power-off sent", lambda: cluster.commands() == ["on", "off"])
+        Outage(cluster, fail_request).run_for(minutes * 60)
         # The TTL may have removed the Job that proved the power-off. The Node object then stays until the next startup.
-        cluster.until("free", lambda: is_off_and_idle(cluster, by_us=minutes * 60 < JOB_TTL), within=RECOVERY_SECONDS)
+        cluster.until(
+            "off and idle",
+            lambda: is_off_and_idle(cluster, expect_node_deleted=minutes * 60 < JOB_TTL_SECONDS),
+            within=RECOVERY_SECONDS,
+        )
         assert cluster.commands() == ["on", "off"]
 
     @pytest.mark.requirement("FAULT-26")
-    def test_claim_created_during_outage_starts_afterwards(self, cluster, how, minutes):
-        cluster.machine()
+    def test_claim_created_during_outage_starts_afterwards(self, cluster, fail_request, minutes):
+        cluster.add_machine()
         cluster.run(1)
-        cluster.operator.client.transport.before = how
+        cluster.operator.client.transport.before = fail_request
         claim = cluster.create_manual_claim("meanwhile")
-        Outage(cluster, how).run_for(minutes * 60)
+        Outage(cluster, fail_request).run_for(minutes * 60)
         assert cluster.commands() == []
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=RECOVERY_SECONDS)
         assert cluster.commands() == ["on"]
@@ -112,23 +118,24 @@ class TestApiServerOutage:
 @pytest.mark.parametrize("resource", ["nodeclaims", "nodes"])
 def test_status_write_is_retried_after_repeated_conflicts(cluster, resource, times):
     """Every status patch gets a conflict `times` times, and must still be applied in the end."""
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
     attempts = {}
 
     def conflict(method, target, body):
         path = target.partition("?")[0]
-        key = (path, body.split(b'"phase":"')[1].split(b'"')[0] if b'"phase":"' in body else b"")
+        new_phase = body.partition(b'"phase":"')[2].partition(b'"')[0]
+        key = (path, new_phase)
         if method == "PATCH" and f"/{resource}/" in path and path.endswith("/status"):
             attempts[key] = attempts.get(key, 0) + 1
             if attempts[key] <= times:
                 raise ConflictError("the object has been modified", status=409)
 
     cluster.operator.client.transport.before = conflict
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     cluster.delete_claim(claim)
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
     assert max(attempts.values()) > times
     assert cluster.slot().status.last_claim.phase == "completed"
@@ -140,27 +147,27 @@ def test_status_write_is_retried_after_repeated_conflicts(cluster, resource, tim
 @pytest.mark.parametrize("seed", range(5))
 def test_duplicate_and_reordered_watch_events_do_not_change_result(cluster, seed):
     rng = random.Random(seed)
-    cluster.machine(boot_seconds=20)
-    claim = cluster.claim()
+    cluster.add_machine(boot_seconds=20)
+    claim = cluster.create_claim()
 
-    def shuffle():
+    def pause_random_watches():
         operator = cluster.operator
         operator.paused_kinds.clear()
         operator.paused_kinds.update(kind for kind in WATCHED_KINDS if rng.random() < 0.5)
         operator.resync()
 
-    def reached(predicate):
+    def shuffling_until(predicate):
         def shuffle_and_check():
-            shuffle()
+            pause_random_watches()
             return predicate()
 
         return shuffle_and_check
 
-    cluster.until("ready", reached(lambda: cluster.phase(claim) == "ready"))
+    cluster.until("ready", shuffling_until(lambda: cluster.phase(claim) == "ready"))
     cluster.delete_claim(claim)
-    cluster.until("gone", reached(lambda: cluster.phase(claim) == "gone"))
+    cluster.until("gone", shuffling_until(lambda: cluster.phase(claim) == "gone"))
     cluster.operator.paused_kinds.clear()
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
     assert cluster.slot().status.activations_total == 1
 
@@ -168,30 +175,34 @@ def test_duplicate_and_reordered_watch_events_do_not_change_result(cluster, seed
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-4")
 def test_timeouts_are_kept_when_operator_restarts_every_twenty_seconds(cluster):
-    cluster.group(drain={"timeout": "10m"})
-    cluster.machine("serves")
-    cluster.machine("never-joins", join_refused=True)
-    cluster.machine("drains")
-    serving, failing, draining = cluster.claim("serves"), cluster.claim("never-joins"), cluster.claim("drains")
+    cluster.apply_group(drain={"timeout": "10m"})
+    cluster.add_machine("serving")
+    cluster.add_machine("never-joins", join_refused=True)
+    cluster.add_machine("draining")
+    serving, failing, draining = (
+        cluster.create_claim("serving"),
+        cluster.create_claim("never-joins"),
+        cluster.create_claim("draining"),
+    )
     began = cluster.seconds
-    ended = {}
+    seconds_until_timeout = {}
     for tick in range(60):
         cluster.run(20)
         cluster.restart()
-        if tick == 10:
+        if tick == 10:  # Both working machines have booted by now.
             assert cluster.phase(serving) == cluster.phase(draining) == "ready"
-            cluster.pod("stays", "node-drains")
+            cluster.create_pod("stays", "node-draining")
             cluster.create_pdb("never", {"app": "stays"})
             released_at = cluster.seconds
             cluster.delete_claim(draining)
         if cluster.phase(failing) == "failed":
-            ended.setdefault("boot", cluster.seconds - began)
-        if tick > 10 and "off" in cluster.commands("drains"):
-            ended.setdefault("drain", cluster.seconds - released_at)
+            seconds_until_timeout.setdefault("boot", cluster.seconds - began)
+        if tick > 10 and "off" in cluster.commands("draining"):
+            seconds_until_timeout.setdefault("drain", cluster.seconds - released_at)
     assert cluster.phase(serving) == "ready"
-    assert cluster.commands("serves") == ["on"]
-    assert cluster.settings.registration_wait <= ended["boot"] <= cluster.settings.boot_budget
-    assert 600 <= ended["drain"] <= 680
-    for name in ("never-joins", "drains"):
+    assert cluster.commands("serving") == ["on"]
+    assert cluster.settings.registration_wait <= seconds_until_timeout["boot"] <= cluster.settings.boot_budget
+    assert 600 <= seconds_until_timeout["drain"] <= 680, "the drain timeout is ten minutes"
+    for name in ("never-joins", "draining"):
         assert cluster.commands(name) == ["on", "off"]
-        cluster.until("free", lambda name=name: is_off_and_idle(cluster, name))
+        cluster.until("off and idle", lambda name=name: is_off_and_idle(cluster, name))

@@ -18,12 +18,12 @@ def record_requests(cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-139")
-@pytest.mark.parametrize("behind", [(NodeClaim,), (NodeClaim, Job)], ids=["claims", "claims and Jobs"])
-def test_cache_lag_during_startup_does_not_flood_api_server(cluster, behind):
-    cluster.machine()
-    claim = cluster.claim()
+@pytest.mark.parametrize("lagging_kinds", [(NodeClaim,), (NodeClaim, Job)], ids=["claims", "claims and Jobs"])
+def test_cache_lag_during_startup_does_not_flood_api_server(cluster, lagging_kinds):
+    cluster.add_machine()
+    claim = cluster.create_claim()
     cluster.run(5)
-    cluster.operator.paused_kinds.update(behind)
+    cluster.operator.paused_kinds.update(lagging_kinds)
     requests = record_requests(cluster)
     cluster.run(600)
     assert len(requests) < 10 * 600, "expected at most a few requests per second"
@@ -35,13 +35,15 @@ def test_cache_lag_during_startup_does_not_flood_api_server(cluster, behind):
 
 
 @pytest.mark.requirement("FIELD-139")
-@pytest.mark.parametrize("behind", [(CoreNode,), (Job,), (CoreNode, Job)], ids=["nodes", "Jobs", "nodes and Jobs"])
-def test_cache_lag_during_shutdown_sends_one_power_off_and_does_not_flood_api_server(cluster, behind):
-    cluster.machine()
-    claim = cluster.ready()
+@pytest.mark.parametrize(
+    "lagging_kinds", [(CoreNode,), (Job,), (CoreNode, Job)], ids=["nodes", "Jobs", "nodes and Jobs"]
+)
+def test_cache_lag_during_shutdown_sends_one_power_off_and_does_not_flood_api_server(cluster, lagging_kinds):
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
     cluster.until("power-off sent", lambda: "off" in cluster.commands(), step=0.25)
-    cluster.operator.paused_kinds.update(behind)
+    cluster.operator.paused_kinds.update(lagging_kinds)
     requests = record_requests(cluster)
     cluster.run(600)
     assert len(requests) < 10 * 600

@@ -87,7 +87,10 @@ REQUESTS = {
     "volume attachments read": (RequestPattern("GET", r".*/volumeattachments"), "shutdown drain"),
     "kubelet lease read": (RequestPattern("GET", r".*/leases/[^/]+"), "shutdown drain adoption return"),
 }
-"""Maps each kind of request to its matcher and the operations that make it."""
+"""Maps each kind of request to its matcher and the operations that make it, which are keys of `OPERATIONS`.
+
+A "job rehearsal" is a dry-run create, and a "job release" is the patch that unsuspends a Job.
+"""
 EXEMPT_RESOURCES = {
     "events": "no operation waits for an event",
     "subjectaccessreviews": "used only by the webhook, which rejects the request on failure",
@@ -110,19 +113,19 @@ MISLEADING_REASONS = {
 
 def boot(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
     deny()
-    cluster.claim()
+    cluster.create_claim()
 
 
 def readiness_gate(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
-    cluster.claim()
-    cluster.until("on its way", lambda: cluster.power() != "off", within=120)
+    cluster.create_claim()
+    cluster.until("powered on", lambda: cluster.power() != "off", within=120)
     deny()
 
 
 def cancelled(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
     """Delete the claim while its machine boots."""
-    cluster.script("on", "m", seconds=20)
-    claim = cluster.claim()
+    cluster.set_power_script("on", "m", seconds=20)
+    claim = cluster.create_claim()
     cluster.until("its Job runs", lambda: any(not job.suspended for job in cluster.jobs()), within=60)
     cluster.run(1)
     deny()
@@ -131,17 +134,17 @@ def cancelled(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
 
 def claim_expiry(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
     """Let the TTL of a failed claim expire."""
-    cluster.script("on", "m", sends=0, code=1)
-    claim = cluster.claim()
+    cluster.set_power_script("on", "m", commands_sent=0, code=1)
+    claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     cluster.run(cluster.settings.claim_ttl - 20)
-    cluster.script("on", "m")
+    cluster.set_power_script("on", "m")
     deny()
 
 
 def shutdown(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
-    claim = cluster.ready()
-    cluster.pod("app")
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cluster.run(30)
     deny()
     cluster.delete_claim(claim)
@@ -149,37 +152,38 @@ def shutdown(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
 
 def drain(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
     """Start the denial during a drain that a PodDisruptionBudget blocks until the timeout."""
-    cluster.group(drain={"timeout": "60s"})
-    claim = cluster.ready()
-    cluster.pod("app")
+    cluster.apply_group(drain={"timeout": "60s"})
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cluster.create_pdb("app", {"app": "app"})
     cluster.delete_claim(claim)
-    cluster.until("it drains", lambda: cluster.node().spec.unschedulable, within=60)
+    cluster.until("drain started", lambda: cluster.node().spec.unschedulable, within=60)
     deny()
 
 
 def adoption(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
     deny()
-    cluster.group(adoptRunningMachines=True)
-    cluster.machine("n", on=True)
+    cluster.apply_group(adoptRunningMachines=True)
+    cluster.add_machine("n", on=True)
 
 
 def return_grace(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
     """Power the machine on manually during the grace period after a return, and leave it on."""
-    cluster.delete_claim(cluster.ready())
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(claim)
     cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
     until = format_time(cluster.clock.now() + timedelta(seconds=40))
     patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_RETURN_UNTIL: until}}})
     cluster.client.patch(Node, "m", "lab", patch)
     deny()
-    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
 
 
 def agent_reclaim(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
     """Request a reclaim of a ready machine."""
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"killIfCommands": ["game"]}}))
-    cluster.ready()
-    cluster.pod("app")
+    cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cluster.run(30)
     deny()
     annotations = {
@@ -191,7 +195,7 @@ def agent_reclaim(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
 
 def resume(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
     """Leave a stale Suspended condition on the Node of a running machine."""
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
     deny()
     cluster.set_node_condition("Suspended", "True")
 
@@ -199,17 +203,17 @@ def resume(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
 def power_button_reclaim(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
     """Let the owner power the machine on with its button and later off again."""
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"killIfCommands": ["game"]}}))
-    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("reclaimed", lambda: cluster.get(NodeReclaim, "m"), within=120)
     cluster.run(60)
     deny()
-    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
 
 
 def schedule_window(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
     """Create a schedule whose window is open."""
     deny()
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "23:00"}]})
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "23:00"}]})
 
 
 OPERATIONS = {
@@ -226,6 +230,7 @@ OPERATIONS = {
     "visit": power_button_reclaim,
     "woken": resume,
 }
+"""Each function brings the cluster to the start of its operation and calls `deny()` where the denial begins."""
 ENDS_IN_SERVICE = {"boot", "gate", "adoption", "hours", "woken"}
 """Operations that end with the machine in service."""
 
@@ -252,7 +257,12 @@ def miscounted_attempts(cluster: VirtualCluster, machine: str) -> list[str]:
     failed = last is not None and last.streak_at is not None and last.call is not Call.ADOPT
     boots = last.attempt if failed else 0
     shutdowns = max((claim.status.shutdown_attempts for claim in cluster.claims()), default=0)
-    return ["boot"] * (boots > commands.count("on")) + ["shutdown"] * (shutdowns > commands.count("off"))
+    miscounted = []
+    if boots > commands.count("on"):
+        miscounted.append("boot")
+    if shutdowns > commands.count("off"):
+        miscounted.append("shutdown")
+    return miscounted
 
 
 @dataclass(frozen=True)
@@ -261,7 +271,7 @@ class DenialCase:
 
     request: str
     operation: str
-    way: DenialResponse
+    response: DenialResponse
     duration: int
     restarted: bool
 
@@ -270,16 +280,16 @@ class DenialCase:
 
 
 def cases() -> list[DenialCase]:
+    """Return one case per request and operation. A checksum picks the response, the duration and the restart."""
+    responses = list(DENIAL_RESPONSES.values())
     found = []
-    for request, (asked, operations) in REQUESTS.items():
+    for request, (pattern, operations) in REQUESTS.items():
         for operation in operations.split():
             variant = zlib.crc32(f"{request} {operation} {SEED}".encode())
-            way = (
-                RBAC_DENIAL
-                if asked.method == "GET"
-                else list(DENIAL_RESPONSES.values())[variant % len(DENIAL_RESPONSES)]
-            )
-            found.append(DenialCase(request, operation, way, 1800 if variant % 3 == 0 else 120, variant % 5 == 1))
+            # Only RBAC can deny a read.
+            response = RBAC_DENIAL if pattern.method == "GET" else responses[variant % len(responses)]
+            duration = 1800 if variant % 3 == 0 else 120
+            found.append(DenialCase(request, operation, response, duration, restarted=variant % 5 == 1))
     return found
 
 
@@ -288,9 +298,8 @@ def allowed_writes(permission):
     resource, _, subresource = permission.resource.partition("/")
     version = "v2alpha1" if permission.group == names.GROUP else "v1"
     group = f"/apis/{permission.group}/{version}" if permission.group else f"/api/{version}"
-    collection = (
-        f"{group}/{resource}" if resource == "nodes" and not permission.group else f"{group}/namespaces/lab/{resource}"
-    )
+    is_cluster_scoped = resource == "nodes" and not permission.group
+    collection = f"{group}/{resource}" if is_cluster_scoped else f"{group}/namespaces/lab/{resource}"
     object_path = "/".join([collection, "x", *filter(None, [subresource])])
     methods = {
         "create": ("POST", object_path if subresource else collection),
@@ -307,22 +316,36 @@ def test_matrix_covers_every_write_allowed_by_rbac():
         for permission in MANAGER_PERMISSIONS
         if permission.scope in {PermissionScope.POOLS, PermissionScope.CLUSTER}
     ]
-    asked = [entry for entry, _ in REQUESTS.values()]
+    patterns = [pattern for pattern, _ in REQUESTS.values()]
     missing = [
         (method, path)
         for permission in permissions
         if permission.resource not in EXEMPT_RESOURCES
         for method, path in allowed_writes(permission)
-        if not any(entry.matches(method, path) for entry in asked)
+        if not any(pattern.matches(method, path) for pattern in patterns)
     ]
     assert missing == []
+
+
+def run_until_denial_ends(cluster, case, denier, machine):
+    """Let `case.duration` pass, and assert that the denial is reported within 20 seconds and stays reported."""
+    first_denied_at = None
+    for percent in range(1, 101):
+        cluster.run(case.duration / 100)
+        if first_denied_at is None and denier.hits:
+            first_denied_at = cluster.seconds
+        if first_denied_at is not None and cluster.seconds > first_denied_at + 20:
+            assert is_reported(cluster, machine, case.response.message), denier.hits[:5]
+        if case.restarted and percent == 55:
+            cluster.restart()
 
 
 def verify_reclaim_and_return(cluster):
     """Assert that the reclaimed machine is empty and on, then return it to the pool."""
     assert cluster.get(NodeReclaim, "m").status.phase is ReclaimPhase.HELD
     assert not [pod for pod in cluster.pods() if pod.name == "app"]
-    assert (cluster.power(), job_commands(cluster)) == ("up", ["on"])
+    assert cluster.power() == "up"
+    assert job_commands(cluster) == ["on"]
     cluster.client.delete(NodeReclaim, "m", "lab")
 
 
@@ -331,47 +354,45 @@ def verify_reclaim_and_return(cluster):
 @pytest.mark.parametrize("case", cases(), ids=str)
 @pytest.mark.matrix
 def test_denial_is_reported_counts_no_attempt_and_recovers(cluster, case):
-    denier, machine = RequestDenier(), "n" if case.operation == "adoption" else "m"
+    denier = RequestDenier()
+    machine = "n" if case.operation == "adoption" else "m"
     cluster.intercept_requests(denier.respond)
-    cluster.machine("m")
+    cluster.add_machine("m")
     cluster.run(5)
-    OPERATIONS[case.operation](cluster, lambda: denier.deny(REQUESTS[case.request][0], case.way))
-    first = 0.0
-    for part in range(20):
-        for _ in range(5):
-            cluster.run(case.duration / 100)
-            first = first or (cluster.seconds if denier.hits else 0.0)
-            late = first and cluster.seconds > first + 20
-            assert not late or is_reported(cluster, machine, case.way.message), denier.hits[:5]
-        if case.restarted and part == 10:
-            cluster.restart()
+    pattern, _ = REQUESTS[case.request]
+    OPERATIONS[case.operation](cluster, lambda: denier.deny(pattern, case.response))
+    run_until_denial_ends(cluster, case, denier, machine)
     assert denier.hits
-    urgent = 60 if case.operation == "taken" else 0  # A reclaim retries without backoff for its first 30 seconds.
-    assert len(denier.hits) <= 20 + urgent + case.duration / 3, denier.hits[-20:]
+    # Retries must back off. A reclaim is the exception for its first 30 seconds.
+    urgent_retries = 60 if case.operation == "taken" else 0
+    assert len(denier.hits) <= 20 + urgent_retries + case.duration / 3, denier.hits[-20:]
     assert not misleading_reasons(cluster, machine)
-    assert case.operation == "collection" or not miscounted_attempts(cluster, machine)
+    if case.operation != "collection":
+        assert not miscounted_attempts(cluster, machine)
     if case.operation == "shutdown" and case.request in {"job create", "job rehearsal", "slot metadata"}:
         assert [pod for pod in cluster.pods() if pod.name == "app"], "drained although the shutdown cannot run"
         assert not cluster.node().spec.unschedulable
     denier.rules.clear()
-    cluster.run(330)
+    cluster.run(330)  # Longer than the idle resync, at which denied requests are retried.
     if case.operation == "taken":
         verify_reclaim_and_return(cluster)
     live = [claim for claim in cluster.claims() if claim.wants_machine and claim.slot_name == machine]
-    assert len(live) == 1 or case.operation not in ENDS_IN_SERVICE or case.duration > 700, (
-        "the claim must still be active"
-    )
+    if case.operation in ENDS_IN_SERVICE and case.duration <= 700:  # A longer denial outlasts the claim's deadline.
+        assert len(live) == 1, "the claim must still be active"
     for claim in live:
         cluster.until("ready", lambda claim=claim: cluster.phase(claim) == "ready", within=900)
         cluster.delete_claim(claim)
-    cluster.until("at rest", lambda: is_off_and_idle(cluster, machine, by_us=False), within=2400)
-    commands = job_commands(cluster, machine)[2 if case.operation == "return" else 0 :]
-    assert all(one != other for one, other in pairwise(commands)), commands
-    assert names.ANNOTATION_POWER_DEBT not in cluster.slot(machine).metadata.annotations
-    assert case.operation != "boot" or case.restarted or commands[:1] != ["off"], "never switched on"
+    cluster.until("idle", lambda: is_off_and_idle(cluster, machine, expect_node_deleted=False), within=2400)
+    commands = job_commands(cluster, machine)
+    if case.operation == "return":
+        commands = commands[2:]  # Skip the power cycle that prepared the machine.
+    assert all(one != other for one, other in pairwise(commands)), f"a command was repeated: {commands}"
+    assert names.ANNOTATION_PENDING_SHUTDOWN not in cluster.slot(machine).metadata.annotations
+    if case.operation == "boot" and not case.restarted:
+        assert commands[:1] != ["off"], "a machine that was never powered on needs no shutdown"
     # A shutdown Job is garbage collected after ten minutes. Its result is lost if it could not be recorded by then.
     tolerated = {"JobVanished"} if case.request == "slot metadata" and case.duration > 600 else set()
     assert not misleading_reasons(cluster, machine) - tolerated
     cluster.run(330)
     assert not [entry for entry in true_conditions(cluster, machine) if entry.type == "Refused"]
-    assert cluster.ready(machine), "the machine can be claimed again"
+    assert cluster.claim_and_wait_until_ready(machine), "the machine can be claimed again"

@@ -21,20 +21,20 @@ def deny_requests(cluster):
     """
     bodies = {"": b""}
 
-    def refuse(unwanted):
+    def deny(is_denied):
         def record_body(method, target, body):
             bodies[f"{method} {target}"] = body
 
-        def answer(method, target):
+        def respond(method, target):
             path = target.partition("?")[0]
-            if "dryRun" not in target and unwanted(method, path, bodies.get(f"{method} {target}", b"")):
+            if "dryRun" not in target and is_denied(method, path, bodies.get(f"{method} {target}", b"")):
                 return 403, FORBIDDEN_BODY
             return None
 
         cluster.operator.client.transport.before = record_body
-        cluster.intercept_requests(answer)
+        cluster.intercept_requests(respond)
 
-    return refuse
+    return deny
 
 
 def matches_nothing(method, path, body):
@@ -61,12 +61,12 @@ def is_job_unsuspend(method, path, body):
 
 
 @pytest.mark.requirement("FIELD-160")
-@pytest.mark.parametrize("unwanted", [is_attempt_count_patch, is_job_create, is_job_unsuspend])
-def test_denial_after_drain_is_rolled_back_and_retried_once_per_idle_resync(cluster, deny_requests, unwanted):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
-    deny_requests(unwanted)
+@pytest.mark.parametrize("is_denied", [is_attempt_count_patch, is_job_create, is_job_unsuspend])
+def test_denial_after_drain_is_rolled_back_and_retried_once_per_idle_resync(cluster, deny_requests, is_denied):
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
+    deny_requests(is_denied)
     cluster.delete_claim(claim)
     cluster.until("drained", lambda: not [pod for pod in cluster.pods() if pod.name == "app"])
     cluster.run(5)
@@ -91,11 +91,11 @@ def test_denial_after_drain_is_rolled_back_and_retried_once_per_idle_resync(clus
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-161", "FIELD-163")
-@pytest.mark.parametrize("of", ["/nodes/node-m", "/nodes/m", "/jobs", "/nodereclaims/m"])
-def test_denied_uncached_check_limits_job_creation_and_is_reported_on_claim(cluster, deny_requests, of):
-    cluster.machine()
-    deny_requests(lambda method, path, _: method == "GET" and path.endswith(of))
-    claim = cluster.claim()
+@pytest.mark.parametrize("denied_path", ["/nodes/node-m", "/nodes/m", "/jobs", "/nodereclaims/m"])
+def test_denied_uncached_check_limits_job_creation_and_is_reported_on_claim(cluster, deny_requests, denied_path):
+    cluster.add_machine()
+    deny_requests(lambda method, path, _: method == "GET" and path.endswith(denied_path))
+    claim = cluster.create_claim()
     cluster.run(600)
     assert cluster.condition(cluster.slot(), SlotCondition.REFUSED)
     cluster.run(1400)
@@ -113,9 +113,9 @@ def test_denied_uncached_check_limits_job_creation_and_is_reported_on_claim(clus
 @pytest.mark.requirement("FIELD-163")
 @pytest.mark.parametrize("restarted", [False, True])
 def test_denied_unsuspend_fails_claim_at_deadline_with_server_message(cluster, deny_requests, restarted):
-    cluster.machine()
+    cluster.add_machine()
     deny_requests(is_job_unsuspend)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(320)
     if restarted:
         cluster.restart()
@@ -133,9 +133,9 @@ def test_denied_unsuspend_fails_claim_at_deadline_with_server_message(cluster, d
 @pytest.mark.requirement("FIELD-157")
 @pytest.mark.parametrize("restarted", [False, True])
 def test_drain_ends_at_timeout_when_listing_pods_is_denied(cluster, deny_requests, restarted):
-    cluster.group(drain={"timeout": "120s"})
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.apply_group(drain={"timeout": "120s"})
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     deny_requests(lambda method, path, _: (method, path) == ("GET", "/api/v1/pods"))
     cluster.delete_claim(claim)
     cluster.run(60)
@@ -150,8 +150,8 @@ def test_drain_ends_at_timeout_when_listing_pods_is_denied(cluster, deny_request
 
 
 def test_denied_lease_read_is_reported_and_shutdown_stays_unconfirmed(cluster, deny_requests):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     deny_requests(lambda method, path, _: method == "GET" and "/leases/" in path)
     cluster.delete_claim(claim)
     cluster.until("off", lambda: cluster.power() == "off")
@@ -168,15 +168,15 @@ def test_denied_lease_read_is_reported_and_shutdown_stays_unconfirmed(cluster, d
 @pytest.mark.requirement("FIELD-164")
 def test_denial_condition_is_cleared_when_operation_is_obsolete(cluster, deny_requests):
     """The claim expired and the machine was powered off, so the denied request is never retried."""
-    cluster.group(adoptRunningMachines=True)
+    cluster.apply_group(adoptRunningMachines=True)
     deny_requests(
         lambda method, path, _: (
             method == "PATCH" and path.endswith(tuple(f"/{claim.name}" for claim in cluster.claims()))
         )
     )
-    cluster.machine(on=True)
+    cluster.add_machine(on=True)
     cluster.until("condition is set", lambda: cluster.condition(cluster.slot(), SlotCondition.REFUSED), within=120)
-    cluster.until("off", lambda: is_off_and_idle(cluster, by_us=False), within=1200)
+    cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), within=1200)
     cluster.run(2 * cluster.settings.idle_resync)
     assert not cluster.condition(cluster.slot(), SlotCondition.REFUSED)
     assert job_commands(cluster) == ["off"]

@@ -28,34 +28,34 @@ def cluster() -> Iterator[VirtualCluster]:
 
 @pytest.fixture
 def denier(cluster: VirtualCluster) -> RequestDenier:
-    refuser = RequestDenier()
-    cluster.intercept_requests(refuser.respond)
-    return refuser
+    request_denier = RequestDenier()
+    cluster.intercept_requests(request_denier.respond)
+    return request_denier
 
 
 def reported_denial(obj):
-    """Return (reason, message) of the Refused condition if it is true, otherwise None."""
+    """Return the message of the Refused condition if it is true, otherwise None."""
     found = next((entry for entry in obj.status.conditions if entry.type == "Refused"), None)
-    return (found.reason, found.message) if found is not None and found.status == "True" else None
+    return found.message if found is not None and found.status == "True" else None
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-158")
-@pytest.mark.parametrize("way", DENIAL_RESPONSES)
-def test_denied_startup_job_is_reported_immediately_and_retried_until_allowed(cluster, denier, way):
-    cluster.machine()
+@pytest.mark.parametrize("denial", DENIAL_RESPONSES)
+def test_denied_startup_job_is_reported_immediately_and_retried_until_allowed(cluster, denier, denial):
+    cluster.add_machine()
     cluster.start()
     cluster.run(5)
-    denier.deny(JOB_CREATE, DENIAL_RESPONSES[way])
-    claim = cluster.claim()
+    denier.deny(JOB_CREATE, DENIAL_RESPONSES[denial])
+    claim = cluster.create_claim()
     cluster.run(5)
-    message = DENIAL_RESPONSES[way].message
-    assert message in reported_denial(cluster.refetch(claim))[1]
-    assert message in reported_denial(cluster.slot())[1]
+    message = DENIAL_RESPONSES[denial].message
+    assert message in reported_denial(cluster.refetch(claim))
+    assert message in reported_denial(cluster.slot())
     cluster.run(300)
     events = [entry for entry in cluster.reported if entry.reason == "Refused" and entry.kind == "Node"]
     assert len(events) == 1
-    assert len(denier.hits) < 20
+    assert len(denier.hits) < 20, "retries must back off"
     denier.rules.clear()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=420)
     assert reported_denial(cluster.refetch(claim)) is None
@@ -65,10 +65,10 @@ def test_denied_startup_job_is_reported_immediately_and_retried_until_allowed(cl
 
 @pytest.mark.requirement("FIELD-158")
 def test_startup_denied_until_deadline_reports_denial_and_counts_no_failure(cluster, denier):
-    cluster.machine()
+    cluster.add_machine()
     cluster.start()
     denier.deny(JOB_CREATE, DENIAL_RESPONSES["policy"])
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=1000)
     ended = cluster.refetch(claim)
     assert ended.status.reason == "DeadlineExceeded"
@@ -78,22 +78,22 @@ def test_startup_denied_until_deadline_reports_denial_and_counts_no_failure(clus
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-168")
-@pytest.mark.parametrize("withdrawn", [False, True])
-@pytest.mark.parametrize("request_", [JOB_CREATE, CLAIM_PATCH], ids=["job", "finalizer"])
-def test_startup_that_never_created_job_needs_no_shutdown(cluster, denier, request_, withdrawn):
+@pytest.mark.parametrize("claim_deleted", [False, True])
+@pytest.mark.parametrize("denied_request", [JOB_CREATE, CLAIM_PATCH], ids=["job", "finalizer"])
+def test_startup_that_never_created_job_needs_no_shutdown(cluster, denier, denied_request, claim_deleted):
     """The pending shutdown is recorded before the denial, but the machine was never powered on."""
-    cluster.machine()
+    cluster.add_machine()
     cluster.start()
-    denier.deny(request_, DENIAL_RESPONSES["policy"])
-    claim = cluster.claim()
+    denier.deny(denied_request, DENIAL_RESPONSES["policy"])
+    claim = cluster.create_claim()
     cluster.run(60)
-    assert names.ANNOTATION_POWER_DEBT in cluster.slot().metadata.annotations
-    if withdrawn:
+    assert names.ANNOTATION_PENDING_SHUTDOWN in cluster.slot().metadata.annotations
+    if claim_deleted:
         cluster.delete_claim(claim)
-    cluster.until("over", lambda: not any(entry.active for entry in cluster.claims()), within=1000)
+    cluster.until("ended", lambda: not any(entry.active for entry in cluster.claims()), within=1000)
     cluster.run(600)
     assert not read_lock(cluster.slot())
-    assert cluster.increase(), "the slot is available again during the denial"
+    assert cluster.increase_size(), "the slot is available again during the denial"
     denier.rules.clear()
     cluster.until("ready", lambda: any(cluster.phase(entry) == "ready" for entry in cluster.claims()), within=1200)
     assert job_commands(cluster) == ["on"]
@@ -101,26 +101,26 @@ def test_startup_that_never_created_job_needs_no_shutdown(cluster, denier, reque
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-159")
-@pytest.mark.parametrize("way", DENIAL_RESPONSES)
+@pytest.mark.parametrize("denial", DENIAL_RESPONSES)
 @pytest.mark.matrix
-def test_node_is_not_drained_while_shutdown_job_is_denied(cluster, denier, way):
-    cluster.machine()
+def test_node_is_not_drained_while_shutdown_job_is_denied(cluster, denier, denial):
+    cluster.add_machine()
     cluster.start()
-    claim = cluster.ready()
-    cluster.pod("app")
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cluster.run(30)
-    denier.deny(JOB_CREATE, DENIAL_RESPONSES[way])
+    denier.deny(JOB_CREATE, DENIAL_RESPONSES[denial])
     cluster.delete_claim(claim)
     cluster.run(3)
-    assert DENIAL_RESPONSES[way].message in reported_denial(cluster.slot())[1]
+    assert DENIAL_RESPONSES[denial].message in reported_denial(cluster.slot())
     cluster.run(1800)
     assert not cluster.node().spec.unschedulable
     assert [pod.name for pod in cluster.pods() if pod.name == "app"]
-    assert DENIAL_RESPONSES[way].message in reported_denial(cluster.refetch(claim))[1]
+    assert DENIAL_RESPONSES[denial].message in reported_denial(cluster.refetch(claim))
     slot = cluster.slot()
     assert not {"PowerFlapping", "NeedsHuman"} & {c.type for c in slot.status.conditions if c.status == "True"}
     assert cluster.refetch(claim).status.shutdown_attempts == 0
-    assert len(denier.hits) < 40
+    assert len(denier.hits) < 40, "retries must back off"
     denier.rules.clear()
     cluster.until("off", lambda: cluster.power() == "off" and cluster.refetch(claim) is None, within=1200)
     assert reported_denial(cluster.slot()) is None

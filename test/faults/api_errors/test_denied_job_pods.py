@@ -48,9 +48,9 @@ def true_condition_types(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-76", "FIELD-162")
 def test_denied_startup_pod_is_reported_and_retried_until_allowed(cluster, denial_message):
-    cluster.machine()
+    cluster.add_machine()
     deny_pods(cluster, denial_message)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(15)
     assert reported_denial(cluster.slot()) == "", "too early to report a denial"
     cluster.run(20)
@@ -77,9 +77,9 @@ def test_denied_startup_pod_is_reported_and_retried_until_allowed(cluster, denia
 
 @pytest.mark.slow
 def test_startup_pod_denied_until_deadline_counts_no_failure_and_needs_no_shutdown(cluster, denial_message):
-    cluster.machine()
+    cluster.add_machine()
     deny_pods(cluster, denial_message)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=1000)
     ended = cluster.refetch(claim)
     assert ended.status.reason == "DeadlineExceeded"
@@ -88,23 +88,24 @@ def test_startup_pod_denied_until_deadline_counts_no_failure_and_needs_no_shutdo
     cluster.run(400)
     assert cluster.slot().status.last_claim.streak_at is None
     assert cluster.jobs() == []
-    assert reported_denial(cluster.slot()) == "", "nobody needs a pod any more"
+    assert reported_denial(cluster.slot()) == "", "no pod is needed any more"
     assert job_commands(cluster) == []
     allow_pods(cluster)
-    assert cluster.ready()
+    assert cluster.claim_and_wait_until_ready()
     assert job_commands(cluster) == ["on"]
 
 
-@pytest.mark.parametrize("after", [10, 40, 200])
-def test_claim_deleted_while_pods_are_denied_sends_no_command(cluster, denial_message, after):
-    cluster.machine()
+@pytest.mark.parametrize("deleted_after", [10, 40, 200])
+def test_claim_deleted_while_pods_are_denied_sends_no_command(cluster, denial_message, deleted_after):
+    cluster.add_machine()
     deny_pods(cluster, denial_message)
-    claim = cluster.claim()
-    cluster.run(after)
+    claim = cluster.create_claim()
+    cluster.run(deleted_after)
     committed = cluster.refetch(claim).condition("MachineCommitted")
-    assert (committed.status, committed.reason) == (
-        ("True", "PowerRequested") if after == 10 else ("False", "PowerNotRequested")
-    )
+    if deleted_after == 10:  # The operator gives up on the Job only after 20 seconds.
+        assert (committed.status, committed.reason) == ("True", "PowerRequested")
+    else:
+        assert (committed.status, committed.reason) == ("False", "PowerNotRequested")
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=120)
     allow_pods(cluster)
@@ -116,23 +117,23 @@ def test_claim_deleted_while_pods_are_denied_sends_no_command(cluster, denial_me
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-76", "FIELD-162")
-@pytest.mark.parametrize("asked", ["claim deleted", "no claim"])
+@pytest.mark.parametrize("trigger", ["claim deleted", "no claim"])
 @pytest.mark.matrix
-def test_denied_shutdown_pod_rolls_back_drain_and_is_retried_until_allowed(cluster, denial_message, asked):
-    cluster.machine()
-    claim = cluster.ready()
-    if asked == "no claim":
-        cluster.kill()
+def test_denied_shutdown_pod_rolls_back_drain_and_is_retried_until_allowed(cluster, denial_message, trigger):
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    if trigger == "no claim":
+        cluster.kill_operator()
         patch = MergePatch({"metadata": {"finalizers": None}})
         cluster.client.patch(type(claim), claim.name, "lab", patch)
         cluster.client.patch(
-            Node, "m", "lab", MergePatch({"metadata": {"annotations": {names.ANNOTATION_POWER_DEBT: None}}})
+            Node, "m", "lab", MergePatch({"metadata": {"annotations": {names.ANNOTATION_PENDING_SHUTDOWN: None}}})
         )
         cluster.client.delete(type(claim), claim.name, "lab")
         cluster.start()
     else:
         cluster.delete_claim(claim)
-    cluster.pod("app")
+    cluster.create_pod("app")
     deny_pods(cluster, denial_message)
     cluster.until("reported", lambda: denial_message in reported_denial(cluster.slot()), within=120)
     cluster.run(2)
@@ -140,13 +141,16 @@ def test_denied_shutdown_pod_rolls_back_drain_and_is_retried_until_allowed(clust
     assert not cluster.node().spec.taints
     assert [job for job in cluster.jobs() if "shutdown" in job.name] == []
     record = ShutdownRecord.read(cluster.slot())
-    assert (record.start_times, record.attempts, record.in_progress) == ((), 0, False)
+    assert record.start_times == ()
+    assert record.attempts == 0
+    assert not record.in_progress
     if cluster.refetch(claim) is not None:
         assert cluster.refetch(claim).status.shutdown_attempts == 0
         assert denial_message in reported_denial(cluster.refetch(claim))
     cluster.run(3600)
     assert not {"PowerFlapping", "NeedsHuman", "PowerUnknown"} & true_condition_types(cluster)
     job_creations = [write for write in cluster.writes() if (write.resource, write.verb) == ("jobs", "create")]
+    # The startup Job, the first shutdown Job, one spare, and one retry per idle resync.
     assert len(job_creations) <= 2 + 1 + 3600 / cluster.settings.idle_resync
     denial_events = [entry for entry in cluster.reported if entry.reason == "Refused" and entry.kind == "Node"]
     assert len(denial_events) == 1
@@ -157,8 +161,8 @@ def test_denied_shutdown_pod_rolls_back_drain_and_is_retried_until_allowed(clust
 
 
 def test_shutdown_with_denied_pod_is_dropped_when_machine_is_claimed_again(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
     deny_pods(cluster, QUOTA)
     cluster.until("reported", lambda: QUOTA in reported_denial(cluster.slot()), within=120)
@@ -170,9 +174,9 @@ def test_shutdown_with_denied_pod_is_dropped_when_machine_is_claimed_again(clust
 
 
 def test_startup_succeeds_when_pod_is_allowed_on_job_controller_retry(cluster):
-    cluster.machine()
+    cluster.add_machine()
     deny_pods(cluster, QUOTA)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(5)
     allow_pods(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
@@ -182,10 +186,10 @@ def test_startup_succeeds_when_pod_is_allowed_on_job_controller_retry(cluster):
 
 @pytest.mark.parametrize("operation", ["boot", "shutdown"])
 def test_operator_restarts_while_pods_are_denied_do_not_change_result(cluster, operation):
-    cluster.machine()
-    claim = cluster.ready() if operation == "shutdown" else None
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready() if operation == "shutdown" else None
     deny_pods(cluster, QUOTA)
-    claim = claim or cluster.claim()
+    claim = claim or cluster.create_claim()
     if operation == "shutdown":
         cluster.delete_claim(claim)
     cluster.run(10)
@@ -204,11 +208,11 @@ def test_operator_restarts_while_pods_are_denied_do_not_change_result(cluster, o
 
 def test_job_without_pod_or_denial_event_runs_until_timeout(cluster, monkeypatch):
     """Without an event, the Job controller may just be down and the pod may still be created."""
-    cluster.machine()
+    cluster.add_machine()
     fault = Fault(kind="error", code=403, verb="*", resource="/pods", user="*job-controller*", message="no")
     cluster.plane.server.faults.add(fault)
     cluster.plane.server.faults.add(Fault(kind="error", code=403, verb="create", resource="/events", message="no"))
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(120)
     assert [job for job in cluster.jobs() if isinstance(job, Job)]
     assert cluster.condition(cluster.slot(), SlotCondition.REFUSED) is None
@@ -217,12 +221,13 @@ def test_job_without_pod_or_denial_event_runs_until_timeout(cluster, monkeypatch
 
 
 def test_job_with_a_rejected_pod_is_deleted_after_twenty_seconds(cluster):
-    cluster.machine()
+    cluster.add_machine()
     deny_pods(cluster, QUOTA)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     assert cluster.until("reported", lambda: QUOTA in reported_denial(cluster.slot()), within=30) == 20
     assert "Error creating" not in reported_denial(cluster.slot())
-    assert (cluster.jobs(), cluster.refetch(claim).status.power_requested_at) == ([], None)
+    assert cluster.jobs() == []
+    assert cluster.refetch(claim).status.power_requested_at is None
 
 
 @pytest.mark.parametrize(
@@ -230,11 +235,11 @@ def test_job_with_a_rejected_pod_is_deleted_after_twenty_seconds(cluster):
     [('admission webhook "w" does not support dry run', ["off"]), ('admission webhook "w" denied the request', [])],
 )
 def test_rejected_dry_run_blocks_a_shutdown_unless_dry_runs_are_unsupported(cluster, message, commands):
-    cluster.intercept_requests(
-        RequestDenier(
-            [(RequestPattern("POST", ".*/jobs", dry_run=True), DenialResponse(400, "BadRequest", message))]
-        ).respond
-    )
-    cluster.delete_claim(cluster.ready(cluster.machine(boot_seconds=5.0)))
+    denier = RequestDenier()
+    denier.deny(RequestPattern("POST", ".*/jobs", dry_run=True), DenialResponse(400, "BadRequest", message))
+    cluster.intercept_requests(denier.respond)
+    cluster.add_machine(boot_seconds=5.0)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(claim)
     cluster.run(10)
     assert job_commands(cluster) == ["on", *commands]

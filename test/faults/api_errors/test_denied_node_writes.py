@@ -25,9 +25,9 @@ def deny_node_writes(cluster, *verbs, code=403):
 @pytest.mark.requirement("FIELD-153")
 @pytest.mark.parametrize("code", [403, 422, 500])
 def test_readiness_gate_with_denied_writes_times_out_with_server_message(cluster, code):
-    cluster.machine()
+    cluster.add_machine()
     deny_node_writes(cluster, code=code)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=600)
     failed = cluster.refetch(claim)
     assert failed.status.reason == "ReadinessGateTimeout"
@@ -40,9 +40,9 @@ def test_readiness_gate_with_denied_writes_times_out_with_server_message(cluster
 def test_readiness_gate_waits_while_uncordon_is_denied_and_then_passes(cluster):
     """The denial starts after the operator has identified and labeled the node."""
     taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
-    cluster.machine(startup_taints=(taint,), startup_taints_clear=None)
-    claim = cluster.claim()
-    cluster.until("it is recognised", lambda: cluster.node() and names.LABEL_NODE in cluster.node().metadata.labels)
+    cluster.add_machine(startup_taints=(taint,), startup_taints_clear=None)
+    claim = cluster.create_claim()
+    cluster.until("Node labeled", lambda: cluster.node() and names.LABEL_NODE in cluster.node().metadata.labels)
     deny_node_writes(cluster)
     cluster.client.patch(
         CoreNode,
@@ -64,10 +64,10 @@ def test_readiness_gate_waits_while_uncordon_is_denied_and_then_passes(cluster):
 @pytest.mark.requirement("FIELD-154")
 @pytest.mark.parametrize("force", [True, False])
 def test_machine_is_powered_off_when_node_patch_and_delete_are_denied(cluster, force):
-    cluster.group(drain={"timeout": "1m", "force": force})
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
+    cluster.apply_group(drain={"timeout": "1m", "force": force})
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     deny_node_writes(cluster, "patch", "delete")
     cluster.delete_claim(claim)
     cluster.until("off", lambda: cluster.power() == "off", within=120)
@@ -79,32 +79,31 @@ def test_machine_is_powered_off_when_node_patch_and_delete_are_denied(cluster, f
 
 @pytest.mark.requirement("FIELD-154")
 def test_startup_continues_when_stale_node_cannot_be_deleted(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     cluster.run(120)
     deny_node_writes(cluster, "delete")
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=1200)
-    again = cluster.claim()
+    again = cluster.create_claim()
     cluster.until("ready", lambda: cluster.phase(again) == "ready", within=600)
     assert any(DENIAL_MESSAGE in event.message for event in cluster.reported if event.reason == "NodeDeleteRefused")
 
 
 def test_cancelled_shutdown_reports_denied_uncordon(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cluster.create_pdb("app", {"app": "app"})
     cluster.delete_claim(claim)
-    cluster.until("it drains", lambda: cluster.node().spec.unschedulable)
+    cluster.until("drain started", lambda: cluster.node().spec.unschedulable)
     deny_node_writes(cluster)
     again = cluster.create_manual_claim("again")
     cluster.run(30)
     assert any(DENIAL_MESSAGE in event.message for event in cluster.reported if event.reason == "UncordonRefused")
-    assert not [key for key in cluster.slot().metadata.annotations if key == names.ANNOTATION_LOCK] or (
-        cluster.slot().metadata.annotations[names.ANNOTATION_LOCK] == "scale-up"
-    )
+    lock = cluster.slot().metadata.annotations.get(names.ANNOTATION_LOCK)
+    assert lock in {None, "scale-up"}, "the shutdown must have released its lock"
     cluster.plane.server.faults.clear()
     cluster.until("ready", lambda: cluster.phase(again) == "ready", within=400)
     assert not cluster.node().spec.unschedulable
@@ -112,12 +111,12 @@ def test_cancelled_shutdown_reports_denied_uncordon(cluster):
 
 
 def test_reclaimed_slot_is_deleted_even_if_uncordon_is_denied(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cluster.create_pdb("app", {"app": "app"})
     cluster.delete_claim(claim)
-    cluster.until("it drains", lambda: cluster.node().spec.unschedulable)
+    cluster.until("drain started", lambda: cluster.node().spec.unschedulable)
     deny_node_writes(cluster)
     body = {"metadata": {"name": "m", "namespace": "lab"}, "spec": {"slotRef": {"name": "m"}, "source": "Manual"}}
     cluster.client.create_json(NodeReclaim, body, "lab")

@@ -17,25 +17,25 @@ pytestmark = [pytest.mark.faults, pytest.mark.timeout(120)]
 class ProxiedProvider:
     """Builds a freshly started provider that reaches the API server through a proxy."""
 
-    def __init__(self, scene):
-        self.proxy = scene.proxy()
+    def __init__(self, harness):
+        self.proxy = harness.proxy()
         self.client = Client(load_config(self.proxy.kubeconfig), SystemClock())
-        self._scene = scene
+        self._harness = harness
         self._kinds = (Group, Node, NodeClaim, NodeReclaim, CoreNode, Job)
 
     def snapshot(self):
         """Capture the current claims and reclaims, to serve them later as stale responses."""
-        namespace = self._scene.pool.namespace
+        namespace = self._harness.pool.namespace
         return self.proxy.snapshot({NodeClaim: namespace, NodeReclaim: namespace})
 
     def scaler(self):
-        namespace = self._scene.pool.namespace
+        namespace = self._harness.pool.namespace
         index = PoolIndex()
         for kind in self._kinds:
             for found in self.client.list(kind, None if kind is CoreNode else namespace).items:
                 index.put(found)
-        pool = PoolState(index, SystemClock(), self._scene.pool.settings, namespace)
-        return Scaler(self.client, pool, SystemClock(), self._scene.pool.settings)
+        pool = PoolState(index, SystemClock(), self._harness.pool.settings, namespace)
+        return Scaler(self.client, pool, SystemClock(), self._harness.pool.settings)
 
 
 @pytest.fixture
@@ -48,8 +48,8 @@ def provider(machine_harness):
 @pytest.mark.requirement("FAULT-17")
 def test_stale_read_does_not_claim_slot_twice(machine_harness, provider):
     stale = provider.snapshot()
-    claim = machine_harness.pool.claim(machine_harness.machine)
-    with stale.observe():
+    claim = machine_harness.pool.create_claim(machine_harness.machine)
+    with stale.serving():
         scaler = provider.scaler()
         with pytest.raises(CallError, match="0 of 1 slots are free"):
             scaler.increase("pool", 1)
@@ -62,10 +62,10 @@ def test_stale_read_does_not_claim_slot_twice(machine_harness, provider):
 def test_stale_read_that_misses_manual_claim_causes_one_power_on(machine_harness, provider):
     stale = provider.snapshot()
     machine_harness.pool.create_manual_claim(machine_harness.machine, "by-hand")
-    with stale.observe():
+    with stale.serving():
         created = provider.scaler().increase("pool", 1)
     assert len([claim for claim in machine_harness.pool.claims() if claim.active]) == 2, (
-        "its check after the create saw nothing"
+        "the provider did not see the manual claim"
     )
     machine_harness.manager()
     machine_harness.pool.until("one claim is ready", lambda: _phases(machine_harness) == ["failed", "ready"])
@@ -73,15 +73,15 @@ def test_stale_read_that_misses_manual_claim_causes_one_power_on(machine_harness
     assert len(created) == 1
 
 
-def _phases(scene):
-    return sorted(claim.phase for claim in scene.pool.claims())
+def _phases(harness):
+    return sorted(claim.phase for claim in harness.pool.claims())
 
 
 @pytest.mark.requirement("FAULT-17")
 def test_claim_fails_without_job_when_stale_read_misses_reclaim(machine_harness, provider):
     stale = provider.snapshot()
     machine_harness.reclaim()
-    with stale.observe():
+    with stale.serving():
         claim = provider.scaler().increase("pool", 1)[0]
     machine_harness.manager()
     machine_harness.until_phase(claim, "failed")
@@ -91,15 +91,17 @@ def test_claim_fails_without_job_when_stale_read_misses_reclaim(machine_harness,
 
 @pytest.mark.requirement("FAULT-17")
 def test_scale_down_with_stale_read_keeps_replacement_claim(machine_harness, provider):
-    old = machine_harness.pool.claim(machine_harness.machine)
+    old = machine_harness.pool.create_claim(machine_harness.machine)
     stale = provider.snapshot()
     machine_harness.pool.delete_claim(old)
-    new = machine_harness.pool.claim(machine_harness.machine)
+    new = machine_harness.pool.create_claim(machine_harness.machine)
     assert new.name == old.name
-    version = (new.uid, False, machine_harness.pool.claims()[0].metadata.resource_version)
+    version = machine_harness.pool.claims()[0].metadata.resource_version
     identity = claim_provider_id(old)
-    with stale.observe(), pytest.raises(CallError, match="try again"):
+    with stale.serving(), pytest.raises(CallError, match="try again"):
         provider.scaler().delete("pool", [NodeRef(identity, identity, {})])
     assert provider.scaler().delete("pool", [NodeRef(identity, identity, {})]) == []
-    found = machine_harness.pool.claims()
-    assert [(claim.uid, claim.deleting, claim.metadata.resource_version) for claim in found] == [version]
+    (remaining,) = machine_harness.pool.claims()
+    assert remaining.uid == new.uid
+    assert not remaining.deleting
+    assert remaining.metadata.resource_version == version

@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.faults, pytest.mark.timeout(180)]
 def test_claim_deleted_during_stalled_watch_causes_no_power_on(machine_harness):
     proxy = machine_harness.start_proxied_manager()
     claim_read = proxy.hold(matchers.reads("nodeclaims"))
-    claim = machine_harness.pool.claim(machine_harness.machine)
+    claim = machine_harness.pool.create_claim(machine_harness.machine)
     claim_read.wait()
     with proxy.frozen("nodeclaims"):
         machine_harness.pool.delete_claim(claim)
@@ -31,33 +31,34 @@ def test_claim_deleted_during_stalled_watch_causes_no_power_on(machine_harness):
 def test_claim_recreated_during_stalled_watch_causes_one_power_on(machine_harness):
     proxy = machine_harness.start_proxied_manager()
     claim_read = proxy.hold(matchers.reads("nodeclaims"))
-    claim = machine_harness.pool.claim(machine_harness.machine)
+    claim = machine_harness.pool.create_claim(machine_harness.machine)
     claim_read.wait()
     with proxy.frozen("nodeclaims"):
         machine_harness.pool.delete_claim(claim)
-        replacement = machine_harness.pool.claim(machine_harness.machine)
+        replacement = machine_harness.pool.create_claim(machine_harness.machine)
         claim_read.release()
         machine_harness.pool.until(
             "the claim was read again", lambda: sum(map(matchers.reads("nodeclaims"), proxy.requests)) >= 2
         )
         assert machine_harness.pool.jobs() == []
-    assert (replacement.name, replacement.uid != claim.uid) == (claim.name, True)
+    assert replacement.name == claim.name
+    assert replacement.uid != claim.uid
     machine_harness.until_phase(replacement, "ready")
     assert machine_harness.commands == ["on"]
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-143", "CLAIM-144", "STATE-62", "FAULT-12")
-@pytest.mark.parametrize("unseen", ["nodereclaims", "nodeclaims", "nodes", "slots"])
-def test_uncached_check_detects_missed_change_before_startup(machine_harness, unseen):
+@pytest.mark.parametrize("stalled_watch", ["nodereclaims", "nodeclaims", "nodes", "slots"])
+def test_uncached_check_detects_missed_change_before_startup(machine_harness, stalled_watch):
     """A reclaim, newer claim, manual power-on or slot deletion happens while its watch is stalled."""
     proxy = machine_harness.start_proxied_manager()
-    job_create = proxy.hold(matchers.creates_job("startup"), answered=True)
-    claim = machine_harness.pool.claim(machine_harness.machine)
+    job_create = proxy.hold(matchers.creates_job("startup"), after_response=True)
+    claim = machine_harness.pool.create_claim(machine_harness.machine)
     job_create.wait()
     machine_harness.pool.until("a later second", lambda: machine_harness.pool.is_older_than_a_second(claim))
-    with proxy.frozen(unseen):
-        match unseen:
+    with proxy.frozen(stalled_watch):
+        match stalled_watch:
             case "nodereclaims":
                 machine_harness.reclaim()
             case "nodeclaims":
@@ -70,10 +71,10 @@ def test_uncached_check_detects_missed_change_before_startup(machine_harness, un
             case "slots":
                 machine_harness.pool.delete_slot(machine_harness.machine)
         job_create.release()
-        if unseen != "slots":
+        if stalled_watch != "slots":
             machine_harness.pool.until("Job deleted", lambda: machine_harness.pool.jobs() == [])
             assert machine_harness.commands == []
-    match unseen:
+    match stalled_watch:
         case "nodereclaims":
             machine_harness.until_phase(claim, "failed")
             assert machine_harness.commands == []
@@ -95,126 +96,128 @@ def test_uncached_check_detects_missed_change_before_startup(machine_harness, un
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-143", "FAULT-12")
-@pytest.mark.parametrize("unseen", ["nodereclaims", "nodeclaims"])
-def test_uncached_check_detects_missed_change_before_shutdown(make_machine_harness, settings_with, unseen):
-    scene = make_machine_harness(settings=settings_with(lock_timeout=2))
-    proxy = scene.start_proxied_manager()
-    claim = scene.ready()
-    job_create = proxy.hold(matchers.creates_job("shutdown"), answered=True)
-    scene.pool.until("a later second", lambda: scene.pool.is_older_than_a_second(claim))
-    scene.pool.delete_claim(claim)
+@pytest.mark.parametrize("stalled_watch", ["nodereclaims", "nodeclaims"])
+def test_uncached_check_detects_missed_change_before_shutdown(make_machine_harness, settings_with, stalled_watch):
+    harness = make_machine_harness(settings=settings_with(lock_timeout=2))
+    proxy = harness.start_proxied_manager()
+    claim = harness.claim_and_wait_until_ready()
+    job_create = proxy.hold(matchers.creates_job("shutdown"), after_response=True)
+    harness.pool.until("a later second", lambda: harness.pool.is_older_than_a_second(claim))
+    harness.pool.delete_claim(claim)
     job_create.wait()
-    with proxy.frozen(unseen):
-        if unseen == "nodereclaims":
-            scene.reclaim()
+    with proxy.frozen(stalled_watch):
+        if stalled_watch == "nodereclaims":
+            harness.reclaim()
         else:
-            newer = scene.pool.create_manual_claim(scene.machine, f"{scene.machine}-newer")
+            newer = harness.pool.create_manual_claim(harness.machine, f"{harness.machine}-newer")
         job_create.release()
-        scene.pool.until("Job deleted", lambda: all(job.finished for job in scene.pool.jobs()))
-        assert scene.commands == ["on"]
-    if unseen == "nodereclaims":
-        scene.until_phase(claim, "failed")
+        harness.pool.until("Job deleted", lambda: all(job.finished for job in harness.pool.jobs()))
+        assert harness.commands == ["on"]
+    if stalled_watch == "nodereclaims":
+        harness.until_phase(claim, "failed")
     else:
-        scene.until_phase(newer, "ready")
-        assert not scene.pool.node(scene.node).spec.unschedulable
-    assert scene.commands == ["on"]
-    assert scene.world.power(scene.machine) == "up"
+        harness.until_phase(newer, "ready")
+        assert not harness.pool.node(harness.node).spec.unschedulable
+    assert harness.commands == ["on"]
+    assert harness.world.power(harness.machine) == "up"
 
 
 @pytest.mark.slow
 def test_unclaimed_machine_stays_on_for_claim_missing_from_cache(make_machine_harness, settings_with):
-    scene = make_machine_harness(settings=settings_with(never_used_wait=0.1, lock_timeout=2), on=True)
-    scene.pool.until("on", scene.is_ready)
-    proxy = scene.proxy()
-    job_create = proxy.hold(matchers.creates_job("shutdown"), answered=True)
-    scene.manager(proxy)
+    harness = make_machine_harness(settings=settings_with(never_used_wait=0.1, lock_timeout=2), on=True)
+    harness.pool.until("on", harness.is_ready)
+    proxy = harness.proxy()
+    job_create = proxy.hold(matchers.creates_job("shutdown"), after_response=True)
+    harness.manager(proxy)
     job_create.wait()
     with proxy.frozen("nodeclaims"):
-        claim = scene.pool.claim(scene.machine)
+        claim = harness.pool.create_claim(harness.machine)
         job_create.release()
-        scene.pool.until("Job deleted", lambda: scene.pool.jobs() == [])
-    scene.until_phase(claim, "ready")
-    assert scene.commands == []
+        harness.pool.until("Job deleted", lambda: harness.pool.jobs() == [])
+    harness.until_phase(claim, "ready")
+    assert harness.commands == []
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-63", "FAULT-14")
-@pytest.mark.parametrize("unseen", ["nodeclaims", "nodes"])
-def test_readiness_gate_uses_uncached_reads(make_machine_harness, unseen):
+@pytest.mark.parametrize("stalled_watch", ["nodeclaims", "nodes"])
+def test_readiness_gate_uses_uncached_reads(make_machine_harness, stalled_watch):
     """The cache shows a usable Node and an active claim, but one of them is out of date."""
-    scene = make_machine_harness(
-        boot_seconds=5.0
-    )  # Boot slowly so that the proxy hold is in place before the Node registers.
-    proxy = scene.start_proxied_manager()
-    claim = scene.pool.claim(scene.machine)
-    scene.pool.until("the power-on was sent", lambda: any(job.succeeded for job in scene.pool.jobs()))
+    # Boot slowly so that the proxy hold is in place before the Node registers.
+    harness = make_machine_harness(boot_seconds=5.0)
+    proxy = harness.start_proxied_manager()
+    claim = harness.pool.create_claim(harness.machine)
+    harness.pool.until("the power-on was sent", lambda: any(job.succeeded for job in harness.pool.jobs()))
     # Match by name, because the Job monitor may still read the node that ran the Job's pod.
-    node_read = proxy.hold(lambda request: matchers.reads("nodes")(request) and request.name == scene.node, count=None)
+    node_read = proxy.hold(
+        lambda request: matchers.reads("nodes")(request) and request.name == harness.node, count=None
+    )
     node_read.wait()
-    with proxy.frozen(unseen):
-        if unseen == "nodeclaims":
-            scene.pool.delete_claim(claim)
+    with proxy.frozen(stalled_watch):
+        if stalled_watch == "nodeclaims":
+            harness.pool.delete_claim(claim)
         else:
-            scene.patch_node({"spec": {"unschedulable": True}})
+            harness.patch_node({"spec": {"unschedulable": True}})
         before = len(proxy.requests)
         node_read.release()
         # The gate reads the claim after the Node.
-        scene.pool.until(
+        harness.pool.until(
             "the gate has read the claim", lambda: any(map(matchers.reads("nodeclaims"), proxy.requests[before:]))
         )
-    if unseen == "nodeclaims":
-        scene.until_off_and_idle()
-        assert scene.commands == ["on", "off"]
+    if stalled_watch == "nodeclaims":
+        harness.until_off_and_idle()
+        assert harness.commands == ["on", "off"]
     else:
-        scene.pool.until("unusable", lambda: scene.says("Usable").reason == "NodeUnusable")
-        assert scene.pool.phase(claim) == "booting"
-        assert scene.pool.node(scene.node).spec.unschedulable
-    assert scene.pool.slot(scene.machine).status.phase != "ready"
+        harness.pool.until("unusable", lambda: harness.slot_condition("Usable").reason == "NodeUnusable")
+        assert harness.pool.phase(claim) == "booting"
+        assert harness.pool.node(harness.node).spec.unschedulable
+    assert harness.pool.slot(harness.machine).status.phase != "ready"
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-183", "FAULT-15")
 def test_shutdown_does_not_delete_node_of_machine_that_restarted(make_machine_harness, settings_with):
     """A running kubelet does not register again, so deleting its Node would leave the machine on unnoticed."""
-    scene = make_machine_harness(settings=settings_with(off_settle=5))
-    proxy = scene.start_proxied_manager()
+    harness = make_machine_harness(settings=settings_with(off_settle=5))
+    proxy = harness.start_proxied_manager()
     deleting = proxy.hold(matchers.deletes("nodes"))
-    claim = scene.ready()
-    scene.pool.delete_claim(claim)
+    claim = harness.claim_and_wait_until_ready()
+    harness.pool.delete_claim(claim)
     deleting.wait()
     with proxy.frozen("nodes"):
-        scene.press_button()
-        scene.pool.until("on", scene.is_ready)
-        uid = scene.pool.node(scene.node).uid
+        harness.press_button()
+        harness.pool.until("on", harness.is_ready)
+        uid = harness.pool.node(harness.node).uid
         deleting.release()
-        scene.pool.until("the delete was answered", lambda: _node_delete_finished(proxy))
-        assert scene.pool.node(scene.node).uid == uid
-    scene.until_off_and_idle()
-    assert scene.commands == ["on", "off", "off"]
+        harness.pool.until("the delete was answered", lambda: _node_delete_finished(proxy))
+        assert harness.pool.node(harness.node).uid == uid
+    harness.until_off_and_idle()
+    assert harness.commands == ["on", "off", "off"]
 
 
 @pytest.mark.requirement("CLAIM-185")
 def test_startup_does_not_delete_stale_node_that_became_ready(make_machine_harness, settings_with):
-    scene = make_machine_harness(settings=settings_with(lock_timeout=2))
+    harness = make_machine_harness(settings=settings_with(lock_timeout=2))
     unknown = {"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}
-    old = {"metadata": {"name": scene.node}, "status": {"conditions": [unknown]}}
-    uid = scene.pool.client.create_json(CoreNode, old, None).uid
-    proxy = scene.proxy()
+    old = {"metadata": {"name": harness.node}, "status": {"conditions": [unknown]}}
+    uid = harness.pool.client.create_json(CoreNode, old, None).uid
+    proxy = harness.proxy()
     deleting = proxy.hold(matchers.deletes("nodes"))
-    claim = scene.pool.claim(scene.machine)
-    scene.manager(proxy)
+    claim = harness.pool.create_claim(harness.machine)
+    harness.manager(proxy)
     deleting.wait()
     with proxy.frozen("nodes"):
-        scene.press_button()
-        scene.pool.until("on", scene.is_ready)
+        harness.press_button()
+        harness.pool.until("on", harness.is_ready)
         deleting.release()
-        scene.pool.until("the delete was answered", lambda: _node_delete_finished(proxy))
-    scene.until_phase(claim, "ready")
-    assert scene.pool.node(scene.node).uid == uid
-    assert scene.commands == []
+        harness.pool.until("the delete was answered", lambda: _node_delete_finished(proxy))
+    harness.until_phase(claim, "ready")
+    assert harness.pool.node(harness.node).uid == uid
+    assert harness.commands == []
 
 
 def _node_delete_finished(proxy):
+    """Return True once the operator has sent a few more requests after its last Node deletion."""
     last = max(index for index, request in enumerate(proxy.requests) if matchers.deletes("nodes")(request))
     return len(proxy.requests) > last + 3
 
@@ -223,12 +226,12 @@ def _node_delete_finished(proxy):
 def test_stale_response_to_uncached_check_still_ends_with_machine_off(machine_harness):
     """A real API server answers this read with current data. Even if not, the machine must end up off."""
     proxy = machine_harness.start_proxied_manager()
-    booting = proxy.hold(matchers.sets_phase("booting"), answered=True)
-    claim = machine_harness.pool.claim(machine_harness.machine)
+    booting = proxy.hold(matchers.sets_phase("booting"), after_response=True)
+    claim = machine_harness.pool.create_claim(machine_harness.machine)
     booting.wait()
     stale = proxy.snapshot({NodeClaim: machine_harness.pool.namespace})
     machine_harness.pool.delete_claim(claim)
-    with stale.observe():
+    with stale.serving():
         booting.release()
         machine_harness.pool.until("it was read", lambda: stale.served)
     machine_harness.until_off_and_idle()
@@ -241,12 +244,12 @@ def test_renewed_lock_is_not_taken_over_based_on_stale_cache(machine_harness):
     """The cached lock has expired, but the resourceVersion precondition detects the renewal."""
     proxy = machine_harness.start_proxied_manager()
     machine_harness.pool.until("off is observed", lambda: machine_harness.slot.status.phase == "off")
-    machine_harness.lock(0.6)
+    machine_harness.add_foreign_lock(0.6)
     lock_write = proxy.hold(matchers.takes_lock)
-    claim = machine_harness.pool.claim(machine_harness.machine)
+    claim = machine_harness.pool.create_claim(machine_harness.machine)
     lock_write.wait()
     with proxy.frozen("slots"):
-        machine_harness.lock(1.5)
+        machine_harness.add_foreign_lock(1.5)
         lock_write.release()
         machine_harness.pool.until("it was tried again", lambda: sum(map(matchers.takes_lock, proxy.requests)) >= 2)
         assert machine_harness.slot.metadata.annotations["homelab-autoscaler.dev/lock-owner"] == "somebody/7"
@@ -262,7 +265,7 @@ def test_claim_transition_is_retried_after_concurrent_change(machine_harness, ph
     """Each transition has a resourceVersion precondition, so it conflicts and is decided again."""
     proxy = machine_harness.start_proxied_manager()
     phase_write = proxy.hold(matchers.sets_phase(phase))
-    claim = machine_harness.pool.claim(machine_harness.machine)
+    claim = machine_harness.pool.create_claim(machine_harness.machine)
     if phase == "completed":
         machine_harness.until_phase(claim, "ready")
         machine_harness.pool.delete_claim(claim)

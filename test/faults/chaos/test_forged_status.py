@@ -37,7 +37,7 @@ FORGED_CLAIM_STATUSES = [
 
 
 def claim_in_phase(cluster, phase):
-    cluster.machine(boot_seconds=45)
+    cluster.add_machine(boot_seconds=45)
     claim = cluster.create_manual_claim("c")
     cluster.until("booting", lambda: cluster.power() == "booting")
     if phase == "ready":
@@ -60,7 +60,7 @@ def test_forged_claim_status_neither_repeats_power_on_nor_leaves_machine_on(clus
     found = cluster.refetch(claim)
     if found is not None and not found.deleting:
         cluster.client.delete(NodeClaim, "c", "lab")
-    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=False), within=3 * 3600, step=30)
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=False), within=3 * 3600, step=30)
     next_claim = cluster.create_manual_claim("again")
     cluster.until("ready", lambda: cluster.phase(next_claim) == "ready", step=5)
 
@@ -93,15 +93,17 @@ def test_forged_slot_status_does_not_change_power_commands(cluster, phase, forge
     cluster.client.patch(Node, "m", "lab", MergePatch({"status": forged}), subresource="status")
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     cluster.delete_claim(claim)
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
 @pytest.mark.requirement("FAULT-130")
 def test_hostile_node_condition_is_truncated_and_sanitized(cluster):
-    cluster.machine(boot_seconds=20, startup_taints=({"key": "t", "effect": "NoSchedule"},), startup_taints_clear=None)
-    claim = cluster.claim()
-    cluster.until("it registers", lambda: cluster.node() is not None)
+    cluster.add_machine(
+        boot_seconds=20, startup_taints=({"key": "t", "effect": "NoSchedule"},), startup_taints_clear=None
+    )
+    claim = cluster.create_claim()
+    cluster.until("Node registered", lambda: cluster.node() is not None)
     cluster.set_behaviour("m", kubelet_hung=True)
     cluster.until("heartbeat missing", lambda: cluster.node().condition("Ready").status == "Unknown")
     hostile = {"type": "Ready", "status": "Unknown", "reason": "\x1b[2J\n" + "A" * 100_000}
@@ -121,7 +123,7 @@ SLOT_ANNOTATION_KEYS = (
     names.ANNOTATION_LOCK_TIMEOUT,
     names.ANNOTATION_LOCK_OWNER,
     names.ANNOTATION_SHUTDOWN_SEQ,
-    names.ANNOTATION_SHUTDOWN_LEDGER,
+    names.ANNOTATION_SHUTDOWN_RECORD,
     names.ANNOTATION_RETURN_UNTIL,
 )
 
@@ -131,15 +133,15 @@ SLOT_ANNOTATION_KEYS = (
 @pytest.mark.parametrize("text", ["9" * 5000, "inf", "²", "9999-12-31T23:59:59Z"], ids=lambda text: text[:5])
 def test_malformed_slot_annotations_do_not_block_power_cycle(cluster, text):
     """Unit tests cover how each annotation is parsed. This test covers the whole power cycle."""
-    cluster.machine(boot_seconds=20)
+    cluster.add_machine(boot_seconds=20)
     cluster.run(1)
     malformed = {names.ANNOTATION_LOCK: "scale-up", **dict.fromkeys(SLOT_ANNOTATION_KEYS, text)}
     annotate(cluster, malformed)
-    claim = cluster.ready()
+    claim = cluster.claim_and_wait_until_ready()
     annotate(cluster, malformed)
     cluster.delete_claim(claim)
     # An unparsable return-until annotation counts as one full grace period.
-    cluster.until("free", lambda: is_off_and_idle(cluster), within=1200)
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=1200)
     assert cluster.commands() == ["on", "off"]
 
 

@@ -28,18 +28,20 @@ class MachineInPhase:
         self.cluster = cluster
         self.phase = phase
         self.claim = None
-        cluster.machine(boot_seconds=45.0, stop_seconds=45.0)
+        cluster.add_machine(boot_seconds=45.0, stop_seconds=45.0)
         self.specs = {kind: self.get(kind).to_json()["spec"] for kind in (Group, Node)}
 
     def get(self, kind):
-        return self.cluster.get(kind, {Group: "pool", Node: "m"}.get(kind) or self.claim.name)
+        if kind is NodeClaim:
+            return self.cluster.get(NodeClaim, self.claim.name)
+        return self.cluster.get(kind, {Group: "pool", Node: "m"}[kind])
 
     def enter_phase(self):
         """Bring the machine into the phase, with a new claim if necessary."""
         if self.phase == "off" or self.is_in_phase():
             return
         self.power_off()
-        self.claim = self.cluster.claim()
+        self.claim = self.cluster.create_claim()
         if self.phase == "booting":
             self.cluster.until("the power-on was sent", lambda: self.cluster.power() == "booting")
             return
@@ -60,7 +62,9 @@ class MachineInPhase:
         for claim in self.cluster.claims():
             if claim.active and not claim.deleting:
                 self.cluster.delete_claim(claim)
-        self.cluster.until("idle", lambda: is_off_and_idle(self.cluster, by_us=False), within=4 * 3600, step=10.0)
+        self.cluster.until(
+            "idle", lambda: is_off_and_idle(self.cluster, expect_node_deleted=False), within=4 * 3600, step=10.0
+        )
 
     def restore_spec(self, kind):
         current = self.get(kind).to_json()
@@ -89,7 +93,7 @@ def test_bad_field_value_is_rejected_by_name_or_harmless(cluster, kind, phase):
     model = KINDS[kind]
     machine = MachineInPhase(cluster, phase)
     if model is NodeClaim and phase == "off":
-        machine.phase = "ready"
+        machine.phase = "ready"  # A machine that is off has no claim to change.
     accepted = rejected = 0
     for path in spec_field_paths(kind):
         for description, value in EDGE_CASE_VALUES.items():
@@ -115,6 +119,6 @@ def test_bad_field_value_is_rejected_by_name_or_harmless(cluster, kind, phase):
     assert rejected
     assert accepted or model is NodeClaim
     machine.power_off()
-    last = cluster.ready()
+    last = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(last)
     machine.power_off()

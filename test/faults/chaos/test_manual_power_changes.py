@@ -13,14 +13,14 @@ pytestmark = pytest.mark.faults
 
 
 def press_power_button(cluster, machine="m"):
-    cluster.call_in_loop(lambda: cluster.at(machine).press_button() and None)
+    cluster.call_in_loop(cluster.simulated_machine(machine).press_button)
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-4", "STATE-2", "FAULT-47")
 def test_manually_powered_on_machine_without_claim_is_powered_off_once(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
     cluster.until("off", lambda: is_off_and_idle(cluster))
     press_power_button(cluster)
@@ -32,8 +32,8 @@ def test_manually_powered_on_machine_without_claim_is_powered_off_once(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-33", "FAULT-48")
 def test_manual_power_on_while_slot_is_locked_is_adopted_without_command(cluster):
-    cluster.machine()
-    cluster.until("seen", lambda: cluster.slot().status.phase == "off")
+    cluster.add_machine()
+    cluster.until("observed", lambda: cluster.slot().status.phase == "off")
     lock = {
         "operation-lock": "scale-up",
         "lock-owner": "somebody/7",
@@ -42,7 +42,7 @@ def test_manual_power_on_while_slot_is_locked_is_adopted_without_command(cluster
     }
     annotations = {f"homelab-autoscaler.dev/{key}": value for key, value in lock.items()}
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"annotations": annotations}}))
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(10)
     press_power_button(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
@@ -52,8 +52,8 @@ def test_manual_power_on_while_slot_is_locked_is_adopted_without_command(cluster
 
 @pytest.mark.requirement("STATE-34", "FAULT-48")
 def test_button_presses_during_startup_job_cause_no_extra_command(cluster):
-    cluster.machine()
-    claim = cluster.claim()
+    cluster.add_machine()
+    claim = cluster.create_claim()
     cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.1)
     press_power_button(cluster)
     press_power_button(cluster)
@@ -64,47 +64,47 @@ def test_button_presses_during_startup_job_cause_no_extra_command(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-84", "FAULT-49")
 def test_power_loss_during_boot_fails_claim_and_frees_slot(cluster):
-    cluster.machine(boot_seconds=60)
-    claim = cluster.claim()
+    cluster.add_machine(boot_seconds=60)
+    claim = cluster.create_claim()
     cluster.until("on", lambda: cluster.power() == "booting")
     cluster.run(20)
-    cluster.call_in_loop(lambda: cluster.at("m").cut_power())
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     assert cluster.reason(claim) == "ReadinessGateTimeout"
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert job_commands(cluster) == ["on", "off"], "the power state is unknown, so a power-off is sent"
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-48", "CLAIM-52", "CLAIM-152", "CLAIM-185", "STATE-97", "FAULT-49")
 def test_manual_power_off_fails_ready_claim_after_grace_period_without_job(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     jobs = len(cluster.jobs())
     press_power_button(cluster)
     elapsed = cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     assert cluster.reason(claim) == "MachineGone"
     assert elapsed > cluster.settings.boot_window()
-    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=False))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=False))
     assert job_commands(cluster) == ["on"]
     assert len(cluster.jobs()) <= jobs
     before = cluster.node()
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
     assert cluster.node().uid != before.uid
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-49")
 def test_manual_power_off_during_drain_completes_shutdown(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("stays")
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("stays")
     cluster.create_pdb("never", {"app": "stays"})
     cluster.delete_claim(claim)
     cluster.until("draining", lambda: cluster.slot().status.phase == "draining")
     press_power_button(cluster)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=False))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=False))
     assert job_commands(cluster) in (["on"], ["on", "off"])
 
 
@@ -112,8 +112,8 @@ def test_manual_power_off_during_drain_completes_shutdown(cluster):
 @pytest.mark.requirement("CLAIM-47", "STATE-36", "FAULT-62")
 def test_manual_cordon_of_ready_node_only_changes_slot_status(cluster):
     """The cordon lasts ten minutes, which is longer than the readiness gate timeout."""
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     jobs = [job.uid for job in cluster.jobs()]
     cordon(cluster, unschedulable=True)
     cluster.run(600)
@@ -135,11 +135,11 @@ def cordon(cluster, *, unschedulable):
 @pytest.mark.requirement("CLAIM-87", "STATE-96", "FAULT-53")
 @pytest.mark.parametrize("minutes", [2, 4])
 def test_reboot_within_grace_period_keeps_claim_ready_and_starts_no_job(cluster, minutes):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.set_behaviour("m", boot_seconds=minutes * 60)
     jobs = [job.uid for job in cluster.jobs()]
-    cluster.call_in_loop(lambda: cluster.at("m").reboot())
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
     cluster.run(minutes * 60 + 120)
     assert cluster.phase(claim) == "ready"
     assert cluster.slot().status.phase == "ready"
@@ -154,10 +154,10 @@ def test_reboot_within_grace_period_keeps_claim_ready_and_starts_no_job(cluster,
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-53")
 def test_reboot_longer_than_grace_period_fails_claim_once_and_powers_off(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.set_behaviour("m", boot_seconds=15 * 60)
-    cluster.call_in_loop(lambda: cluster.at("m").reboot())
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
     cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     assert cluster.reason(claim) == "MachineGone"
     cluster.until("it is back", lambda: cluster.power() == "up")
@@ -172,20 +172,20 @@ def test_reboot_longer_than_grace_period_fails_claim_once_and_powers_off(cluster
 def test_machines_match_their_claims_after_power_outage_in_any_restart_order(cluster, seed):
     """Machines restart in random order, including an unclaimed one. The operator restarts in between."""
     rng = random.Random(seed)
-    wanted = [f"m{number}" for number in range(4)]
-    for name in [*wanted, "spare", "booting"]:
-        cluster.machine(name)
-    claims = {name: cluster.claim(name) for name in wanted}
+    claimed = [f"m{number}" for number in range(4)]
+    for name in [*claimed, "spare", "booting"]:
+        cluster.add_machine(name)
+    claims = {name: cluster.create_claim(name) for name in claimed}
     cluster.until("all ready", lambda: all(cluster.phase(claim) == "ready" for claim in claims.values()))
-    used = cluster.ready("spare")
+    used = cluster.claim_and_wait_until_ready("spare")
     cluster.delete_claim(used)
     cluster.until("the spare is off", lambda: cluster.power("spare") == "off")
-    late = cluster.claim("booting")
+    late = cluster.create_claim("booting")
     cluster.until("it boots", lambda: cluster.power("booting") == "booting")
-    for machine in [*wanted, "spare", "booting"]:
-        cluster.call_in_loop(lambda machine=machine: cluster.at(machine).cut_power())
-    cluster.kill()
-    restart_order = [*wanted, "spare", "booting"]
+    for machine in [*claimed, "spare", "booting"]:
+        cluster.call_in_loop(lambda machine=machine: cluster.simulated_machine(machine).cut_power())
+    cluster.kill_operator()
+    restart_order = [*claimed, "spare", "booting"]
     rng.shuffle(restart_order)
     operator_position = rng.randrange(len(restart_order))
     for number, machine in enumerate(restart_order):
@@ -194,9 +194,9 @@ def test_machines_match_their_claims_after_power_outage_in_any_restart_order(clu
         cluster.run(rng.randrange(60))
         if cluster.power(machine) == "off":
             press_power_button(cluster, machine)
-    cluster.until("all ready again", lambda: all(is_up_and_ready(cluster, name) for name in wanted))
+    cluster.until("all ready again", lambda: all(is_up_and_ready(cluster, name) for name in claimed))
     cluster.until("the spare is off", lambda: is_off_and_idle(cluster, "spare"))
-    for machine in wanted:
+    for machine in claimed:
         assert job_commands(cluster, machine) == ["on"]
         assert cluster.phase(claims[machine]) == "ready"
     cluster.until("the boot ended", lambda: cluster.phase(late) in {"ready", "failed", "gone"})
@@ -215,7 +215,7 @@ def is_up_and_ready(cluster, machine):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-8", "FAULT-67")
 def test_manual_claim_without_labels_adopts_running_machine(cluster):
-    cluster.machine(on=True, boot_seconds=10)
+    cluster.add_machine(on=True, boot_seconds=10)
     cluster.until("on", lambda: cluster.node() is not None and is_node_ready(cluster))
     claim = cluster.create_manual_claim("mine")
     assert claim.metadata.labels == {}
@@ -230,14 +230,14 @@ def test_manual_claim_without_labels_adopts_running_machine(cluster):
 
 @pytest.mark.requirement("CLAIM-69", "CLAIM-86", "FAULT-65")
 def test_newer_slot_with_same_node_name_is_invalid(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.run(2)
     duplicate = cluster.slot_body("twin", kubernetesNodeName="node-m")
     duplicate["spec"]["startupPodSpec"]["command"] = ["on", "m"]
     duplicate["spec"]["shutdownPodSpec"]["command"] = ["off", "m"]
     cluster.client.create_json(Node, duplicate, "lab")
-    second = cluster.claim("twin")
+    second = cluster.create_claim("twin")
     cluster.run(5)
     assert cluster.reason(second) == "InvalidSlot"
     cluster.run(1800)
@@ -251,8 +251,8 @@ def test_newer_slot_with_same_node_name_is_invalid(cluster):
 @pytest.mark.requirement("CLAIM-56", "STATE-58", "FAULT-59", "FIELD-184")
 def test_late_heartbeats_after_power_off_do_not_cause_second_shutdown(cluster):
     """Delayed heartbeats can make a node look alive after its machine has powered off."""
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
     cluster.until("off", lambda: cluster.power() == "off", step=0.2)
     for _ in range(12):
@@ -261,7 +261,7 @@ def test_late_heartbeats_after_power_off_do_not_cause_second_shutdown(cluster):
         assert is_node_ready(cluster)
         assert cluster.phase(claim) == "ready", "the deleted claim remains until the power-off is confirmed"
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert job_commands(cluster) == ["on", "off"]
 
 
@@ -278,27 +278,32 @@ def renew_lease(cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-60", "STATE-42", "FAULT-58")
-@pytest.mark.parametrize("wanted", ["claim deleted", "unclaimed"])
-def test_not_ready_node_that_renews_its_lease_counts_as_on(cluster, wanted):
-    cluster.machine()
-    claim = cluster.ready()
-    if wanted == "unclaimed":
+@pytest.mark.parametrize("claim_state", ["claim deleted", "unclaimed"])
+def test_not_ready_node_that_renews_its_lease_counts_as_on(cluster, claim_state):
+    """A machine that ignores power-off commands keeps its Node and gets a limited number of shutdown attempts."""
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    if claim_state == "unclaimed":
         cluster.delete_claim(claim)
-        cluster.until("free", lambda: is_off_and_idle(cluster))
+        cluster.until("off and idle", lambda: is_off_and_idle(cluster))
         press_power_button(cluster)
     cluster.set_behaviour("m", power_off="lie")
     cluster.until("ready", lambda: cluster.node() is not None and is_node_ready(cluster))
-    before = len(job_commands(cluster)) - (wanted == "unclaimed")
-    cluster.call_in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=False))
+    before = len(job_commands(cluster))
+    if claim_state == "unclaimed":
+        before -= 1  # Count the latest power-off too.
+    cluster.call_in_loop(lambda: cluster.simulated_machine("m").kubelet.agent.set_ready(ready=False))
     cluster.until("not ready", lambda: cluster.node() is not None and not is_node_ready(cluster))
-    if wanted == "claim deleted":
+    if claim_state == "claim deleted":
         cluster.delete_claim(claim)
     cluster.until("power-off sent", lambda: len(job_commands(cluster)) > before)
     cluster.until("KubeletAlive is reported", lambda: cluster.condition(cluster.slot(), "KubeletAlive"))
     cluster.run(600)
     assert cluster.node() is not None, "the node of a machine that is on is never deleted"
-    assert wanted != "claim deleted" or cluster.phase(claim) == "ready"
-    assert job_commands(cluster)[before:] == ["off"] * len(job_commands(cluster)[before:])
-    assert 1 <= len(job_commands(cluster)[before:]) <= cluster.settings.max_attempts + 1
+    if claim_state == "claim deleted":
+        assert cluster.phase(claim) == "ready"
+    new_commands = job_commands(cluster)[before:]
+    assert set(new_commands) == {"off"}
+    assert 1 <= len(new_commands) <= cluster.settings.max_attempts + 1
     cluster.set_behaviour("m", power_off="obey")
-    cluster.until("free", lambda: is_off_and_idle(cluster), within=2 * 3600)
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=2 * 3600)

@@ -39,9 +39,6 @@ MACHINES = {
 """A normal machine, one that shuts down slowly and one that never joins the cluster."""
 
 
-OPERATIONS = (("startup", "on"), ("shutdown", "off"))
-
-
 def pod_spec(command, name):
     volumes = [{"name": "bmc", "mountPath": "/etc/bmc", "secretName": "bmc"}]
     return {"image": "power", "command": [command, name], "volumes": volumes}
@@ -52,7 +49,7 @@ class ChaosCluster(FaultyCluster):
 
     def __init__(self):
         super().__init__(None, 0, armed=False)
-        self.by_others = set()
+        self.versions_by_others = set()
         self.targets = []
 
     def record_target_size(self):
@@ -65,7 +62,7 @@ class ChaosCluster(FaultyCluster):
         if change is not None and (write.namespace == NAMESPACE or change.name.startswith("node-")):
             self.record.add(change)
             if write.user != OPERATOR_USER:
-                self.by_others.add(change.version)
+                self.versions_by_others.add(change.version)
 
 
 @pytest.fixture
@@ -79,9 +76,8 @@ def cluster():
         }
         running.client.create_json(Secret, secret, NAMESPACE)
         for name, behaviour in MACHINES.items():
-            running.machine(
-                name, slot={f"{kind}PodSpec": pod_spec(command, name) for kind, command in OPERATIONS}, **behaviour
-            )
+            slot = {"startupPodSpec": pod_spec("on", name), "shutdownPodSpec": pod_spec("off", name)}
+            running.add_machine(name, slot=slot, **behaviour)
         yield running
 
 
@@ -98,7 +94,7 @@ def test_random_chaos_leaves_no_machine_stuck_or_wrongly_powered(cluster, seed):
         chaos.act()
         cluster.run(rng.choice((0, 0.1, 0.5, 2, 20)))
         cluster.record_target_size()
-    chaos.settle()
+    chaos.stop_denying()
     action_log = "\n".join(chaos.action_log)
     cluster.until(
         "every slot has settled", lambda: all(is_settled(cluster, name) for name in MACHINES), within=4 * 3600
@@ -118,7 +114,7 @@ def change_random_claim(cluster, rng):
         cluster.delete_claim(rng.choice(active))
     elif not active and rng.random() < 0.5 and not has_unrecorded_claim(cluster, name):
         with contextlib.suppress(SlotUnavailableError):
-            cluster.claim(name)
+            cluster.create_claim(name)
 
 
 def has_unrecorded_claim(cluster, name):
@@ -151,10 +147,10 @@ def is_settled(cluster, name):
 class CompletedWhenOff(monitors.CompletedWhenOff):
     """Ignore claim changes by other users, such as removing the finalizer."""
 
-    by_others = frozenset()
+    versions_by_others = frozenset()
 
     def observe(self, entry, state):
-        if isinstance(entry, ObjectChange) and entry.kind == "claim" and entry.version in self.by_others:
+        if isinstance(entry, ObjectChange) and entry.kind == "claim" and entry.version in self.versions_by_others:
             return iter(())
         return super().observe(entry, state)
 
@@ -162,14 +158,14 @@ class CompletedWhenOff(monitors.CompletedWhenOff):
 class ToleratesDenials:
     """Mixin that tolerates delays during an API denial and for two idle resyncs after it."""
 
-    refused = ()
+    denial_periods = ()
 
-    def is_excused(self, at, stage):
-        margin = timedelta(seconds=2 * stage.history.settings.idle_resync)
-        return any(begin <= at <= end + margin for begin, end, _ in self.refused)
+    def is_excused(self, at, state):
+        margin = timedelta(seconds=2 * state.history.settings.idle_resync)
+        return any(begin <= at <= end + margin for begin, end, _ in self.denial_periods)
 
 
-class NothingOutlivesItsOperation(ToleratesDenials, monitors.NoStaleLocksOrCordons):
+class NoStaleLocksOrCordons(ToleratesDenials, monitors.NoStaleLocksOrCordons):
     """Allow an expired lock to remain while the API server denies its operation."""
 
     def _overdue(self, name, slot, at, state):
@@ -183,9 +179,11 @@ class ReadyOrEndedInTime(ToleratesDenials, monitors.ReadyOrEndedInTime):
         return not self.is_excused(at, state) and super()._is_overdue(claim, at, state)
 
 
-ADAPTED_MONITORS = (CompletedWhenOff, NothingOutlivesItsOperation, ReadyOrEndedInTime)
+ADAPTED_MONITORS = (CompletedWhenOff, NoStaleLocksOrCordons, ReadyOrEndedInTime)
 STANDARD_MONITORS = tuple(
-    kind for kind in monitors.MONITORS if not any(issubclass(ours, kind) for ours in ADAPTED_MONITORS)
+    monitor
+    for monitor in monitors.MONITORS
+    if not any(issubclass(adapted_monitor, monitor) for adapted_monitor in ADAPTED_MONITORS)
 )
 
 
@@ -196,41 +194,44 @@ def violations(cluster, chaos):
     manual.
     """
     record = RunRecord(NAMESPACE)
-    known = {"by_others": frozenset(cluster.by_others), "refused": tuple(chaos.denials)}
-    adapted = [type(kind.__name__, (kind,), known) for kind in ADAPTED_MONITORS]
-    original_metadata, manually_unsuspended, latest = {}, set(), {}
+    run_details = {"versions_by_others": frozenset(cluster.versions_by_others), "denial_periods": tuple(chaos.denials)}
+    adapted = [type(monitor.__name__, (monitor,), run_details) for monitor in ADAPTED_MONITORS]
+    original_metadata = {}
+    manually_unsuspended = set()
+    job_uid_by_name = {}
     commands = [PowerCommand.of(entry) for entry in cluster.room.ledger.entries()]
     for entry in sort_chronologically([*cluster.record.entries(), *commands]):
         if isinstance(entry, PowerCommand):
-            uid = latest.get(entry.sender, "")
+            uid = job_uid_by_name.get(entry.sender, "")
             record.add(replace(entry, sender="hand" if uid in manually_unsuspended else f"{entry.sender}~{uid}"))
             continue
         if isinstance(entry, ObjectChange) and entry.kind == "job":
             if entry.created:
-                latest[entry.name] = entry.uid
+                job_uid_by_name[entry.name] = entry.uid
             entry = with_original_metadata(entry, original_metadata)  # noqa: PLW2901 - same entry with its original metadata
-            if monitors.base.unsuspended_job(entry) is not None and entry.version in cluster.by_others:
+            if monitors.base.unsuspended_job(entry) is not None and entry.version in cluster.versions_by_others:
                 manually_unsuspended.add(entry.uid)
         record.add(entry)
     for name in MACHINES:
-        for at, power in cluster.at(name).history:
+        for at, power in cluster.simulated_machine(name).history:
             record.add(PowerChange(at, name, power.value))
     history = RunHistory(
         entries=record.entries(),
         settings=cluster.settings,
-        requests=[write for life in cluster.injectors for write in life.writes],
+        requests=[write for injector in cluster.injectors for write in injector.writes],
         targets=cluster.targets,
         logs=[event.message for event in cluster.reported],
         canary=CANARY_PASSWORD,
         ended_at=cluster.time.now(),
     )
     found = monitors.check(history, (*STANDARD_MONITORS, *adapted))
+    # The operator cannot enforce the shutdown limit of a slot whose record of past shutdowns was destroyed.
     uncounted = tuple(f"S6: slot {slot} was asked to stop" for slot in chaos.lost_shutdown_records)
     tally = (
         f"{len(chaos.action_log)} manual changes, {chaos.denied_count} requests denied, {len(commands)} power commands"
     )
     structlog.get_logger().info("chaos run finished", tally=tally, found=found)
-    return [line for line in found if not (uncounted and line.startswith(uncounted))]
+    return [line for line in found if not line.startswith(uncounted)]
 
 
 def with_original_metadata(entry, original_metadata):

@@ -1,6 +1,7 @@
 """Mutation tests: disable one safeguard and check that the fault scenarios detect it.
 
-This shows that the scenarios and their invariant monitors are able to fail.
+This shows that the scenarios and their invariant monitors are able to fail. Codes such as "S3" and "H1" identify the
+invariants, which the monitors in test/support/harness/monitors/ check.
 """
 
 import itertools
@@ -45,12 +46,13 @@ def violated_invariants(name):
 
 
 def problems_with_mutation(monkeypatch, mutate, plan, name="boot"):
-    world = VirtualRunner()
-    baseline = record_baseline(world, find_scenario(name), times=1)
+    """Assert that the fault plan passes with the real code. Return the problems that it finds after `mutate`."""
+    runner = VirtualRunner()
+    baseline = record_baseline(runner, find_scenario(name), times=1)
     assert plan.point in baseline.common_points
-    assert run_plan(world, find_scenario(name), baseline, plan).problems == []
+    assert run_plan(runner, find_scenario(name), baseline, plan).problems == []
     mutate(monkeypatch)
-    return " ".join(run_plan(world, find_scenario(name), baseline, plan).problems)
+    return " ".join(run_plan(runner, find_scenario(name), baseline, plan).problems)
 
 
 @pytest.mark.slow
@@ -69,20 +71,20 @@ def test_detects_node_deleted_without_preconditions(monkeypatch):
 
 @pytest.mark.requirement("CLAIM-145")
 def test_detects_job_unsuspended_without_preconditions(monkeypatch):
-    def release(self, job, token):
+    def unsuspend(self, job, token):
         add_token = {"op": "add", "path": TOKEN_PATH, "value": token}
         self._client.patch(Job, job.name, job.namespace, JsonPatch([add_token, UNSUSPEND_OP]))
         return True
 
-    monkeypatch.setattr(JobClient, "unsuspend", release)
+    monkeypatch.setattr(JobClient, "unsuspend", unsuspend)
     assert "S4" in violated_invariants("boot")
 
 
 @pytest.mark.slow
 def test_detects_unlimited_boot_attempts(monkeypatch):
-    baseline = record_baseline(VirtualRunner(), find_scenario("failing_job_three_times"), times=1)
+    baseline = record_baseline(VirtualRunner(), find_scenario("startup_job_fails_three_times"), times=1)
     monkeypatch.setattr(active_claim, "next_attempt", lambda *_: 1)
-    mutated = VirtualRunner().run(find_scenario("failing_job_three_times"))
+    mutated = VirtualRunner().run(find_scenario("startup_job_fails_three_times"))
     assert "ledger" in " ".join(mutated.outcome.differences(baseline.outcome))
 
 
@@ -95,7 +97,7 @@ def test_detects_secret_in_status_message(monkeypatch):
         "fail",
         lambda self, claim, reason, text: fail(self, claim, reason, f"{text} {CANARY_PASSWORD}"),
     )
-    assert "S11" in violated_invariants("failing_job_three_times")
+    assert "S11" in violated_invariants("startup_job_fails_three_times")
 
 
 @pytest.mark.slow
@@ -123,7 +125,7 @@ def test_detects_nondeterministic_job_name(monkeypatch):
 def test_detects_schedule_that_never_ends_claims(monkeypatch):
     monkeypatch.setattr(SlotBackend, "remove", lambda *_: BackendResult())
     assert "H1" in violated_invariants("window_closes")
-    assert "H2" in violated_invariants("deleted_while_it_serves")
+    assert "H2" in violated_invariants("schedule_deleted_during_window")
 
 
 @pytest.mark.slow
@@ -132,5 +134,5 @@ def test_detects_schedule_that_forgets_it_ended_claim(monkeypatch):
         patch.setattr(ScheduleSnapshot, "has_unrecorded_shutdown", False)
 
     assert problems_with_mutation(
-        monkeypatch, mutate, FaultPlan(Fault.KILL_AFTER, CLAIM_ENDED), "closes_before_the_boot"
+        monkeypatch, mutate, FaultPlan(Fault.KILL_AFTER, CLAIM_ENDED), "window_closes_before_boot"
     )

@@ -22,7 +22,7 @@ LIFETIME_SECONDS = 600
 
 def expiring_claim(cluster, seconds=LIFETIME_SECONDS):
     """Create a claim as `homelab-autoscaler claim m --for ...` does."""
-    return cluster.claim("m", Call.MANUAL, expires_at=cluster.time.now() + timedelta(seconds=seconds))
+    return cluster.create_claim("m", Call.MANUAL, expires_at=cluster.time.now() + timedelta(seconds=seconds))
 
 
 def set_expiry(cluster, claim, seconds):
@@ -36,29 +36,33 @@ def assert_completes(cluster, commands, reason="Expired"):
     cluster.until("finished", lambda: cluster.slot().status.last_claim is not None and is_off_and_idle(cluster))
     assert cluster.commands() == commands
     last = cluster.slot().status.last_claim
-    assert (last.phase, last.reason, last.streak_at) == ("completed", reason, None)
-    assert not cluster.reasons("ClaimFailed")
+    assert last.phase == "completed"
+    assert last.reason == reason
+    assert last.streak_at is None
+    assert "ClaimFailed" not in cluster.reasons()
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-90")
 def test_expired_claim_drains_and_powers_off_machine(cluster):
-    cluster.machine()
+    cluster.add_machine()
     claim = expiring_claim(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    cluster.pod("app")
+    cluster.create_pod("app")
     cluster.create_pdb("keep", {"app": "app"})
     cluster.run((claim.spec.expires_at - cluster.time.now()).total_seconds() - 2)
-    assert (cluster.refetch(claim).deleting, cluster.node().spec.unschedulable) == (False, False)
+    assert not cluster.refetch(claim).deleting
+    assert cluster.node().spec.unschedulable is False
     cluster.run(4)
-    assert (cluster.refetch(claim).deleting, cluster.node().spec.unschedulable) == (True, True)
+    assert cluster.refetch(claim).deleting
+    assert cluster.node().spec.unschedulable is True
     assert cluster.commands() == ["on"]  # The machine stays on until the pool's drain timeout.
     assert_completes(cluster, ["on", "off"])
 
 
 @pytest.mark.requirement("CLAIM-90")
 def test_expiry_during_boot_powers_off_without_failure(cluster):
-    cluster.machine()
+    cluster.add_machine()
     claim = expiring_claim(cluster, 30)
     cluster.until("booting", lambda: cluster.phase(claim) == "booting")
     assert_completes(cluster, ["on", "off"])
@@ -66,9 +70,9 @@ def test_expiry_during_boot_powers_off_without_failure(cluster):
 
 @pytest.mark.requirement("CLAIM-90")
 def test_expiry_before_boot_sends_no_power_command(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
-    cluster.kill()
+    cluster.kill_operator()
     claim = expiring_claim(cluster)
     cluster.run(LIFETIME_SECONDS + 5)
     cluster.start()
@@ -79,13 +83,13 @@ def test_expiry_before_boot_sends_no_power_command(cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-91")
-@pytest.mark.parametrize("away", [LIFETIME_SECONDS, 3 * LIFETIME_SECONDS])
-def test_claim_that_expired_during_operator_downtime_ends_on_restart(cluster, away):
-    cluster.machine()
+@pytest.mark.parametrize("downtime", [LIFETIME_SECONDS, 3 * LIFETIME_SECONDS])
+def test_claim_that_expired_during_operator_downtime_ends_on_restart(cluster, downtime):
+    cluster.add_machine()
     claim = expiring_claim(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    cluster.kill()
-    cluster.run(away)
+    cluster.kill_operator()
+    cluster.run(downtime)
     cluster.start()
     cluster.until("deleting", lambda: cluster.refetch(claim).deleting, within=5)
     assert_completes(cluster, ["on", "off"])
@@ -93,10 +97,10 @@ def test_claim_that_expired_during_operator_downtime_ends_on_restart(cluster, aw
 
 @pytest.mark.slow
 def test_deleted_claim_keeps_its_reason_when_it_expires_during_drain(cluster):
-    cluster.machine()
+    cluster.add_machine()
     claim = expiring_claim(cluster, 200)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    cluster.pod("app")
+    cluster.create_pod("app")
     cluster.create_pdb("keep", {"app": "app"})
     cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
     cluster.until("expired", lambda: cluster.time.now() > claim.spec.expires_at + timedelta(seconds=10))
@@ -106,14 +110,15 @@ def test_deleted_claim_keeps_its_reason_when_it_expires_during_drain(cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-92")
-@pytest.mark.parametrize("longer", [2 * LIFETIME_SECONDS, None])
-def test_changed_expiry_replaces_original_expiry(cluster, longer):
-    cluster.machine()
+@pytest.mark.parametrize("new_lifetime", [2 * LIFETIME_SECONDS, None])
+def test_changed_expiry_replaces_original_expiry(cluster, new_lifetime):
+    cluster.add_machine()
     claim = expiring_claim(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    set_expiry(cluster, claim, longer)
+    set_expiry(cluster, claim, new_lifetime)
     cluster.run(LIFETIME_SECONDS + 60)
-    assert (cluster.phase(claim), cluster.refetch(claim).deleting) == ("ready", False)
+    assert cluster.phase(claim) == "ready"
+    assert not cluster.refetch(claim).deleting
     set_expiry(cluster, claim, 30)
     cluster.run(28)
     assert not cluster.refetch(claim).deleting
@@ -130,15 +135,15 @@ def deletes_claim(method, target, body):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-92")
 def test_expiry_extended_just_before_deletion_keeps_claim(cluster):
-    cluster.machine()
+    cluster.add_machine()
     claim = expiring_claim(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    injection = RequestHook(
-        cluster, deletes_claim, before=True, action=lambda: set_expiry(cluster, claim, LIFETIME_SECONDS)
-    )
-    cluster.until("fault injected", lambda: injection.triggered)
+    hook = RequestHook(cluster, deletes_claim, before=True, action=lambda: set_expiry(cluster, claim, LIFETIME_SECONDS))
+    cluster.until("fault injected", lambda: hook.triggered)
     cluster.run(60)
-    assert (cluster.phase(claim), cluster.refetch(claim).deleting, cluster.commands()) == ("ready", False, ["on"])
+    assert cluster.phase(claim) == "ready"
+    assert not cluster.refetch(claim).deleting
+    assert cluster.commands() == ["on"]
     assert_completes(cluster, ["on", "off"])
 
 
@@ -149,12 +154,12 @@ def creates_job(method, target, body):
 
 @pytest.mark.requirement("CLAIM-90")
 def test_expiry_before_job_is_unsuspended_sends_no_power_command(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
     claims = []
-    injection = RequestHook(cluster, creates_job, action=lambda: set_expiry(cluster, claims[0], -1))
+    hook = RequestHook(cluster, creates_job, action=lambda: set_expiry(cluster, claims[0], -1))
     claims.append(expiring_claim(cluster))
-    cluster.until("fault injected", lambda: injection.triggered)
+    cluster.until("fault injected", lambda: hook.triggered)
     cluster.until("finished", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == []
     assert cluster.slot().status.last_claim.reason == "Expired"
@@ -162,9 +167,9 @@ def test_expiry_before_job_is_unsuspended_sends_no_power_command(cluster):
 
 @pytest.mark.requirement("CLAIM-93")
 def test_schedule_claims_machine_after_manual_claim_expires(cluster):
-    cluster.machine()
+    cluster.add_machine()
     claim = expiring_claim(cluster)  # The claim expires at 09:10. The schedule window is 09:05 to 09:20.
-    cluster.schedule()
+    cluster.apply_schedule()
     cluster.until("finished", lambda: cluster.refetch(claim) is None)
     cluster.until("claimed", lambda: any(other.wants_machine for other in cluster.claims()), within=300)
     assert cluster.claims()[0].spec.call == "Schedule"
@@ -175,7 +180,7 @@ class CrashAtWrite:
 
     def __init__(self, cluster, at, *, after):
         self.writes = 0
-        self.struck = False
+        self.crashed = False
         self._at = at
         transport = cluster.operator.client.transport
         if after:
@@ -184,11 +189,11 @@ class CrashAtWrite:
             transport.before = self._on_request
 
     def _on_request(self, method, _target, _body):
-        if method == "GET" or self.struck:
+        if method == "GET" or self.crashed:
             return
         self.writes += 1
         if self.writes == self._at:
-            self.struck = True
+            self.crashed = True
             raise OperatorKilled
 
 
@@ -196,18 +201,18 @@ def run_expiry_with_crash(at, *, after):
     """Let a claim expire and crash the operator at write `at` (0 for never). Return the write count."""
     with VirtualCluster() as cluster:
         cluster.start()
-        cluster.machine()
+        cluster.add_machine()
         claim = expiring_claim(cluster, 120)
         cluster.until("ready", lambda: cluster.phase(claim) == "ready")
         cluster.until("about to expire", lambda: cluster.time.now() > claim.spec.expires_at - timedelta(seconds=5))
         crash = CrashAtWrite(cluster, at, after=after)
-        cluster.until("claim gone or operator crashed", lambda: crash.struck or cluster.phase(claim) == "gone")
+        cluster.until("claim gone or operator crashed", lambda: crash.crashed or cluster.phase(claim) == "gone")
         writes = crash.writes
-        if crash.struck:
+        if crash.crashed:
             cluster.restart()
         assert_completes(cluster, ["on", "off"])
         assert cluster.phase(claim) == "gone"
-        assert crash.struck is bool(at)
+        assert crash.crashed is bool(at)
         return writes
 
 

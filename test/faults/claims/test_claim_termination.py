@@ -1,4 +1,8 @@
-"""How claims end: the recorded reason, finalizer removal and garbage collection."""
+"""How claims end: the recorded reason, finalizer removal and garbage collection.
+
+A claim is *committed* while it has the finalizer that keeps it until its machine is off. A user *abandons* a claim or a
+slot with an annotation, which tells the operator to stop waiting for the power-off.
+"""
 
 from datetime import timedelta
 
@@ -18,6 +22,18 @@ def annotate(cluster, obj, **annotations):
     cluster.client.patch(type(obj), obj.name, "lab", MergePatch({"metadata": {"annotations": prefixed}}))
 
 
+def record_statuses(cluster, claim):
+    """Return a list that collects every status that is written to the claim from now on."""
+    statuses = []
+
+    def record(write):
+        if write.name == claim.name and write.subresource == "status":
+            statuses.append(write.after["status"])
+
+    cluster.plane.server.writes.subscribe(record)
+    return statuses
+
+
 def last_claim(cluster):
     return cluster.slot().status.last_claim
 
@@ -29,7 +45,7 @@ def is_recorded_on_slot(cluster, claim):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-94")
 @pytest.mark.parametrize(
-    ("said", "kept"),
+    ("annotated_reason", "recorded_reason"),
     [
         ("NodeDeleted", "NodeDeleted"),
         ("CancelledByDecreaseTargetSize", "CancelledByDecreaseTargetSize"),
@@ -39,54 +55,50 @@ def is_recorded_on_slot(cluster, claim):
         ("nonsense", "DeletedByHand"),
     ],
 )
-def test_deleted_claim_uses_valid_end_reason_annotation_or_default(cluster, said, kept):
-    cluster.machine(boot_seconds=10)
-    claim = cluster.ready()
-    if said:
-        annotate(cluster, claim, **{"end-reason": said})
+def test_deleted_claim_uses_valid_end_reason_annotation_or_default(cluster, annotated_reason, recorded_reason):
+    cluster.add_machine(boot_seconds=10)
+    claim = cluster.claim_and_wait_until_ready()
+    if annotated_reason:
+        annotate(cluster, claim, **{"end-reason": annotated_reason})
     cluster.client.delete(NodeClaim, claim.name, "lab")
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    assert (last_claim(cluster).phase, last_claim(cluster).reason, last_claim(cluster).reached_ready) == (
-        "completed",
-        kept,
-        True,
-    )
+    assert last_claim(cluster).phase == "completed"
+    assert last_claim(cluster).reason == recorded_reason
+    assert last_claim(cluster).reached_ready
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-15")
 def test_claim_deleted_during_boot_completes_after_power_off(cluster):
-    cluster.machine()
-    claim = cluster.claim()
+    cluster.add_machine()
+    claim = cluster.create_claim()
     cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
     cluster.client.delete(NodeClaim, claim.name, "lab")
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert cluster.power() == "off", "the claim must remain until the machine is off"
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert job_commands(cluster) == ["on", "off"]
-    assert (last_claim(cluster).phase, last_claim(cluster).reason, last_claim(cluster).reached_ready) == (
-        "completed",
-        "DeletedByHand",
-        False,
-    )
+    assert last_claim(cluster).phase == "completed"
+    assert last_claim(cluster).reason == "DeletedByHand"
+    assert not last_claim(cluster).reached_ready
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-61", "CLAIM-148")
 def test_cancelled_boot_deletes_startup_job_before_creating_shutdown_job(cluster):
-    cluster.machine()
-    cluster.script("on", "m", hangs=True)
-    claim = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", hangs=True)
+    claim = cluster.create_claim()
     cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
     since = cluster.plane.server.store.revision
     cluster.delete_claim(claim)
     cluster.until("power-off sent", lambda: "off" in cluster.commands(), within=30)
     order = [
-        (write.verb, write.name.rpartition("-startup")[0] != "")
+        (write.verb, "startup" if "-startup" in write.name else "shutdown")
         for write in cluster.writes(since)
         if write.resource == "jobs" and write.verb in {"create", "delete"} and ":manager" in write.user
     ]
-    assert order == [("delete", True), ("create", False)]
+    assert order == [("delete", "startup"), ("create", "shutdown")]
     assert not [pod for pod in cluster.pods() if "startup" in pod.name], "the startup pod must be deleted"
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert cluster.power() == "off"
@@ -94,9 +106,9 @@ def test_cancelled_boot_deletes_startup_job_before_creating_shutdown_job(cluster
 
 def claim_with_exhausted_shutdowns(cluster):
     """Return a deleted claim that has used all its shutdown attempts."""
-    cluster.machine(boot_seconds=10)
-    claim = cluster.ready()
-    cluster.script("off", "m", sends=0, code=1)
+    cluster.add_machine(boot_seconds=10)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
     cluster.delete_claim(claim)
     cluster.until("NeedsHuman", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman"), step=10)
     return claim
@@ -113,7 +125,7 @@ def test_abandon_annotation_on_slot_applies_only_once(cluster):
     cluster.until("consumed", lambda: names.ANNOTATION_ABANDON not in cluster.slot().metadata.annotations, within=60)
     cluster.scripts.scripts.clear()
     cluster.until("unclaimed machine is off", lambda: is_off_and_idle(cluster))
-    next_claim = cluster.ready()
+    next_claim = cluster.claim_and_wait_until_ready()
     cluster.set_behaviour("m", power_off="lie")
     cluster.delete_claim(next_claim)
     cluster.run(120)
@@ -123,8 +135,8 @@ def test_abandon_annotation_on_slot_applies_only_once(cluster):
 
 @pytest.mark.requirement("CLAIM-214")
 def test_unneeded_abandon_annotation_is_removed_if_uid_matches(cluster):
-    cluster.machine()
-    cluster.ready()
+    cluster.add_machine()
+    cluster.claim_and_wait_until_ready()
     annotate(cluster, cluster.slot(), abandon=cluster.slot().uid)
     cluster.run(1)
     assert names.ANNOTATION_ABANDON not in cluster.slot().metadata.annotations
@@ -136,15 +148,16 @@ def test_unneeded_abandon_annotation_is_removed_if_uid_matches(cluster):
 @pytest.mark.requirement("CLAIM-96")
 def test_claim_keeps_finalizer_while_its_job_runs(cluster):
     """This holds even for an abandoned claim, because the running Job may still change the power state."""
-    cluster.machine(boot_seconds=10)
-    claim = cluster.ready()
-    cluster.script("off", "m", hangs=True, sends=0)
+    cluster.add_machine(boot_seconds=10)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", hangs=True, commands_sent=0)
     cluster.delete_claim(claim)
-    cluster.until("it runs", lambda: any(job.status.start_time and not job.finished for job in cluster.jobs()))
+    cluster.until("running", lambda: any(job.status.start_time and not job.finished for job in cluster.jobs()))
     annotate(cluster, claim, abandon=claim.uid)
     cluster.run(120)
     found = cluster.refetch(claim)
-    assert (found.phase, found.status.reason) == ("completed", "Abandoned")
+    assert found.phase == "completed"
+    assert found.status.reason == "Abandoned"
     assert found.committed
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=600)
     assert all(job.finished for job in cluster.jobs())
@@ -152,9 +165,9 @@ def test_claim_keeps_finalizer_while_its_job_runs(cluster):
 
 def claim_with_unconfirmed_shutdown(cluster):
     """Return a claim whose machine was powered on, never joined, and failed every shutdown."""
-    cluster.machine(join_refused=True)
-    claim = cluster.claim()
-    cluster.script("off", "m", sends=0, code=1)
+    cluster.add_machine(join_refused=True)
+    claim = cluster.create_claim()
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", step=5)
     cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, step=10)
     return claim
@@ -165,7 +178,8 @@ def claim_with_unconfirmed_shutdown(cluster):
 def test_slot_reports_power_unknown_after_three_unconfirmed_shutdowns(cluster):
     claim = claim_with_unconfirmed_shutdown(cluster)
     found = cluster.refetch(claim)
-    assert (found.status.reason, found.status.shutdown_attempts) == ("ReadinessGateTimeout", 3)
+    assert found.status.reason == "ReadinessGateTimeout"
+    assert found.status.shutdown_attempts == 3
     assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN).reason == "ShutdownUnproven"
     assert cluster.power() == "up"
     cluster.run(600)
@@ -174,41 +188,37 @@ def test_slot_reports_power_unknown_after_three_unconfirmed_shutdowns(cluster):
 
 @pytest.mark.requirement("CLAIM-104")
 def test_deleted_claim_with_unconfirmed_shutdown_keeps_reason_and_reports_power_unknown(cluster):
-    cluster.machine(join_refused=True)
-    claim = cluster.claim()
-    cluster.script("off", "m", sends=0, code=1)
+    cluster.add_machine(join_refused=True)
+    claim = cluster.create_claim()
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
     cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
-    statuses = []
-    cluster.plane.server.writes.subscribe(
-        lambda write: (
-            write.name == claim.name and write.subresource == "status" and statuses.append(write.after["status"])
-        )
-    )
+    statuses = record_statuses(cluster, claim)
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=10)
     assert last_claim(cluster).reason == "NodeDeleted"
     final_conditions = {entry["type"]: (entry["status"], entry["reason"]) for entry in statuses[-1]["conditions"]}
     assert final_conditions["PowerUnknown"] == ("True", "ShutdownUnproven")
     assert cluster.reasons("m").count("PowerUnknown") == 1
-    assert final_conditions["MachineObservedOff"][0] == "Unknown"
+    observed_off_status, _ = final_conditions["MachineObservedOff"]
+    assert observed_off_status == "Unknown"
     assert cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN)
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-105")
-@pytest.mark.parametrize("how", ["seen on", "a shutdown that works", "given up"])
-def test_power_unknown_clears_when_machine_is_seen_on_shut_down_or_abandoned(cluster, how):
+@pytest.mark.parametrize("resolution", ["seen on", "a shutdown that works", "abandoned"])
+def test_power_unknown_clears_when_machine_is_seen_on_shut_down_or_abandoned(cluster, resolution):
     claim_with_unconfirmed_shutdown(cluster)
-    match how:
+    match resolution:
         case "seen on":
             cluster.set_behaviour("m", join_refused=False)
             expected_reason = "ObservedOn"
         case "a shutdown that works":
             cluster.scripts.scripts.clear()
-            next_claim = cluster.claim()
+            next_claim = cluster.create_claim()
             cluster.until("it fails, too", lambda: cluster.phase(next_claim) == "failed", step=5)
             expected_reason = "ShutdownSucceeded"
-        case "given up":
+        case "abandoned":
             annotate(cluster, cluster.slot(), abandon=cluster.slot().uid)
             expected_reason = "Abandoned"
     cluster.until("known", lambda: not cluster.condition(cluster.slot(), SlotCondition.POWER_UNKNOWN), within=900)
@@ -220,8 +230,8 @@ def test_power_unknown_clears_when_machine_is_seen_on_shut_down_or_abandoned(clu
 
 @pytest.mark.requirement("CLAIM-26", "CLAIM-98")
 def test_superseded_claim_passes_pending_shutdown_to_newer_claim(cluster):
-    cluster.machine(join_refused=True)
-    old = cluster.claim()
+    cluster.add_machine(join_refused=True)
+    old = cluster.create_claim()
     cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
     cluster.run(2)
     new = cluster.create_manual_claim("newer")
@@ -238,25 +248,18 @@ def test_superseded_claim_passes_pending_shutdown_to_newer_claim(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-88")
 def test_deleting_slot_ends_its_claim(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    reasons = []
-    cluster.plane.server.writes.subscribe(
-        lambda write: (
-            write.name == claim.name
-            and write.subresource == "status"
-            and reasons.append(write.after["status"].get("reason"))
-        )
-    )
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    statuses = record_statuses(cluster, claim)
     cluster.client.delete(Node, "m", "lab")
     cluster.until("the slot is gone", lambda: cluster.slot() is None)
-    assert reasons[-1] == "SlotDeleted"
+    assert statuses[-1].get("reason") == "SlotDeleted"
     assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.requirement("CLAIM-164")
 def test_deleted_slot_with_unclaimed_machine_is_removed_after_power_off(cluster):
-    cluster.machine(on=True, boot_seconds=10)
+    cluster.add_machine(on=True, boot_seconds=10)
     cluster.until("on", lambda: cluster.slot().status.power_state == "on")
     cluster.client.delete(Node, "m", "lab")
     cluster.until("power-off sent", lambda: cluster.commands() == ["off"], within=30)
@@ -268,22 +271,22 @@ def test_deleted_slot_with_unclaimed_machine_is_removed_after_power_off(cluster)
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-164", "CLAIM-165")
-@pytest.mark.parametrize("held", [False, True])
-def test_slot_finalizer_is_added_at_first_boot_and_blocks_deletion_unless_reclaimed(cluster, held):
-    cluster.machine()
+@pytest.mark.parametrize("reclaimed", [False, True])
+def test_slot_finalizer_is_added_at_first_boot_and_blocks_deletion_unless_reclaimed(cluster, reclaimed):
+    cluster.add_machine()
     cluster.run(1)
     assert names.FINALIZER_SLOT not in cluster.slot().metadata.finalizers, "an unused slot needs no finalizer"
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
     assert names.FINALIZER_SLOT in cluster.slot().metadata.finalizers
-    if held:
+    if reclaimed:
         body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "source": "Manual"}}
         cluster.client.create_json(NodeReclaim, body, "lab")
         cluster.run(60)
     cluster.client.delete(Node, "m", "lab")
     cluster.run(1)
-    assert (cluster.slot() is None) is held
+    assert (cluster.slot() is None) is reclaimed
     cluster.until("the slot is gone", lambda: cluster.slot() is None)
-    if held:
+    if reclaimed:
         cluster.run(900)
         assert job_commands(cluster) == ["on"], "a reclaimed machine gets no shutdown Job"
         assert cluster.power() == "up"
@@ -296,16 +299,16 @@ def test_slot_finalizer_is_added_at_first_boot_and_blocks_deletion_unless_reclai
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-166")
 def test_deleted_group_remains_until_its_machines_are_off(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     assert names.FINALIZER_GROUP in cluster.get(Group, "pool").metadata.finalizers
     cluster.client.delete(Group, "pool", "lab")
     cluster.run(600)
     assert cluster.get(Group, "pool").deleting
     assert cluster.phase(claim) == "ready", "the machine keeps running"
-    assert not cluster.increase()
+    assert not cluster.increase_size()
     cluster.delete_claim(claim)
-    cluster.until("off by the group's rules", lambda: cluster.phase(claim) == "gone")
+    cluster.until("the claim is gone", lambda: cluster.phase(claim) == "gone")
     cluster.until("gone", lambda: cluster.get(Group, "pool") is None, within=60)
     assert job_commands(cluster) == ["on", "off"]
 
@@ -313,14 +316,15 @@ def test_deleted_group_remains_until_its_machines_are_off(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-101")
 def test_reclaimed_claim_loses_finalizer_when_machine_is_returned(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "source": "Manual"}}
     cluster.client.create_json(NodeReclaim, body, "lab")
     cluster.until("ended", lambda: cluster.phase(claim) == "failed")
     cluster.run(600)
-    assert (cluster.reason(claim), cluster.refetch(claim).committed) == ("EmergencyReclaim", True)
-    cluster.call_in_loop(cluster.at("m").cut_power)
+    assert cluster.reason(claim) == "EmergencyReclaim"
+    assert cluster.refetch(claim).committed
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     cluster.client.delete(CoreNode, "node-m")
     cluster.client.delete(NodeReclaim, "m", "lab")
     cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
@@ -332,8 +336,8 @@ def test_reclaimed_claim_loses_finalizer_when_machine_is_returned(cluster):
 @pytest.mark.requirement("CLAIM-102")
 def test_returned_machine_stays_on_for_return_grace_period(cluster):
     """The owner may still be using the machine, although the old claim still has its finalizer."""
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "source": "Manual"}}
     cluster.client.create_json(NodeReclaim, body, "lab")
     cluster.until("ended", lambda: cluster.phase(claim) == "failed")
@@ -351,10 +355,10 @@ def test_returned_machine_stays_on_for_return_grace_period(cluster):
 @pytest.mark.requirement("CLAIM-163")
 @pytest.mark.parametrize("ttl", [None, 300, 120])
 def test_finished_claim_is_deleted_after_ttl(cluster, ttl):
-    cluster.machine(join_refused=True)
-    claim = cluster.claim(ttl_seconds_after_finished=ttl)
+    cluster.add_machine(join_refused=True)
+    claim = cluster.create_claim(ttl_seconds_after_finished=ttl)
     cluster.until("ended", lambda: cluster.phase(claim) == "failed", step=5)
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     ended = cluster.refetch(claim).status.finished_at
     until = ended + timedelta(seconds=ttl or 3600)
     if cluster.clock.now() < until:
@@ -370,9 +374,9 @@ def test_finished_claim_is_kept_for_at_least_two_minutes(cluster):
     """A client that saw the claim as active may still act on that. The minimum applies to any TTL."""
     cluster.settings = cluster.settings.model_copy(update={"claim_ttl": 1.0})
     cluster.restart()
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
-    first = cluster.claim()
+    first = cluster.create_claim()
     cluster.run(2)
     cluster.create_manual_claim("newer")
     cluster.until("ended", lambda: cluster.phase(first) == "failed", step=0.5)
@@ -387,8 +391,8 @@ def test_finished_claim_is_kept_for_at_least_two_minutes(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-36")
 def test_claim_that_ends_while_another_is_active_is_not_recorded_on_slot(cluster):
-    cluster.machine()
-    old = cluster.ready(ttl_seconds_after_finished=120)
+    cluster.add_machine()
+    old = cluster.claim_and_wait_until_ready(ttl_seconds_after_finished=120)
     cluster.run(2)
     new = cluster.create_manual_claim("newer")
     cluster.until("superseded", lambda: cluster.phase(old) == "failed")
@@ -401,9 +405,9 @@ def test_claim_that_ends_while_another_is_active_is_not_recorded_on_slot(cluster
 @pytest.mark.requirement("CLAIM-129", "CLAIM-130")
 def test_unrecorded_failures_are_counted_before_next_attempt_number(cluster):
     """Three boots failed while the operator was down. The next claim is reconciled first and counts them."""
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
-    cluster.kill()
+    cluster.kill_operator()
     for number in range(1, 4):
         ended = cluster.clock.now() + timedelta(seconds=number - 60)
         body = cluster.create_manual_claim(f"ended-{number}")

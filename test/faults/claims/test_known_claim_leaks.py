@@ -16,9 +16,9 @@ from kube_sandbox.apimachinery import resources
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-139", "FIELD-40")
 def test_stuck_claim_deletion_reports_reason_and_backs_off(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.script("off", "m", image_missing=True)
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", image_missing=True)
     cluster.delete_claim(claim)
     cluster.run(2400)
     found = cluster.refetch(claim)
@@ -37,10 +37,10 @@ def test_stuck_claim_deletion_reports_reason_and_backs_off(cluster):
 
 @pytest.mark.requirement("CLAIM-14", "STATE-67")
 def test_claim_deleted_before_startup_creates_no_job(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
-    cluster.kill()
-    claim = cluster.claim()
+    cluster.kill_operator()
+    claim = cluster.create_claim()
     cluster.delete_claim(claim, "CancelledByDecreaseTargetSize")
     assert cluster.phase(claim) == "gone"
     cluster.start()
@@ -51,9 +51,9 @@ def test_claim_deleted_before_startup_creates_no_job(cluster):
 
 @pytest.mark.requirement("CLAIM-61", "FIELD-41")
 def test_claim_can_be_deleted_when_startup_pod_never_ran(cluster):
-    cluster.machine()
-    cluster.script("on", "m", image_missing=True)
-    claim = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", image_missing=True)
+    claim = cluster.create_claim()
     cluster.until("booting", lambda: cluster.phase(claim) == "booting")
     cluster.run(30)
     cluster.delete_claim(claim)
@@ -66,10 +66,10 @@ def test_claim_can_be_deleted_when_startup_pod_never_ran(cluster):
 @pytest.mark.requirement("CLAIM-181", "STATE-102", "FAULT-63", "FIELD-43")
 @pytest.mark.parametrize("stopped", [False, True], ids=["operator running", "operator down"])
 def test_machine_is_powered_off_one_boot_timeout_after_its_node_is_deleted(cluster, stopped):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     if stopped:
-        cluster.kill()
+        cluster.kill_operator()
     cluster.client.delete(CoreNode, "node-m")
     if stopped:
         cluster.run(120)
@@ -79,7 +79,7 @@ def test_machine_is_powered_off_one_boot_timeout_after_its_node_is_deleted(clust
     assert cluster.commands() == ["on"], "no power command before the grace is over"
     cluster.run(cluster.settings.boot_budget)
     assert cluster.reason(claim) == "MachineGone"
-    assert cluster.target() == 0
+    assert cluster.target_size() == 0
     cluster.until("off", lambda: cluster.power() == "off", within=600)
     assert cluster.commands() == ["on", "off"]
 
@@ -87,8 +87,8 @@ def test_machine_is_powered_off_one_boot_timeout_after_its_node_is_deleted(clust
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-109", "FIELD-42")
 def test_machine_is_powered_off_when_claim_finalizer_is_removed_manually(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
     cluster.delete_claim(claim)
     assert cluster.phase(claim) == "gone"
@@ -99,12 +99,12 @@ def test_machine_is_powered_off_when_claim_finalizer_is_removed_manually(cluster
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-50", "STATE-39", "FIELD-44")
 def test_claim_deletion_completes_when_machine_is_off_and_node_is_gone(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     cluster.until("it seems off", lambda: cluster.node().condition("Ready").status == "Unknown")
     cluster.run(60)
-    cluster.kill()
+    cluster.kill_operator()
     cluster.delete_claim(claim)
     cluster.client.delete(CoreNode, "node-m")
     cluster.start()
@@ -115,8 +115,8 @@ def test_claim_deletion_completes_when_machine_is_off_and_node_is_gone(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-97", "STATE-65", "STATE-93", "STATE-137", "FAULT-46", "FIELD-45")
 def test_claim_is_kept_when_shutdown_script_succeeds_without_effect(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.set_behaviour("m", power_off="lie")
     cluster.delete_claim(claim)
     cluster.run(200)
@@ -132,11 +132,11 @@ def test_claim_is_kept_when_shutdown_script_succeeds_without_effect(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-213", "FIELD-126")
 def test_abandon_annotation_set_during_downtime_frees_claim_after_restart(cluster):
-    cluster.machine(boot_seconds=20)
-    claim = cluster.ready(call=Call.MANUAL)
+    cluster.add_machine(boot_seconds=20)
+    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     cluster.set_behaviour("m", power_off="refuse")
     cluster.delete_claim(claim)
-    cluster.kill()
+    cluster.kill_operator()
     cluster.run(300)
     assert cluster.refetch(claim).deleting
     patch = {"metadata": {"annotations": {names.ANNOTATION_ABANDON: claim.uid}}}
@@ -150,8 +150,8 @@ def test_abandon_annotation_set_during_downtime_frees_claim_after_restart(cluste
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-164", "STATE-148", "FAULT-108", "FIELD-48")
 def test_deleted_slot_remains_until_machine_is_off(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.client.delete(Node, "m", "lab")
     cluster.run(1)
     assert cluster.slot() is not None
@@ -164,10 +164,10 @@ def test_deleted_slot_remains_until_machine_is_off(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-113", "FIELD-127")
 def test_deleting_nodeclaim_crd_powers_off_claimed_machines(cluster):
-    cluster.machine("a")
-    cluster.machine("b")
-    cluster.ready("a")
-    cluster.ready("b")
+    cluster.add_machine("a")
+    cluster.add_machine("b")
+    cluster.claim_and_wait_until_ready("a")
+    cluster.claim_and_wait_until_ready("b")
     target = resources.path(resources.CRDS, name="nodeclaims.infra.homecluster.dev")
     run_sync(cluster.plane.server.local().delete(target))
     cluster.until("off", lambda: cluster.power("a") == cluster.power("b") == "off")

@@ -26,7 +26,7 @@ def spec_of(cluster, claim):
 
 @pytest.mark.requirement("CLAIM-118")
 def test_manual_claim_gets_no_default_request_time_or_deadline(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
     add_foreign_lock(cluster, "scale-up", 86400)
     claim = cluster.create_manual_claim("mine")
@@ -39,28 +39,32 @@ def test_manual_claim_gets_no_default_request_time_or_deadline(cluster):
 
 @pytest.mark.requirement("CLAIM-80", "CLAIM-117")
 def test_claim_that_never_starts_fails_at_deadline_and_frees_slot(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
     add_foreign_lock(cluster, "scale-up", 800)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(cluster.settings.boot_budget - 1)
     assert cluster.phase(claim) == "pending"
     cluster.run(2)
     current = cluster.refetch(claim)
-    assert (current.phase, current.status.reason, current.committed) == ("failed", "SlotLocked", False)
+    assert current.phase == "failed"
+    assert current.status.reason == "SlotLocked"
+    assert not current.committed
     assert "not ready 12m10s after it was requested: slot m is locked for scale-up" in current.status.message
     cluster.run(5)
-    assert (cluster.slot().status.phase, cluster.target()) == ("off", 0)
-    assert (cluster.jobs(), cluster.commands()) == ([], [])
-    next_claim = cluster.claim()
+    assert cluster.slot().status.phase == "off"
+    assert cluster.target_size() == 0
+    assert cluster.jobs() == []
+    assert cluster.commands() == []
+    next_claim = cluster.create_claim()
     cluster.until("attempt number set", lambda: cluster.refetch(next_claim).status.attempt)
     assert cluster.refetch(next_claim).status.attempt == 1, "no boot was attempted, so none counts as failed"
 
 
 @pytest.mark.requirement("CLAIM-119")
 def test_no_deadline_condition_clears_when_deadline_is_set_or_boot_ends(cluster):
-    cluster.machine("a")
-    cluster.machine()
+    cluster.add_machine("a")
+    cluster.add_machine()
     cluster.run(1)
     ready = cluster.create_manual_claim("ready", "a")
     add_foreign_lock(cluster, "scale-up", 86400)
@@ -80,8 +84,8 @@ def test_no_deadline_condition_clears_when_deadline_is_set_or_boot_ends(cluster)
 
 @pytest.mark.requirement("CLAIM-108")
 def test_spec_change_updates_observed_generation(cluster):
-    cluster.machine(boot_seconds=10)
-    claim = cluster.ready()
+    cluster.add_machine(boot_seconds=10)
+    claim = cluster.claim_and_wait_until_ready()
     cluster.run(60)
     cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"spec": {"ttlSecondsAfterFinished": 600}}))
     cluster.run(1)
@@ -95,8 +99,8 @@ def test_spec_change_updates_observed_generation(cluster):
 @pytest.mark.requirement("CLAIM-85")
 def test_boot_without_deadline_or_job_fails_as_stuck(cluster):
     """The claim has no deadline, its Job is deleted before it sends a command, and no node registers."""
-    cluster.machine()
-    cluster.script("on", "m", sends=0, hangs=True)
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", commands_sent=0, hangs=True)
     claim = cluster.create_manual_claim("mine")
     cluster.until("running", lambda: any(job.status.start_time for job in cluster.jobs()))
     started = cluster.refetch(claim).status.started_at
@@ -106,7 +110,7 @@ def test_boot_without_deadline_or_job_fails_as_stuck(cluster):
     assert cluster.reason(claim) == "StuckTransition"
     duration = cluster.refetch(claim).status.finished_at - started
     assert duration >= timedelta(seconds=cluster.settings.boot_budget + cluster.settings.lock_timeout)
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert job_commands(cluster) == ["off"]
     assert cluster.slot().status.last_claim.attempt == 1
 
@@ -114,10 +118,10 @@ def test_boot_without_deadline_or_job_fails_as_stuck(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-87")
 def test_powered_off_machine_fails_ready_claim_after_its_provision_time(cluster):
-    cluster.machine()
-    claim = cluster.ready(max_node_provision_time=timedelta(minutes=25))
-    cluster.call_in_loop(cluster.at("m").cut_power)
-    cluster.until("seen", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready(max_node_provision_time=timedelta(minutes=25))
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+    cluster.until("observed", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
     cluster.run(25 * 60 - 2)
     assert cluster.phase(claim) == "ready"
     cluster.run(4)
@@ -128,23 +132,29 @@ def test_powered_off_machine_fails_ready_claim_after_its_provision_time(cluster)
 @pytest.mark.requirement("CLAIM-43", "CLAIM-44")
 def test_claim_for_running_machine_waits_lock_timeout_and_gets_finalizer_before_ready(cluster):
     """The wait is needed because a power-off whose Job no longer exists may still be in progress."""
-    cluster.machine(on=True, boot_seconds=10)
-    cluster.group(adoptRunningMachines=False)
+    cluster.add_machine(on=True, boot_seconds=10)
+    cluster.apply_group(adoptRunningMachines=False)
     cluster.until("on", lambda: cluster.slot().status.power_state == "on")
     states = []
     claim = cluster.create_manual_claim("mine")
-    cluster.plane.server.writes.subscribe(
-        lambda write: (
-            write.name == "mine" and states.append((write.after.get("status", {}).get("phase"), has_finalizer(write)))
-        )
-    )
+
+    def record_phase_and_finalizer(write):
+        if write.name == "mine":
+            states.append((write.after.get("status", {}).get("phase"), has_finalizer(write)))
+
+    cluster.plane.server.writes.subscribe(record_phase_and_finalizer)
     cluster.run(cluster.settings.lock_timeout - 3)
-    assert (cluster.phase(claim), cluster.refetch(claim).committed) == ("pending", False)
+    assert cluster.phase(claim) == "pending"
+    assert not cluster.refetch(claim).committed
     assert cluster.slot().status.phase == "booting"
     cluster.run(5)
-    assert (cluster.phase(claim), cluster.reason(claim)) == ("ready", "MachineAdopted")
-    assert states.index((None, True)) < states.index(("ready", True)), "pending with the finalizer, and no Job"
-    assert (cluster.jobs(), job_commands(cluster)) == ([], [])
+    assert cluster.phase(claim) == "ready"
+    assert cluster.reason(claim) == "MachineAdopted"
+    assert states.index((None, True)) < states.index(("ready", True)), (
+        "the finalizer is added while the claim is still pending"
+    )
+    assert cluster.jobs() == []
+    assert job_commands(cluster) == []
 
 
 def has_finalizer(write):
@@ -153,30 +163,36 @@ def has_finalizer(write):
 
 @pytest.mark.requirement("CLAIM-44")
 def test_automatic_adoption_does_not_wait_for_lock_timeout(cluster):
-    cluster.group(adoptRunningMachines=True)
-    cluster.machine(on=True, boot_seconds=10)
+    cluster.apply_group(adoptRunningMachines=True)
+    cluster.add_machine(on=True, boot_seconds=10)
     elapsed = cluster.until("ready", lambda: [claim for claim in cluster.claims() if claim.phase == "ready"])
     assert elapsed < 60
     (claim,) = cluster.claims()
-    assert (claim.spec.call, claim.status.reason) == (Call.ADOPT, "MachineAdopted")
+    assert claim.spec.call == Call.ADOPT
+    assert claim.status.reason == "MachineAdopted"
     assert job_commands(cluster) == []
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-72")
-@pytest.mark.parametrize("latest", ["slot", "group", "operator"])
-def test_unused_machine_stays_on_one_minute_after_slot_group_and_operator_exist(cluster, latest):
-    cluster.machine(on=True, boot_seconds=10, group="late" if latest == "group" else "pool", declare=latest != "slot")
+@pytest.mark.parametrize("created_last", ["slot", "group", "operator"])
+def test_unused_machine_stays_on_one_minute_after_slot_group_and_operator_exist(cluster, created_last):
+    cluster.add_machine(
+        on=True,
+        boot_seconds=10,
+        group="late" if created_last == "group" else "pool",
+        create_slot=created_last != "slot",
+    )
     cluster.until("on", lambda: cluster.node() is not None and cluster.node().condition("Ready").status == "True")
-    match latest:
+    match created_last:
         case "slot":
             cluster.run(300)
             cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
         case "group":
             cluster.run(300)
-            cluster.group("late")
+            cluster.apply_group("late")
         case "operator":
-            cluster.kill()
+            cluster.kill_operator()
             cluster.run(300)
             cluster.start()
     cluster.run(58)
@@ -192,24 +208,26 @@ def test_claim_for_missing_slot_fails_and_names_slot(cluster):
     claim = cluster.create_manual_claim("lost", "nowhere")
     cluster.run(5)
     current = cluster.refetch(claim)
-    assert (current.phase, current.status.reason) == ("failed", "InvalidSlot")
+    assert current.phase == "failed"
+    assert current.status.reason == "InvalidSlot"
     assert '"nowhere" is no slot in namespace "lab"' in current.status.message
 
 
 @pytest.mark.requirement("CLAIM-168")
 def test_committed_claim_without_slot_needs_human_until_abandoned(cluster):
-    cluster.machine()
-    claim = cluster.ready(ttl_seconds_after_finished=120)
-    cluster.kill()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready(ttl_seconds_after_finished=120)
+    cluster.kill_operator()
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"finalizers": None}}))
     cluster.client.delete(Node, "m", "lab")
-    cluster.client.patch(
-        NodeClaim, claim.name, "lab", MergePatch({"metadata": {"ownerReferences": None}})
-    )  # A manually created claim has no owner reference.
+    # A manually created claim has no owner reference.
+    cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"metadata": {"ownerReferences": None}}))
     cluster.start()
     cluster.run(30)
     current = cluster.refetch(claim)
-    assert (current.phase, current.status.reason, current.committed) == ("failed", "SlotDeleted", True)
+    assert current.phase == "failed"
+    assert current.status.reason == "SlotDeleted"
+    assert current.committed
     condition = cluster.condition(current, "NeedsHuman")
     assert condition.reason == "SlotMissing"
     assert cluster.reasons(claim.name).count("NeedsHuman") == 1
@@ -222,11 +240,11 @@ def test_committed_claim_without_slot_needs_human_until_abandoned(cluster):
 
 @pytest.mark.requirement("CLAIM-124", "STATE-27")
 def test_finished_claim_with_foreign_finalizer_is_not_reconciled_repeatedly(cluster):
-    body = cluster.create_manual_claim("lost", "nowhere", ttlSecondsAfterFinished=120)
+    claim = cluster.create_manual_claim("lost", "nowhere", ttlSecondsAfterFinished=120)
     keep = MergePatch({"metadata": {"finalizers": ["example.org/keep"]}})
     cluster.client.patch(NodeClaim, "lost", "lab", keep)
     cluster.run(130)
-    assert cluster.refetch(body).deleting
+    assert cluster.refetch(claim).deleting
     reconciles = cluster.operator.reconcile_counts["claim"]
     cluster.run(60)
     assert cluster.operator.reconcile_counts["claim"] - reconciles < 5
@@ -235,14 +253,14 @@ def test_finished_claim_with_foreign_finalizer_is_not_reconciled_repeatedly(clus
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-234")
 def test_paused_slot_is_skipped_by_scale_up_but_follows_manual_claims(cluster):
-    cluster.machine("serves", slot={"paused": True}, boot_seconds=10)
-    cluster.machine("rests", slot={"paused": True}, boot_seconds=10)
-    claim = cluster.create_manual_claim("mine", "serves")
+    cluster.add_machine("claimed", slot={"paused": True}, boot_seconds=10)
+    cluster.add_machine("idle", slot={"paused": True}, boot_seconds=10)
+    claim = cluster.create_manual_claim("mine", "claimed")
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
-    assert not cluster.increase()
-    cluster.client.patch(Node, "rests", "lab", MergePatch({"spec": {"paused": False}}))
+    assert not cluster.increase_size()
+    cluster.client.patch(Node, "idle", "lab", MergePatch({"spec": {"paused": False}}))
     cluster.run(1)
-    assert cluster.increase()
+    assert cluster.increase_size()
     cluster.client.delete(NodeClaim, "mine", "lab")
-    cluster.until("off", lambda: is_off_and_idle(cluster, "serves"))
-    assert job_commands(cluster, "serves") == ["on", "off"]
+    cluster.until("off", lambda: is_off_and_idle(cluster, "claimed"))
+    assert job_commands(cluster, "claimed") == ["on", "off"]

@@ -37,21 +37,21 @@ def event_message(cluster, claim, reason):
 
 
 @pytest.fixture
-def claim_and_recorder(cluster):
+def claim_and_writer(cluster):
     """A pending claim and a `ClaimStatusWriter`, with the operator stopped."""
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
-    cluster.kill()
+    cluster.kill_operator()
     return cluster.create_manual_claim("mine"), ClaimStatusWriter(
         cluster.client, FakeEventRecorder(cluster.clock, cluster.reported), cluster.clock, lambda *_: None
     )
 
 
 @pytest.mark.requirement("CLAIM-78", "STATE-9", "STATE-72")
-def test_illegal_transition_writes_nothing_and_emits_no_event(cluster, claim_and_recorder):
-    claim, recorder = claim_and_recorder
-    claim = recorder.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
-    ended = recorder.fail(claim, Reason.STARTUP_JOB_FAILED, "")
+def test_illegal_transition_writes_nothing_and_emits_no_event(cluster, claim_and_writer):
+    claim, writer = claim_and_writer
+    claim = writer.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
+    ended = writer.fail(claim, Reason.STARTUP_JOB_FAILED, "")
     before, event_count = cluster.plane.server.store.revision, len(cluster.reported)
     for to, reason in (
         (ClaimPhase.READY, Reason.MACHINE_READY),
@@ -59,43 +59,43 @@ def test_illegal_transition_writes_nothing_and_emits_no_event(cluster, claim_and
         (ClaimPhase.FAILED, Reason.DEADLINE_EXCEEDED),
     ):
         with pytest.raises(IllegalTransitionError):
-            recorder.transition(ended, to, reason)
+            writer.transition(ended, to, reason)
     assert cluster.plane.server.store.revision == before
     assert len(cluster.reported) == event_count
     assert cluster.reason(claim) == "StartupJobFailed"
 
 
 @pytest.mark.requirement("CLAIM-107", "STATE-72")
-def test_conflicting_transition_emits_no_event(cluster, claim_and_recorder):
-    claim, recorder = claim_and_recorder
+def test_conflicting_transition_emits_no_event(cluster, claim_and_writer):
+    claim, writer = claim_and_writer
     cluster.client.patch(NodeClaim, "mine", "lab", MergePatch({"metadata": {"labels": {"example.org/changed": "1"}}}))
     with pytest.raises(ConflictError):
-        recorder.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
+        writer.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
     assert cluster.phase(claim) == "pending"
     assert transition_events(cluster, claim) == []
 
 
 @pytest.mark.requirement("CLAIM-107", "CLAIM-127", "STATE-73", "STATE-87")
-def test_repeated_transition_writes_nothing_and_emits_no_event(cluster, claim_and_recorder):
-    claim, recorder = claim_and_recorder
-    claim = recorder.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
+def test_repeated_transition_writes_nothing_and_emits_no_event(cluster, claim_and_writer):
+    claim, writer = claim_and_writer
+    claim = writer.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
     before = cluster.plane.server.store.revision
-    recorder.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
-    recorder.set_conditions(claim, *claim.status.conditions)
-    recorder.set_attempt(recorder.set_attempt(claim, 2), 3)
+    writer.transition(claim, ClaimPhase.BOOTING, Reason.STARTUP_JOB_CREATED)
+    writer.set_conditions(claim, *claim.status.conditions)
+    writer.set_attempt(writer.set_attempt(claim, 2), 3)
     assert cluster.plane.server.store.revision == before + 1, "only the first attempt number is written"
     assert cluster.refetch(claim).status.attempt == 2
     assert transition_events(cluster, claim) == ["ClaimBooting"]
 
 
 @pytest.mark.requirement("CLAIM-106", "STATE-75")
-def test_conditions_merge_by_type_and_transition_time_changes_only_with_status(cluster, claim_and_recorder):
-    claim, recorder = claim_and_recorder
+def test_conditions_merge_by_type_and_transition_time_changes_only_with_status(cluster, claim_and_writer):
+    claim, writer = claim_and_writer
 
     def set_ready(claim, *, status, reason):
-        return recorder.set_conditions(claim, new_condition(ClaimCondition.READY, status, reason))
+        return writer.set_conditions(claim, new_condition(ClaimCondition.READY, status, reason))
 
-    claim = recorder.set_conditions(claim, new_condition(ClaimCondition.NO_DEADLINE, True, "NoDeadline"))
+    claim = writer.set_conditions(claim, new_condition(ClaimCondition.NO_DEADLINE, True, "NoDeadline"))
     claim = set_ready(claim, status=False, reason="A")
     since = claim.condition(ClaimCondition.READY).last_transition_time
     cluster.run(10)
@@ -110,9 +110,9 @@ def test_conditions_merge_by_type_and_transition_time_changes_only_with_status(c
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-61", "STATE-71", "STATE-75")
 def test_claim_lifecycle_emits_one_event_per_transition_and_keeps_conditions(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     assert claim.status.phase is None, "a new claim has no phase and counts as pending"
     cluster.until("booting", lambda: cluster.phase(claim) == "booting", step=0.1)
     assert cluster.refetch(claim).condition(ClaimCondition.READY).status == "False"
@@ -154,19 +154,19 @@ def test_claim_lifecycle_emits_one_event_per_transition_and_keeps_conditions(clu
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-66", "STATE-68", "STATE-71", "STATE-141")
 @pytest.mark.parametrize(
-    ("said", "reason", "event"),
+    ("annotated_reason", "reason", "event"),
     [
         ("NodeDeleted", "NodeDeleted", "ClaimCompleted"),
         ("CancelledByDecreaseTargetSize", "CancelledByDecreaseTargetSize", "ClaimCancelled"),
         ("", "DeletedByHand", "ClaimCompleted"),
     ],
 )
-def test_completed_claim_records_deletion_reason(cluster, said, reason, event):
-    cluster.machine()
-    claim = cluster.claim()
+def test_completed_claim_records_deletion_reason(cluster, annotated_reason, reason, event):
+    cluster.add_machine()
+    claim = cluster.create_claim()
     cluster.until("booting", lambda: cluster.power() == "booting")
-    if said:
-        cluster.delete_claim(claim, said)
+    if annotated_reason:
+        cluster.delete_claim(claim, annotated_reason)
     else:
         cluster.client.delete(NodeClaim, claim.name, "lab")
     cluster.until("off", lambda: is_off_and_idle(cluster))
@@ -179,10 +179,10 @@ def test_completed_claim_records_deletion_reason(cluster, said, reason, event):
 @pytest.mark.requirement("STATE-32", "STATE-62", "STATE-85", "STATE-105", "STATE-111")
 def test_startup_writes_lock_finalizer_and_phase_before_unsuspending_job(cluster):
     """With this order, a crash after any write leaves either nothing or a recognizable startup."""
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
     since = cluster.plane.server.store.revision
-    claim = cluster.ready()
+    claim = cluster.claim_and_wait_until_ready()
     steps = []
     for write in cluster.writes(since):
         after = write.after
@@ -196,25 +196,26 @@ def test_startup_writes_lock_finalizer_and_phase_before_unsuspending_job(cluster
             assert after["spec"]["suspend"] is True
             steps.append("Job")
         elif write.resource == "jobs" and "spec.suspend" in write.fields:
-            steps.append("released")
+            steps.append("unsuspended")
         elif write.resource == "nodeclaims" and value_at(write.before, "status.phase") != value_at(
             after, "status.phase"
         ):
             steps.append(after["status"]["phase"])
         elif write.resource == "nodeclaims" and "spec.deadlineAt" in write.fields:
             steps.append("no deadline")
-    assert steps == ["locked", "finalizer", "Job", "booting", "released", "ready", "no deadline", "unlocked"]
+    assert steps == ["locked", "finalizer", "Job", "booting", "unsuspended", "ready", "no deadline", "unlocked"]
     assert cluster.refetch(claim).status.job_name == f"{claim.name}-startup"
     assert field_history(cluster, NodeClaim, claim.name, "status.observedGeneration") == [1, 2]
     assert cluster.condition(cluster.refetch(claim), "MachineCommitted").reason == "PowerRequested"
 
 
 def test_claim_for_running_machine_starts_after_five_minutes_without_power_request(cluster):
-    cluster.machine(on=True, boot_seconds=10.0)
+    cluster.add_machine(on=True, boot_seconds=10.0)
     cluster.until("the node is Ready", lambda: cluster.node() and cluster.condition(cluster.node(), "Ready"))
-    claim = cluster.ready()
+    claim = cluster.claim_and_wait_until_ready()
     status = cluster.refetch(claim).status
-    assert (status.started_at, status.power_requested_at) == (claim.spec.requested_at + timedelta(minutes=5), None)
+    assert status.started_at == claim.spec.requested_at + timedelta(minutes=5)
+    assert status.power_requested_at is None
     assert cluster.commands() == []
 
 
@@ -225,14 +226,14 @@ def is_locked(body):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-113", "STATE-82")
 def test_changing_provision_time_does_not_affect_existing_claims(cluster):
-    cluster.group(maxNodeProvisionTime="20m")
-    cluster.machine(join_refused=True)
-    assert cluster.increase()
+    cluster.apply_group(maxNodeProvisionTime="20m")
+    cluster.add_machine(join_refused=True)
+    assert cluster.increase_size()
     (claim,) = cluster.claims()
     assert claim.spec.max_node_provision_time == timedelta(minutes=20)
     assert claim.spec.deadline_at - claim.spec.requested_at == timedelta(minutes=20)
     cluster.run(60)
-    cluster.group(maxNodeProvisionTime="2h")
+    cluster.apply_group(maxNodeProvisionTime="2h")
     cluster.run(60)
     assert cluster.refetch(claim).spec == claim.spec
     cluster.until("failed", lambda: cluster.phase(claim) == "failed")
@@ -246,9 +247,9 @@ def test_changing_provision_time_does_not_affect_existing_claims(cluster):
 def test_startup_that_nearly_uses_every_timeout_meets_deadline(cluster):
     """The Job takes 5 minutes, registration 90 seconds more, and readiness another 4 minutes."""
     taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
-    cluster.machine(boot_seconds=380.0, startup_taints=(taint,), startup_taints_clear=235.0)
-    cluster.script("on", "m", seconds=296)
-    claim = cluster.claim()
+    cluster.add_machine(boot_seconds=380.0, startup_taints=(taint,), startup_taints_clear=235.0)
+    cluster.set_power_script("on", "m", seconds=296)
+    claim = cluster.create_claim()
     assert claim.spec.deadline_at - claim.spec.requested_at == timedelta(minutes=12, seconds=10)
     took = cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=730)
     assert took > 610
@@ -259,7 +260,7 @@ def test_startup_that_nearly_uses_every_timeout_meets_deadline(cluster):
 @pytest.mark.requirement("CLAIM-51", "CLAIM-80", "STATE-40", "STATE-64", "STATE-83")
 @pytest.mark.parametrize("phase", ["pending", "booting"])
 def test_overdue_claim_fails_and_late_machine_is_powered_off(cluster, phase):
-    cluster.machine(boot_seconds=600 if phase == "booting" else 60)
+    cluster.add_machine(boot_seconds=600 if phase == "booting" else 60)
     cluster.run(1)
     if phase == "pending":
         cluster.operator.reconcilers["slot"] = _PausedReconciler(cluster.operator.reconcilers["slot"])
@@ -271,7 +272,7 @@ def test_overdue_claim_fails_and_late_machine_is_powered_off(cluster, phase):
     assert cluster.reason(claim) == "DeadlineExceeded"
     if phase == "pending":
         cluster.operator.reconcilers["slot"] = cluster.operator.reconcilers["slot"].original
-        cluster.call_in_loop(cluster.at("m").press_button)
+        cluster.call_in_loop(cluster.simulated_machine("m").press_button)
         cluster.until("on", lambda: cluster.power() == "up")
     cluster.until("off", lambda: is_off_and_idle(cluster))
     assert job_commands(cluster) == (["off"] if phase == "pending" else ["on", "off"])
@@ -291,8 +292,8 @@ class _PausedReconciler:
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-116", "STATE-86")
 def test_ready_claim_ignores_deadline_and_attempt_limit(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     assert cluster.refetch(claim).spec.deadline_at is None
     past = {"spec": {"deadlineAt": "2026-03-04T09:00:00Z"}}
     cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"status": {"attempt": 4}}), subresource="status")
@@ -306,9 +307,9 @@ def test_ready_claim_ignores_deadline_and_attempt_limit(cluster):
 @pytest.mark.requirement("STATE-57", "STATE-64", "STATE-111")
 def test_stuck_startup_without_deadline_fails_with_stuck_transition(cluster):
     """The Job is deleted and the node never registers, so nothing else would end the claim."""
-    cluster.machine(join_refused=True)
+    cluster.add_machine(join_refused=True)
     claim = cluster.create_manual_claim("mine")
-    cluster.until("the Job is over", lambda: any(job.succeeded for job in cluster.jobs()))
+    cluster.until("the Job finished", lambda: any(job.succeeded for job in cluster.jobs()))
     for job in cluster.jobs():
         cluster.client.delete(Job, job.name, "lab", propagation="Background")
     started = cluster.refetch(claim).status.started_at
@@ -316,7 +317,7 @@ def test_stuck_startup_without_deadline_fails_with_stuck_transition(cluster):
     status = cluster.refetch(claim).status
     assert status.reason == "StuckTransition"
     limit = timedelta(seconds=cluster.settings.stuck_threshold())
-    assert limit == timedelta(seconds=1030), "one boot window and one lock window; never less than fifteen minutes"
+    assert limit == timedelta(seconds=1030), "one boot window plus one lock timeout"
     assert limit <= status.finished_at - started <= limit + timedelta(seconds=5)
     cluster.run(0.1)
     assert annotation_history(cluster, Node, "m", names.ANNOTATION_LOCK)[:2] == ["scale-up", None]
@@ -328,13 +329,13 @@ def test_stuck_startup_without_deadline_fails_with_stuck_transition(cluster):
 @pytest.mark.requirement("CLAIM-127", "STATE-87", "STATE-88")
 def test_attempt_number_is_written_once_per_claim_and_resets_after_ready(cluster):
     """Two startups fail. The third succeeds and needs several shutdowns. The fourth is attempt 1."""
-    cluster.machine()
-    cluster.script("on", "m", sends=0, code=1)
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", commands_sent=0, code=1)
     claims = []
     for number in range(4):
         if number == 2:
             cluster.scripts.scripts.clear()
-        claim = cluster.claim()
+        claim = cluster.create_claim()
         claims.append(claim)
         cluster.until("ready or failed", lambda claim=claim: cluster.phase(claim) in {"failed", "ready"})
         if number == 2:
@@ -343,9 +344,9 @@ def test_attempt_number_is_written_once_per_claim_and_resets_after_ready(cluster
             cluster.run(300)
             assert cluster.refetch(claim).status.shutdown_attempts == 3
             cluster.set_behaviour("m", power_off="obey")
-            cluster.call_in_loop(cluster.at("m").cut_power)
+            cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
         if number < 3:
-            cluster.until("off", lambda: is_off_and_idle(cluster, by_us=False))
+            cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False))
         if number == 2:
             assert not cluster.condition(cluster.slot(), "Exhausted"), "becoming ready resets the failure streak"
     assert [field_history(cluster, NodeClaim, claim.name, "status.attempt") for claim in claims] == [[1], [2], [3], [1]]
@@ -355,36 +356,38 @@ def test_attempt_number_is_written_once_per_claim_and_resets_after_ready(cluster
 @pytest.mark.requirement("STATE-89")
 def test_last_claim_summary_keeps_no_fields_of_previous_claim(cluster):
     """After a failed claim and a successful one, `lastClaim` has no field left from the failure."""
-    cluster.machine()
-    cluster.script("on", "m", sends=0, code=1)
-    first = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", commands_sent=0, code=1)
+    first = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(first) == "failed")
     cluster.until("off", lambda: is_off_and_idle(cluster))
     failed = cluster.slot().status.last_claim
     assert failed.streak_at is not None
     assert failed.deadline_at is not None
     cluster.scripts.scripts.clear()
-    second = cluster.ready()
+    second = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(second)
     cluster.until("off", lambda: is_off_and_idle(cluster))
     completed = cluster.slot().status.last_claim
-    assert (completed.uid, completed.attempt, completed.reached_ready) == (second.uid, 2, True)
+    assert completed.uid == second.uid
+    assert completed.attempt == 2
+    assert completed.reached_ready
     assert completed.streak_at is None
     assert completed.deadline_at is None, "a ready claim has no deadline"
-    assert cluster.refetch(cluster.ready()).status.attempt == 1
+    assert cluster.refetch(cluster.claim_and_wait_until_ready()).status.attempt == 1
 
 
 @pytest.mark.requirement("CLAIM-81", "STATE-41", "STATE-64", "STATE-91")
 def test_claim_over_attempt_limit_fails_without_creating_job(cluster):
-    cluster.machine()
-    cluster.script("on", "m", sends=0, code=1)
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", commands_sent=0, code=1)
     for _ in range(3):
-        claim = cluster.claim()
+        claim = cluster.create_claim()
         cluster.until("failed", lambda claim=claim: cluster.phase(claim) == "failed")
         cluster.until("off", lambda: is_off_and_idle(cluster))
     jobs = {job.name for job in cluster.jobs()}
     since = cluster.plane.server.store.revision
-    fourth = cluster.claim()
+    fourth = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(fourth) == "failed", within=5)
     assert cluster.reason(fourth) == "AttemptLimitExceeded"
     assert cluster.refetch(fourth).status.attempt == 4

@@ -16,12 +16,12 @@ from homelab_autoscaler.slot.freeze import FreezeAnnotation
 pytestmark = pytest.mark.faults
 
 # The virtual cluster has no webhook, and its time differs from this computer's.
-NOT_APPLICABLE = {DoctorCheck.ADMISSION, DoctorCheck.CLOCKS}
+NOT_APPLICABLE = {DoctorCheck.WEBHOOK, DoctorCheck.CLOCKS}
 
 
 @pytest.fixture(autouse=True)
 def pool_with_capacity(cluster):
-    cluster.group(template={"capacity": {"cpu": "4", "memory": "8Gi"}})
+    cluster.apply_group(template={"capacity": {"cpu": "4", "memory": "8Gi"}})
 
 
 def problems(cluster):
@@ -42,17 +42,19 @@ def stays_healthy_until(cluster, phase):
     cluster.until(phase, reached, within=600, step=2)
 
 
-@pytest.mark.parametrize("kind", ["script", "driver", "suspend"])
-def test_doctor_passes_throughout_a_power_cycle(cluster, kind):
-    cluster.group(deleteNodeObjects=kind != "suspend")
-    cluster.machine(
-        boot_seconds=10, suspends=kind == "suspend", slot=redfish_slot_spec("m") if kind == "driver" else {}
+@pytest.mark.parametrize("power_control", ["script", "driver", "suspend"])
+def test_doctor_passes_throughout_a_power_cycle(cluster, power_control):
+    cluster.apply_group(deleteNodeObjects=power_control != "suspend")
+    cluster.add_machine(
+        boot_seconds=10,
+        suspends=power_control == "suspend",
+        slot=redfish_slot_spec("m") if power_control == "driver" else {},
     )
     stays_healthy_until(cluster, "off")
-    claim = cluster.claim(call=Call.MANUAL)
+    claim = cluster.create_claim(call=Call.MANUAL)
     stays_healthy_until(cluster, "booting")
     stays_healthy_until(cluster, "ready")
-    cluster.pod("web")
+    cluster.create_pod("web")
     cluster.delete_claim(claim)
     stays_healthy_until(cluster, "draining")
     stays_healthy_until(cluster, "off")
@@ -60,8 +62,8 @@ def test_doctor_passes_throughout_a_power_cycle(cluster, kind):
 
 
 def test_doctor_passes_for_a_scheduled_machine_that_is_reclaimed(cluster):
-    cluster.machine(boot_seconds=10)
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
+    cluster.add_machine(boot_seconds=10)
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
     stays_healthy_until(cluster, "ready")
     body = {"metadata": {"name": "m", "namespace": NAMESPACE}, "spec": {"slotRef": {"name": "m"}, "reason": "game"}}
     cluster.client.create_json(NodeReclaim, body, NAMESPACE)
@@ -71,22 +73,22 @@ def test_doctor_passes_for_a_scheduled_machine_that_is_reclaimed(cluster):
 
 
 def test_doctor_passes_while_a_claim_waits_for_a_freeze_to_end(cluster):
-    cluster.machine(boot_seconds=10)
+    cluster.add_machine(boot_seconds=10)
     now = cluster.time.now().replace(microsecond=0)
     freeze = FreezeAnnotation(now + timedelta(hours=1), now, "maintenance")
     cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: freeze.serialize()})
-    cluster.claim(call=Call.MANUAL)
+    cluster.create_claim(call=Call.MANUAL)
     stays_healthy_until(cluster, "pending")
     assert cluster.condition(cluster.slot(), "Waiting").status == "True"
 
 
 def test_doctor_reports_a_failed_boot_until_the_machine_has_booted(cluster):
-    cluster.machine(boot_seconds=10)
-    cluster.script("on", "m", code=1, sends=0)
-    claim = cluster.claim()
+    cluster.add_machine(boot_seconds=10)
+    cluster.set_power_script("on", "m", code=1, commands_sent=0)
+    claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed" and not cluster.refetch(claim).committed, step=10)
     assert any("node.infra/m: JobFailed" in problem for problem in problems(cluster))
-    cluster.script("on", "m")
-    cluster.ready()
+    cluster.set_power_script("on", "m")
+    cluster.claim_and_wait_until_ready()
     cluster.run(1)
     assert problems(cluster) == []

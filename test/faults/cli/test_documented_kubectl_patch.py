@@ -25,36 +25,37 @@ def documented_patch():
 @pytest.mark.requirement("CLAIM-139", "STATE-140", "FAULT-84")
 def test_documented_patch_retries_shutdown_while_old_jobs_still_exist(make_machine_harness, settings_with):
     """The patch skips the long retry pause. The old, finished Jobs must not block or replace a new Job."""
-    scene = make_machine_harness(settings=settings_with(off_settle=2, shutdown_pause=600), power_off=Firmware.REFUSE)
-    scene.manager()
-    claim = scene.ready()
-    scene.pool.delete_claim(claim)
-    scene.pool.until("all attempts are used", lambda: _needs_human_status(scene, claim) == "True")
-    failed_jobs = [job.name for job in scene.pool.jobs() if "-shutdown-" in job.name]
-    assert (len(failed_jobs), scene.commands) == (3, ["on", "off", "off", "off"])
+    harness = make_machine_harness(settings=settings_with(off_settle=2, shutdown_pause=600), power_off=Firmware.REFUSE)
+    harness.manager()
+    claim = harness.claim_and_wait_until_ready()
+    harness.pool.delete_claim(claim)
+    harness.pool.until("all attempts are used", lambda: _needs_human_status(harness, claim) == "True")
+    failed_jobs = [job.name for job in harness.pool.jobs() if "-shutdown-" in job.name]
+    assert len(failed_jobs) == 3
+    assert harness.commands == ["on", "off", "off", "off"]
 
-    scene.world.set_behaviour(scene.machine, power_off=Firmware.OBEY)
+    harness.world.set_behaviour(harness.machine, power_off=Firmware.OBEY)
     kubectl(
         "patch",
         "nodeclaim",
         claim.name,
         "-n",
-        scene.pool.namespace,
+        harness.pool.namespace,
         "--subresource=status",
         "--type=merge",
         "-p",
         documented_patch(),
-        kubeconfig=scene.world.kubeconfig,
+        kubeconfig=harness.world.kubeconfig,
     )
 
-    scene.until_off_and_idle()
-    assert scene.commands[:5] == ["on", *["off"] * 4]
-    results = [entry.result for entry in scene.world.ledger(scene.machine)]
+    harness.until_off_and_idle()
+    assert harness.commands[:5] == ["on", *["off"] * 4]
+    results = [entry.result for entry in harness.world.ledger(harness.machine)]
     assert results[1:5] == [*["refused"] * 3, "accepted"]
-    names = {job.name for job in scene.pool.jobs() if "-shutdown-" in job.name}
+    names = {job.name for job in harness.pool.jobs() if "-shutdown-" in job.name}
     assert names > set(failed_jobs), "the old Jobs must remain and the fourth attempt must get a new Job"
 
 
-def _needs_human_status(scene, claim):
-    condition = scene.pool.client.get(NodeClaim, claim.name, scene.pool.namespace).condition("NeedsHuman")
+def _needs_human_status(harness, claim):
+    condition = harness.pool.client.get(NodeClaim, claim.name, harness.pool.namespace).condition("NeedsHuman")
     return condition.status if condition else ""

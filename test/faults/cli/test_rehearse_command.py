@@ -20,17 +20,18 @@ pytestmark = pytest.mark.faults
 class ClusterDrivingClock(VirtualClock):
     """A clock for the CLI that advances the cluster and calls a hook on every sleep."""
 
-    def __init__(self, cluster, meanwhile):
+    def __init__(self, cluster, on_sleep):
         super().__init__(cluster.time)
-        self._cluster, self._meanwhile = cluster, meanwhile
+        self._cluster = cluster
+        self._on_sleep = on_sleep
 
     def sleep(self, seconds, stop=None):
         self._cluster.run(seconds)
-        self._meanwhile()
+        self._on_sleep()
 
 
-def rehearse(cluster, meanwhile=lambda: None, *, at_the_machine=True):
-    clock = ClusterDrivingClock(cluster, meanwhile)
+def rehearse(cluster, on_sleep=lambda: None, *, at_the_machine=True):
+    clock = ClusterDrivingClock(cluster, on_sleep)
     PowerCycleRunner(cluster.client, clock, cluster.settings, cluster.slot()).run(at_the_machine=at_the_machine)
 
 
@@ -53,25 +54,26 @@ def create_reclaim(cluster):
 
 @pytest.fixture
 def adopted_cluster(cluster):
-    cluster.group(adoptRunningMachines=True)
-    cluster.machine(on=True, slot=redfish_slot_spec("m"))
+    cluster.apply_group(adoptRunningMachines=True)
+    cluster.add_machine(on=True, slot=redfish_slot_spec("m"))
     cluster.until("adopted", lambda: ready_claim_calls(cluster))
     return cluster
 
 
 def test_running_machine_is_power_cycled_and_measured_watts_are_suggested(adopted_cluster, capsys):
-    def meanwhile():
-        assert not adopted_cluster.increase(), "the slot is not available for scale-up"
-        adopted_cluster.script(
-            "ask", "m", sends=0, says=f"done: asked [meter {3 if adopted_cluster.power() == 'off' else 61}.2 W]"
+    def on_sleep():
+        assert not adopted_cluster.increase_size(), "the slot is not available for scale-up"
+        adopted_cluster.set_power_script(
+            "ask",
+            "m",
+            commands_sent=0,
+            termination_message=f"done: asked [meter {3 if adopted_cluster.power() == 'off' else 61}.2 W]",
         )
 
-    rehearse(adopted_cluster, meanwhile)
-    assert (job_commands(adopted_cluster), ready_claim_calls(adopted_cluster), is_under_test(adopted_cluster)) == (
-        ["off", "on"],
-        ["Adopt"],
-        False,
-    )
+    rehearse(adopted_cluster, on_sleep)
+    assert job_commands(adopted_cluster) == ["off", "on"]
+    assert ready_claim_calls(adopted_cluster) == ["Adopt"]
+    assert not is_under_test(adopted_cluster)
     output = capsys.readouterr().out
     assert "spec.watts.idle of its slot to 61" in output
     assert "spec.watts.standby of its slot to 3" in output
@@ -80,7 +82,8 @@ def test_running_machine_is_power_cycled_and_measured_watts_are_suggested(adopte
 def test_adopted_machine_requires_at_the_machine_flag(adopted_cluster):
     with pytest.raises(CommandError, match="--at-the-machine"):
         rehearse(adopted_cluster, at_the_machine=False)
-    assert (job_commands(adopted_cluster), is_under_test(adopted_cluster)) == ([], False)
+    assert job_commands(adopted_cluster) == []
+    assert not is_under_test(adopted_cluster)
 
 
 def test_interrupted_command_restores_machine_without_waiting_for_expiry(adopted_cluster):
@@ -90,15 +93,15 @@ def test_interrupted_command_restores_machine_without_waiting_for_expiry(adopted
     with pytest.raises(KeyboardInterrupt):
         rehearse(adopted_cluster, interrupt)
     adopted_cluster.until(
-        "it serves again", lambda: ready_claim_calls(adopted_cluster) and not is_under_test(adopted_cluster), within=900
+        "ready again", lambda: ready_claim_calls(adopted_cluster) and not is_under_test(adopted_cluster), within=900
     )
 
 
-@pytest.mark.parametrize("found", ["on", "off"])
-def test_operator_restores_power_state_when_cli_loses_connection(cluster, found):
-    cluster.machine()
-    if found == "on":
-        cluster.ready()
+@pytest.mark.parametrize("initial_power", ["on", "off"])
+def test_operator_restores_power_state_when_cli_loses_connection(cluster, initial_power):
+    cluster.add_machine()
+    if initial_power == "on":
+        cluster.claim_and_wait_until_ready()
 
     def cut_off(*_):
         raise ConnectionAbortedError
@@ -106,17 +109,17 @@ def test_operator_restores_power_state_when_cli_loses_connection(cluster, found)
     with pytest.MonkeyPatch.context() as patch, pytest.raises(ConnectionAbortedError):
         rehearse(cluster, lambda: patch.setattr(cluster.client.transport, "before", cut_off))
     cluster.run(3000)
-    assert (cluster.power() == "off") == (found == "on")
-    assert not cluster.increase()
+    assert (cluster.power() == "off") == (initial_power == "on"), "the power cycle stopped halfway"
+    assert not cluster.increase_size()
     cluster.restart()
     cluster.until(
-        "as found",
-        lambda: ready_claim_calls(cluster) if found == "on" else is_off_and_idle(cluster),
+        "power state restored",
+        lambda: ready_claim_calls(cluster) if initial_power == "on" else is_off_and_idle(cluster),
         within=1200,
         step=10,
     )
     assert not is_under_test(cluster)
-    assert job_commands(cluster) == (["on", "off", "on"] if found == "on" else ["on", "off"])
+    assert job_commands(cluster) == (["on", "off", "on"] if initial_power == "on" else ["on", "off"])
 
 
 def test_reclaim_aborts_power_cycle_test(adopted_cluster):
@@ -130,13 +133,13 @@ def test_reclaim_aborts_power_cycle_test(adopted_cluster):
 
 
 def _add_blocking_pdb(cluster):
-    cluster.pod("web", labels={"app": "web"})
+    cluster.create_pod("web", labels={"app": "web"})
     cluster.run(10)
     cluster.create_pdb("web", {"app": "web"})
 
 
 def _start_test_on_other_slot(cluster):
-    cluster.machine("n")
+    cluster.add_machine("n")
     patch_metadata(cluster, Node, "n", annotations={names.ANNOTATION_REHEARSAL: "{}"})
 
 
@@ -147,26 +150,28 @@ BLOCKERS = {
     "control-plane role": lambda c: patch_metadata(
         c, CoreNode, "node-m", None, labels={names.CONTROL_PLANE_LABELS[0]: ""}
     ),
-    "is to switch it on again": lambda c: c.pod("renamed", labels={names.LABEL_MANAGER: "true"}),
-    "runs the manager": lambda c: c.pod("manager", labels={"app.kubernetes.io/name": "homelab-autoscaler"}),
+    "is to switch it on again": lambda c: c.create_pod("renamed", labels={names.LABEL_MANAGER: "true"}),
+    "runs the manager": lambda c: c.create_pod("manager", labels={"app.kubernetes.io/name": "homelab-autoscaler"}),
     "is frozen": lambda c: patch_metadata(c, Group, "pool", annotations={names.ANNOTATION_FREEZE: "for ever"}),
     "has it": lambda c: c.delete_claim(c.claims()[0]),
 }
+"""Maps a part of the expected error to the change that causes it."""
 
 
-@pytest.mark.parametrize("why", BLOCKERS)
-def test_failed_precondition_is_reported_and_nothing_is_written(adopted_cluster, why):
-    adopted_cluster.pod("free-to-go")
-    BLOCKERS[why](adopted_cluster)
+@pytest.mark.parametrize("expected_error", BLOCKERS)
+def test_failed_precondition_is_reported_and_nothing_is_written(adopted_cluster, expected_error):
+    adopted_cluster.create_pod("free-to-go")
+    BLOCKERS[expected_error](adopted_cluster)
     before = len(adopted_cluster.writes())
-    with pytest.raises(CommandError, match=why):
+    with pytest.raises(CommandError, match=expected_error):
         rehearse(adopted_cluster)
     assert len(adopted_cluster.writes()) == before
 
 
 @pytest.mark.parametrize("text", ["", "[]", json.dumps({"until": "2900-01-01T00:00:00Z", "found": [], "by": 1})])
 def test_invalid_rehearsal_annotation_does_not_block_scale_up(cluster, text):
-    cluster.machine()
+    cluster.add_machine()
     patch_metadata(cluster, Node, "m", annotations={names.ANNOTATION_REHEARSAL: text})
     cluster.run(5)
-    assert (cluster.claims(), cluster.increase()) == ([], True)
+    assert cluster.claims() == []
+    assert cluster.increase_size()

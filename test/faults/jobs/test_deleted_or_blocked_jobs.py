@@ -21,9 +21,9 @@ def delete_jobs(cluster, *, only_running=True):
 
 @pytest.mark.requirement("CLAIM-218", "STATE-156", "FAULT-75")
 def test_startup_job_deleted_while_running_neither_fails_claim_nor_reruns(cluster):
-    cluster.machine()
-    cluster.script("on", "m", hangs=True)
-    claim = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", hangs=True)
+    claim = cluster.create_claim()
     cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
     delete_jobs(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
@@ -32,30 +32,30 @@ def test_startup_job_deleted_while_running_neither_fails_claim_nor_reruns(cluste
 
 @pytest.mark.requirement("CLAIM-218", "STATE-156")
 def test_startup_job_deleted_before_power_on_fails_claim_at_deadline(cluster):
-    cluster.machine()
-    cluster.script("on", "m", sends=0, hangs=True)
-    claim = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", commands_sent=0, hangs=True)
+    claim = cluster.create_claim()
     cluster.until("running", lambda: any(job.status.start_time for job in cluster.jobs()))
     cluster.run(5)
     delete_jobs(cluster)
     cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     assert cluster.reason(claim) == "DeadlineExceeded"
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert set(cluster.commands()) <= {"off"}
 
 
 @pytest.mark.requirement("CLAIM-161")
 def test_shutdown_job_deleted_while_running_is_retried(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.script("off", "m", sends=0, hangs=True)
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", commands_sent=0, hangs=True)
     cluster.delete_claim(claim)
     cluster.until("running", lambda: any(not job.finished for job in cluster.jobs()))
     cluster.run(5)
     cluster.scripts.scripts.clear()
     delete_jobs(cluster)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
@@ -63,14 +63,14 @@ def test_shutdown_job_deleted_while_running_is_retried(cluster):
 @pytest.mark.requirement("CLAIM-146", "FAULT-75")
 @pytest.mark.parametrize("when", ["booting", "ready", "off"])
 def test_deleting_all_jobs_in_namespace_repeats_no_command(cluster, when):
-    cluster.machine()
-    claim = cluster.claim()
+    cluster.add_machine()
+    claim = cluster.create_claim()
     cluster.until("power-on sent", lambda: any(job.succeeded for job in cluster.jobs()))
     if when != "booting":
         cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     if when == "off":
         cluster.delete_claim(claim)
-        cluster.until("free", lambda: is_off_and_idle(cluster))
+        cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     delete_jobs(cluster, only_running=False)
     cluster.run(1800)
     assert cluster.commands() == (["on", "off"] if when == "off" else ["on"])
@@ -81,12 +81,12 @@ def test_deleting_all_jobs_in_namespace_repeats_no_command(cluster, when):
 @pytest.mark.requirement("FAULT-78")
 @pytest.mark.parametrize("when", ["boot", "shutdown"])
 def test_denied_job_pod_is_reported_and_operation_ends_in_time(cluster, when):
-    cluster.machine()
-    claim = cluster.ready() if when == "shutdown" else None
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready() if when == "shutdown" else None
     denial = Fault(kind="error", verb="create", resource="pods", namespace="lab", code=403, message="exceeded quota")
     rule = cluster.call_in_loop(lambda: cluster.plane.server.faults.add(denial))
     if when == "boot":
-        claim = cluster.claim()
+        claim = cluster.create_claim()
         elapsed = cluster.until("failed", lambda: cluster.phase(claim) == "failed")
         assert elapsed <= cluster.settings.autoscaler_max_node_provision_time
         assert cluster.reason(claim) == "DeadlineExceeded"
@@ -97,9 +97,9 @@ def test_denied_job_pod_is_reported_and_operation_ends_in_time(cluster, when):
         cluster.run(1800)
         assert cluster.power() == "up"
         assert cluster.phase(claim) == "ready", "the deleted claim remains while the machine is on"
-    assert cluster.commands() == ["on"] * (when == "shutdown")
+    assert cluster.commands() == (["on"] if when == "shutdown" else [])
     cluster.call_in_loop(lambda: cluster.plane.server.faults.remove(rule))
-    cluster.until("free", lambda: is_off_and_idle(cluster), within=600)
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=600)
     assert cluster.commands() == (["on", "off"] if when == "shutdown" else []), (
         "no shutdown is needed if no power-on was sent"
     )
@@ -109,21 +109,22 @@ def test_denied_job_pod_is_reported_and_operation_ends_in_time(cluster, when):
 @pytest.mark.requirement("FAULT-78")
 @pytest.mark.parametrize("when", ["boot", "shutdown"])
 def test_image_pull_failure_ends_operation_in_time(cluster, when):
-    cluster.machine()
-    claim = cluster.ready() if when == "shutdown" else None
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready() if when == "shutdown" else None
     cluster.scripts.scripts["on" if when == "boot" else "off", "m"] = PowerScript(image_missing=True)
     if when == "boot":
-        claim = cluster.claim()
+        claim = cluster.create_claim()
         elapsed = cluster.until("failed", lambda: cluster.phase(claim) == "failed")
         assert elapsed <= cluster.settings.boot_budget
         assert cluster.reason(claim) == "StartupJobTimeout"
-        cluster.until("free", lambda: is_off_and_idle(cluster), within=2 * 3600)
+        cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=2 * 3600)
         assert cluster.commands() == []
         return
     cluster.delete_claim(claim)
     cluster.until("reported", lambda: "ShutdownAttemptLimitReached" in cluster.reasons(claim.name))
     assert cluster.condition(cluster.slot(), "NeedsHuman")
-    assert (cluster.power(), cluster.phase(claim)) == ("up", "ready")
+    assert cluster.power() == "up"
+    assert cluster.phase(claim) == "ready"
     cluster.scripts.scripts.clear()
-    cluster.until("free", lambda: is_off_and_idle(cluster), within=2 * 3600)
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=2 * 3600)
     assert cluster.commands() == ["on", "off"]

@@ -21,9 +21,9 @@ REWRITES = {
 }
 
 
-def rewrite_jobs(cluster, how):
+def rewrite_jobs(cluster, rewrite):
     for job in cluster.jobs():
-        cluster.client.patch(Job, job.name, "lab", MergePatch({"metadata": REWRITES[how]}))
+        cluster.client.patch(Job, job.name, "lab", MergePatch({"metadata": REWRITES[rewrite]}))
 
 
 def is_job_running(cluster, command):
@@ -35,29 +35,29 @@ def restarted(request):
     return request.param
 
 
-@pytest.mark.parametrize("how", REWRITES)
-def test_modified_startup_job_is_still_tracked_and_blocks_scale_up(cluster, how, restarted):
-    cluster.machine(boot_seconds=200.0)
-    cluster.script("on", "m", seconds=60.0)
-    claim = cluster.claim()
+@pytest.mark.parametrize("rewrite", REWRITES)
+def test_modified_startup_job_is_still_tracked_and_blocks_scale_up(cluster, rewrite, restarted):
+    cluster.add_machine(boot_seconds=200.0)
+    cluster.set_power_script("on", "m", seconds=60.0)
+    claim = cluster.create_claim()
     cluster.until("command sent", lambda: is_job_running(cluster, "on"), step=0.2)
-    rewrite_jobs(cluster, how)
+    rewrite_jobs(cluster, rewrite)
     if restarted:
         cluster.restart()
     cluster.delete_claim(claim)
     cluster.run(1)
-    assert not cluster.increase(), "the machine is still booting"
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert not cluster.increase_size(), "the machine is still booting"
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.parametrize("how", REWRITES)
-def test_claim_becomes_ready_when_startup_job_is_modified(cluster, how, restarted):
-    cluster.machine()
-    cluster.script("on", "m", seconds=20.0)
-    claim = cluster.claim()
+@pytest.mark.parametrize("rewrite", REWRITES)
+def test_claim_becomes_ready_when_startup_job_is_modified(cluster, rewrite, restarted):
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", seconds=20.0)
+    claim = cluster.create_claim()
     cluster.until("command sent", lambda: is_job_running(cluster, "on"), step=0.2)
-    rewrite_jobs(cluster, how)
+    rewrite_jobs(cluster, rewrite)
     if restarted:
         cluster.restart()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
@@ -65,18 +65,18 @@ def test_claim_becomes_ready_when_startup_job_is_modified(cluster, how, restarte
 
 
 @pytest.mark.requirement("FIELD-117")
-@pytest.mark.parametrize("how", REWRITES)
-def test_modified_shutdown_job_is_not_duplicated(cluster, how, restarted):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.script("off", "m", seconds=150.0)
+@pytest.mark.parametrize("rewrite", REWRITES)
+def test_modified_shutdown_job_is_not_duplicated(cluster, rewrite, restarted):
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", seconds=150.0)
     cluster.delete_claim(claim)
     cluster.until("command sent", lambda: is_job_running(cluster, "off"), step=0.2)
-    rewrite_jobs(cluster, how)
+    rewrite_jobs(cluster, rewrite)
     if restarted:
         cluster.restart()
     cluster.run(100)
     assert cluster.commands() == ["on", "off"]
-    assert not cluster.increase(), "the shutdown is still in progress"
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert not cluster.increase_size(), "the shutdown is still in progress"
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]

@@ -47,59 +47,59 @@ def maybe_restart(request, cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-116")
-@pytest.mark.parametrize("meddle", [delete_jobs, suspend_jobs])
-@pytest.mark.parametrize("asked_by", ["claim", "nobody"])
-def test_lost_shutdown_job_is_reported_and_not_retried_immediately(cluster, meddle, maybe_restart, asked_by):
-    cluster.machine(stop_seconds=60.0, on=asked_by == "nobody")
-    if asked_by == "claim":
-        cluster.delete_claim(cluster.ready())
-    cluster.script("off", "m", seconds=15.0)
+@pytest.mark.parametrize("interfere", [delete_jobs, suspend_jobs])
+@pytest.mark.parametrize("shutdown_of", ["deleted claim", "unclaimed machine"])
+def test_lost_shutdown_job_is_reported_and_not_retried_immediately(cluster, interfere, maybe_restart, shutdown_of):
+    cluster.add_machine(stop_seconds=60.0, on=shutdown_of == "unclaimed machine")
+    if shutdown_of == "deleted claim":
+        claim = cluster.claim_and_wait_until_ready()
+        cluster.delete_claim(claim)
+    cluster.set_power_script("off", "m", seconds=15.0)
     cluster.until("command sent", lambda: is_job_running(cluster, "off"), step=0.2)
     before = len(cluster.commands())
-    meddle(cluster)
+    interfere(cluster)
     maybe_restart()
     cluster.run(2)
-    reason = "JobVanished" if meddle is delete_jobs else "JobSuspended"
+    reason = "JobVanished" if interfere is delete_jobs else "JobSuspended"
     assert reason in cluster.reasons()
     assert cluster.condition(cluster.slot(), "JobLost").reason == reason
-    assert not cluster.increase()
+    assert not cluster.increase_size()
     cluster.run(110)
     assert len(cluster.commands()) == before, "the operator must first wait to see if the machine powers off"
     cluster.scripts.scripts.clear()
-    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=False), within=7200)
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=False), within=7200)
     assert cluster.commands().count("off") <= 2, "at most one more power-off may be sent as confirmation"
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-114")
 def test_repeatedly_suspended_shutdown_runs_once_per_attempt(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.script("off", "m", sends=0, seconds=15.0)
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", commands_sent=0, seconds=15.0)
     cluster.delete_claim(claim)
     end = cluster.seconds + 900
     while cluster.seconds < end:
         suspend_jobs(cluster)
         cluster.run(0.5)
-    assert sum(command == "off" for command, _, _ in cluster.scripts.runs) <= 3
-    assert len({job for command, _, job in cluster.scripts.runs if command == "off"}) == sum(
-        command == "off" for command, _, _ in cluster.scripts.runs
-    )
+    shutdown_runs = [job for command, _, job in cluster.scripts.runs if command == "off"]
+    assert len(shutdown_runs) <= 3, "the attempt limit"
+    assert len(set(shutdown_runs)) == len(shutdown_runs), "no Job ran twice"
     assert cluster.power() == "up"
     assert cluster.condition(cluster.slot(), "NeedsHuman")
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("meddle", [delete_jobs, suspend_jobs])
-def test_lost_startup_job_neither_fails_claim_nor_reruns(cluster, meddle, maybe_restart):
-    cluster.machine()
-    cluster.script("on", "m", seconds=15.0)
-    claim = cluster.claim()
+@pytest.mark.parametrize("interfere", [delete_jobs, suspend_jobs])
+def test_lost_startup_job_neither_fails_claim_nor_reruns(cluster, interfere, maybe_restart):
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", seconds=15.0)
+    claim = cluster.create_claim()
     cluster.until("command sent", lambda: is_job_running(cluster, "on"), step=0.2)
-    meddle(cluster)
+    interfere(cluster)
     maybe_restart()
     cluster.run(2)
-    reason = "JobVanished" if meddle is delete_jobs else "JobSuspended"
+    reason = "JobVanished" if interfere is delete_jobs else "JobSuspended"
     assert cluster.condition(cluster.refetch(claim), "JobLost").reason == reason
     assert reason in cluster.reasons(claim.name)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
@@ -108,11 +108,11 @@ def test_lost_startup_job_neither_fails_claim_nor_reruns(cluster, meddle, maybe_
 
 @pytest.mark.slow
 def test_startup_job_that_failed_and_vanished_is_reported_immediately(cluster):
-    cluster.machine()
-    cluster.script("on", "m", sends=0, seconds=5.0, code=1)
-    claim = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", commands_sent=0, seconds=5.0, code=1)
+    claim = cluster.create_claim()
     cluster.until("running", lambda: any(job.status.start_time for job in cluster.jobs()), step=0.2)
-    cluster.kill()
+    cluster.kill_operator()
     cluster.run(10)
     delete_jobs(cluster)
     cluster.start()
@@ -127,14 +127,14 @@ def test_startup_job_that_failed_and_vanished_is_reported_immediately(cluster):
 @pytest.mark.requirement("FIELD-115")
 @pytest.mark.parametrize("operation", ["boot", "shutdown"])
 def test_job_unsuspended_by_another_actor_is_deleted_immediately(cluster, operation):
-    cluster.machine()
-    claim = cluster.ready() if operation == "shutdown" else None
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready() if operation == "shutdown" else None
     command_count = len(cluster.commands())
-    cluster.script("on" if operation == "boot" else "off", "m", sends=0, seconds=200.0)
+    cluster.set_power_script("on" if operation == "boot" else "off", "m", commands_sent=0, seconds=200.0)
 
     crash_before_unsuspend(cluster)
     if operation == "boot":
-        claim = cluster.claim()
+        claim = cluster.create_claim()
     else:
         cluster.delete_claim(claim)
     cluster.until("suspended", lambda: any(job.suspended for job in cluster.jobs()), step=0.2)
@@ -149,18 +149,18 @@ def test_job_unsuspended_by_another_actor_is_deleted_immediately(cluster, operat
     assert len(cluster.commands()) == command_count
     cluster.scripts.scripts.clear()
     if operation == "shutdown":
-        cluster.until("free", lambda: is_off_and_idle(cluster), within=7200)
+        cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=7200)
         assert cluster.commands() == ["on", "off"]
 
 
 def test_job_that_was_suspended_again_cannot_be_unsuspended_twice(cluster):
     """A paused former leader may still hold a copy of the Job from before it was unsuspended."""
-    cluster.machine()
+    cluster.add_machine()
     crash_before_unsuspend(cluster)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.until("suspended", lambda: any(job.suspended for job in cluster.jobs()), step=0.2)
     cluster.run(1)
-    cluster.kill()
+    cluster.kill_operator()
     jobs = JobClient(cluster.client, cluster.clock, cluster.settings)
     (before,) = cluster.jobs()
     assert jobs.unsuspend(before, f"lease/1/{claim.uid}")
@@ -173,9 +173,9 @@ def test_job_that_was_suspended_again_cannot_be_unsuspended_twice(cluster):
 
 @pytest.mark.slow
 def test_orphaned_shutdown_pod_is_deleted_and_shutdown_is_retried(cluster):
-    cluster.machine(stop_seconds=200.0)
-    claim = cluster.ready()
-    cluster.script("off", "m", hangs=True)
+    cluster.add_machine(stop_seconds=200.0)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", hangs=True)
     cluster.delete_claim(claim)
     cluster.until("command sent", lambda: is_job_running(cluster, "off"), step=0.2)
     for job in cluster.jobs():
@@ -184,29 +184,31 @@ def test_orphaned_shutdown_pod_is_deleted_and_shutdown_is_retried(cluster):
     assert [pod.name for pod in cluster.pods() if "shutdown" in pod.name] == []
     assert "JobVanished" in cluster.reasons()
     cluster.scripts.scripts.clear()
-    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=False), within=7200)
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=False), within=7200)
     assert cluster.commands() == ["on", "off", "off"], "one more power-off is sent as confirmation"
 
 
 def test_suspended_job_missing_from_shutdown_record_is_recorded_before_it_runs(cluster):
-    cluster.machine(on=True, stop_seconds=60.0)
+    cluster.add_machine(on=True, stop_seconds=60.0)
     crash_before_unsuspend(cluster)
     cluster.until("suspended", lambda: any(job.suspended for job in cluster.jobs()), within=120, step=0.2)
-    cluster.kill()
+    cluster.kill_operator()
     (job,) = cluster.jobs()
     shutdown_record = ShutdownRecord().serialize()
-    body = {"metadata": {"annotations": {names.ANNOTATION_SHUTDOWN_LEDGER: shutdown_record}}}
+    body = {"metadata": {"annotations": {names.ANNOTATION_SHUTDOWN_RECORD: shutdown_record}}}
     cluster.client.patch(Node, "m", "lab", MergePatch(body))
     cluster.start()
     cluster.until("command sent", lambda: cluster.commands() == ["off"], step=0.2)
     record = ShutdownRecord.read(cluster.slot())
-    assert (record.job_name, record.counted_job, record.in_progress) == (job.name, job.name, True)
+    assert record.job_name == job.name
+    assert record.counted_job == job.name
+    assert record.in_progress
 
 
 def test_deleting_copied_job_keeps_running_shutdown_open(cluster):
-    cluster.machine(stop_seconds=60.0)
-    claim = cluster.ready()
-    cluster.script("off", "m", seconds=40.0)
+    cluster.add_machine(stop_seconds=60.0)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", seconds=40.0)
     cluster.delete_claim(claim)
     cluster.until("command sent", lambda: is_job_running(cluster, "off"), step=0.2)
     (job,) = [job for job in cluster.jobs() if not job.finished]
@@ -218,29 +220,34 @@ def test_deleting_copied_job_keeps_running_shutdown_open(cluster):
     cluster.run(5)
     assert [entry.name for entry in cluster.jobs() if not entry.finished] == [job.name]
     shutdown_record = ShutdownRecord.read(cluster.slot())
-    assert (shutdown_record.job_name, shutdown_record.in_progress) == (job.name, True)
-    assert not cluster.increase()
+    assert shutdown_record.job_name == job.name
+    assert shutdown_record.in_progress
+    assert not cluster.increase_size()
 
 
 def test_unsuspend_stores_token_in_immutable_pod_template(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     (job,) = [job for job in cluster.jobs() if "startup" in job.name]
-    token = job.spec.template["metadata"]["annotations"][names.ANNOTATION_RELEASED]
+    token = job.spec.template["metadata"]["annotations"][names.ANNOTATION_UNSUSPEND_TOKEN]
     lease, transitions, requester = token.split("/")
-    assert (lease, int(transitions), requester) == ("lease-of-the-pool", 1, claim.uid)
-    path = "/spec/template/metadata/annotations/" + names.ANNOTATION_RELEASED.replace("/", "~1")
+    assert lease == "lease-of-the-pool"
+    assert int(transitions) == 1
+    assert requester == claim.uid
+    path = "/spec/template/metadata/annotations/" + names.ANNOTATION_UNSUSPEND_TOKEN.replace("/", "~1")
     with pytest.raises(Exception, match="immutable"):
         cluster.client.patch(Job, job.name, "lab", JsonPatch([{"op": "remove", "path": path}]))
 
 
 @pytest.mark.parametrize(
-    ("meddling", "commands"), [("none", []), ("annotate", []), ("unsuspend", ["off"]), ("delete", ["off"])]
+    ("interference", "commands"), [("none", []), ("annotate", []), ("unsuspend", ["off"]), ("delete", ["off"])]
 )
-def test_job_that_changes_while_its_boot_is_cancelled_needs_a_shutdown_if_it_may_have_run(cluster, meddling, commands):
-    cluster.machine()
+def test_job_that_changes_while_its_boot_is_cancelled_needs_a_shutdown_if_it_may_have_run(
+    cluster, interference, commands
+):
+    cluster.add_machine()
     crash_before_unsuspend(cluster)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(2)
     (job,) = cluster.jobs()
     cluster.delete_claim(claim)
@@ -252,7 +259,7 @@ def test_job_that_changes_while_its_boot_is_cancelled_needs_a_shutdown_if_it_may
         "delete": lambda: delete_jobs(cluster),
     }
     RequestHook(
-        cluster, lambda verb, path, _: verb == "DELETE" and "/jobs/" in path, before=True, action=actions[meddling]
+        cluster, lambda verb, path, _: verb == "DELETE" and "/jobs/" in path, before=True, action=actions[interference]
     )
     cluster.run(10)
     assert cluster.get(Job, job.name) is None
@@ -260,22 +267,23 @@ def test_job_that_changes_while_its_boot_is_cancelled_needs_a_shutdown_if_it_may
 
 
 def test_startup_job_suspended_by_another_controller_is_deleted_and_reported_on_the_claim(cluster):
-    cluster.machine()
-    cluster.script("on", "m", seconds=15.0)
-    claim = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", seconds=15.0)
+    claim = cluster.create_claim()
     cluster.run(3)
     suspend_jobs(cluster)
     cluster.run(2)
-    assert (cluster.jobs(), cluster.commands()) == ([], ["on"])
+    assert cluster.jobs() == []
+    assert cluster.commands() == ["on"]
     assert cluster.condition(cluster.refetch(claim), "JobLost").reason == "JobSuspended"
     assert cluster.reasons(claim.name).count("JobSuspended") == 1
 
 
 @pytest.mark.parametrize(("finished", "commands"), [(False, []), (True, ["on"])])
 def test_foreign_job_with_the_name_of_the_startup_job_is_deleted_only_when_finished(cluster, finished, commands):
-    cluster.machine()
-    cluster.machine("other", declare=False)
-    cluster.kill()
+    cluster.add_machine()
+    cluster.add_machine("other", create_slot=False)
+    cluster.kill_operator()
     cluster.create_manual_claim("c")
     pod = {
         "restartPolicy": "Never",
@@ -283,17 +291,21 @@ def test_foreign_job_with_the_name_of_the_startup_job_is_deleted_only_when_finis
         "containers": [{"name": "c", "image": "i", "command": ["off", "other"]}],
     }
     spec = {"suspend": not finished, "template": {"spec": pod}}
-    cluster.script("off", "other", sends=0)
+    cluster.set_power_script("off", "other", commands_sent=0)
     foreign = cluster.client.create_json(Job, {"metadata": {"name": "c-startup"}, "spec": spec}, "lab")
     cluster.run(5)
     cluster.start()
     cluster.run(20)
-    assert (cluster.commands(), cluster.get(Job, "c-startup").uid != foreign.uid) == (commands, finished)
+    assert cluster.commands() == commands
+    was_replaced = cluster.get(Job, "c-startup").uid != foreign.uid
+    assert was_replaced == finished
 
 
 def test_pod_of_a_deleted_shutdown_job_is_stopped_within_a_second(cluster):
-    cluster.delete_claim(cluster.ready(cluster.machine(boot_seconds=5.0, stop_seconds=200.0)))
-    cluster.script("off", "m", hangs=True)
+    cluster.add_machine(boot_seconds=5.0, stop_seconds=200.0)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(claim)
+    cluster.set_power_script("off", "m", hangs=True)
     cluster.until("running", lambda: is_job_running(cluster, "off"), within=60)
     (job,) = (job for job in cluster.jobs() if not job.finished)
     cluster.client.delete(Job, job.name, "lab", propagation="Orphan")

@@ -14,55 +14,57 @@ from kube_sandbox.kubelet.runtime import NotReadyYetError
 pytestmark = pytest.mark.faults
 
 
-def find_job_pod(cluster, kind):
-    return next((pod for pod in cluster.pods() if kind in pod.name), None)
+def find_job_pod(cluster, operation):
+    return next((pod for pod in cluster.pods() if operation in pod.name), None)
 
 
-def commands_and_shutdown_jobs(cluster):
+def created_shutdown_jobs(cluster):
     job_names = [write.name for write in cluster.writes() if (write.resource, write.verb) == ("jobs", "create")]
-    return job_commands(cluster), [name for name in job_names if "shutdown" in name]
+    return [name for name in job_names if "shutdown" in name]
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-77", "FIELD-4", "FIELD-169")
 def test_startup_with_missing_image_times_out_and_needs_no_shutdown(cluster):
-    cluster.machine()
-    cluster.script("on", "m", image_missing=True)
-    claim = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", image_missing=True)
+    claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=500)
     assert cluster.reason(claim) == "StartupJobTimeout"
     assert "no container of it ever ran" in cluster.refetch(claim).status.message
     cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
     cluster.run(300)
-    assert commands_and_shutdown_jobs(cluster) == ([], [])
-    assert cluster.target() == 0
-    cluster.script("on", "m")
-    assert cluster.ready()
+    assert job_commands(cluster) == []
+    assert created_shutdown_jobs(cluster) == []
+    assert cluster.target_size() == 0
+    cluster.set_power_script("on", "m")
+    assert cluster.claim_and_wait_until_ready()
     assert job_commands(cluster) == ["on"]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("after", [10, 30, 150])
-def test_startup_cancelled_while_image_is_missing_needs_no_shutdown(cluster, after):
-    cluster.machine()
-    cluster.script("on", "m", image_missing=True)
-    claim = cluster.claim()
-    cluster.run(after)
+@pytest.mark.parametrize("cancelled_after", [10, 30, 150])
+def test_startup_cancelled_while_image_is_missing_needs_no_shutdown(cluster, cancelled_after):
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", image_missing=True)
+    claim = cluster.create_claim()
+    cluster.run(cancelled_after)
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=60)
     cluster.run(300)
-    assert commands_and_shutdown_jobs(cluster) == ([], [])
+    assert job_commands(cluster) == []
+    assert created_shutdown_jobs(cluster) == []
     assert is_off_and_idle(cluster)
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-77")
 def test_machine_is_powered_off_if_startup_pod_vanished_during_downtime(cluster):
-    cluster.machine()
-    cluster.script("on", "m", image_missing=True)
-    claim = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", image_missing=True)
+    claim = cluster.create_claim()
     cluster.run(60)
-    cluster.kill()
+    cluster.kill_operator()
     cluster.run(300)
     cluster.start()
     cluster.until("finalizer removed", lambda: not any(entry.committed for entry in cluster.claims()), within=600)
@@ -71,22 +73,22 @@ def test_machine_is_powered_off_if_startup_pod_vanished_during_downtime(cluster)
 
 
 def test_startup_script_that_ran_and_failed_needs_shutdown(cluster):
-    cluster.machine()
-    cluster.script("on", "m", code=1)
-    claim = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", code=1)
+    claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=100)
     cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
     assert job_commands(cluster) == ["on", "off"]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("after", [0, 0.2, 0.5, 1, 2, 3])
-def test_startup_cancelled_around_power_on_leaves_machine_off(cluster, after):
-    cluster.machine()
-    cluster.script("on", "m", seconds=60)
-    claim = cluster.claim()
+@pytest.mark.parametrize("cancelled_after", [0, 0.2, 0.5, 1, 2, 3])
+def test_startup_cancelled_around_power_on_leaves_machine_off(cluster, cancelled_after):
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", seconds=60)
+    claim = cluster.create_claim()
     cluster.until("the startup pod exists", lambda: find_job_pod(cluster, "startup") is not None, within=30, step=0.1)
-    cluster.run(after)
+    cluster.run(cancelled_after)
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=900)
     assert cluster.power() == "off"
@@ -95,10 +97,10 @@ def test_startup_cancelled_around_power_on_leaves_machine_off(cluster, after):
 
 @pytest.mark.slow
 def test_force_deleted_running_pod_counts_as_having_run(cluster):
-    cluster.machine()
-    cluster.script("on", "m", hangs=True)
-    claim = cluster.claim()
-    cluster.until("it runs", lambda: "on" in job_commands(cluster), within=60)
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", hangs=True)
+    claim = cluster.create_claim()
+    cluster.until("running", lambda: "on" in job_commands(cluster), within=60)
     cluster.run(5)
     cluster.client.delete(Pod, find_job_pod(cluster, "startup").name, "lab", grace_period=0)
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=600)
@@ -110,9 +112,9 @@ def test_force_deleted_running_pod_counts_as_having_run(cluster):
 @pytest.mark.requirement("FAULT-77")
 def test_pod_on_unreachable_node_counts_as_possibly_run(cluster):
     """The node that runs the Job is unreachable, so the pod's status may be out of date."""
-    cluster.machine()
-    cluster.script("on", "m", image_missing=True)
-    claim = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", image_missing=True)
+    claim = cluster.create_claim()
     cluster.run(40)
     unknown = {"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown"}
     cluster.client.patch_status(cluster.get(CoreNode, "host", None), {"conditions": [unknown]})
@@ -125,10 +127,10 @@ def test_pod_on_unreachable_node_counts_as_possibly_run(cluster):
 @pytest.mark.requirement("FIELD-169")
 def test_shutdown_job_that_never_ran_leaves_power_unknown(cluster):
     """The heartbeat has stopped, but a shutdown Job that never ran cannot confirm the power-off."""
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.script("off", "m", image_missing=True)
-    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", image_missing=True)
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     cluster.run(100)
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=2400)
@@ -136,16 +138,17 @@ def test_shutdown_job_that_never_ran_leaves_power_unknown(cluster):
 
 
 def test_boot_with_a_missing_image_reports_the_cause_early_and_needs_no_shutdown(cluster):
-    cluster.machine(slot={"startupPodSpec": {"image": "power", "command": ["on", "m"], "timeoutSeconds": 30}})
-    cluster.script("on", "m", image_missing=True)
-    claim = cluster.claim()
+    cluster.add_machine(slot={"startupPodSpec": {"image": "power", "command": ["on", "m"], "timeoutSeconds": 30}})
+    cluster.set_power_script("on", "m", image_missing=True)
+    claim = cluster.create_claim()
     assert cluster.until("reported", lambda: "JobCannotStart" in cluster.reasons(), within=30) == 2
     cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
     assert cluster.refetch(claim).status.message == (
         f"Job {claim.name}-startup: ImagePullBackOff: no such image; "
         "Job was active longer than specified deadline; no container of it ever ran"
     )
-    assert commands_and_shutdown_jobs(cluster) == ([], [])
+    assert job_commands(cluster) == []
+    assert created_shutdown_jobs(cluster) == []
 
 
 @pytest.mark.parametrize(
@@ -159,10 +162,11 @@ def test_boot_with_a_missing_image_reports_the_cause_early_and_needs_no_shutdown
     ],
 )
 def test_cancelled_boot_is_shut_down_only_if_its_pod_may_have_started(cluster, waiting, host, seconds, shutdowns):
-    cluster.machine()
-    cluster.script("on", "m", trouble=NotReadyYetError("not yet", waiting=waiting))
+    """The claim is deleted after `seconds`. A shutdown follows unless the pod is known not to have started."""
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", kubelet_error=NotReadyYetError("not yet", waiting=waiting))
     cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": host == "cordoned"}}))
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(seconds)
     (event,) = (entry for entry in cluster.reported if entry.reason == "JobCannotStart" and entry.name == "m")
     assert ("Unschedulable" if host == "cordoned" else ": not yet") in event.message
@@ -171,5 +175,5 @@ def test_cancelled_boot_is_shut_down_only_if_its_pod_may_have_started(cluster, w
         cluster.client.patch_status(cluster.get(CoreNode, "host", None), {"conditions": [unknown]})
     cluster.delete_claim(claim)
     cluster.run(30)
-    assert len(commands_and_shutdown_jobs(cluster)[1]) == shutdowns
+    assert len(created_shutdown_jobs(cluster)) == shutdowns
     assert shutdowns or cluster.phase(claim) == "gone"

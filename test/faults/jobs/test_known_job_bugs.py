@@ -22,10 +22,10 @@ def delete_jobs(cluster, *, finished_only=True):
 @pytest.mark.requirement("STATE-154", "FAULT-75", "FIELD-110")
 @pytest.mark.parametrize("when", ["during the boot", "when ready", "during the shutdown"])
 def test_deleted_finished_job_is_not_run_again(cluster, when):
-    cluster.machine(stop_seconds=20)
-    claim = cluster.claim()
+    cluster.add_machine(stop_seconds=20)
+    claim = cluster.create_claim()
     if when == "during the boot":
-        cluster.until("the Job is over", lambda: any(job.succeeded for job in cluster.jobs()))
+        cluster.until("the Job finished", lambda: any(job.succeeded for job in cluster.jobs()))
         delete_jobs(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     if when == "when ready":
@@ -34,14 +34,19 @@ def test_deleted_finished_job_is_not_run_again(cluster, when):
         cluster.run(900)
     cluster.delete_claim(claim)
     if when == "during the shutdown":
-        cluster.until("it is over", lambda: any(job.succeeded and "shutdown" in job.name for job in cluster.jobs()))
+        cluster.until(
+            "the Job finished", lambda: any(job.succeeded and "shutdown" in job.name for job in cluster.jobs())
+        )
         cluster.run(1)
         delete_jobs(cluster)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     cluster.run(1800)
-    offs = cluster.commands().count("off")
+    power_offs = cluster.commands().count("off")
     assert cluster.commands().count("on") == 1
-    assert offs == 1 if when != "during the shutdown" else offs <= 2
+    if when == "during the shutdown":
+        assert power_offs <= 2
+    else:
+        assert power_offs == 1
     assert cluster.power() == "off"
 
 
@@ -49,9 +54,9 @@ def test_deleted_finished_job_is_not_run_again(cluster, when):
 @pytest.mark.requirement("FAULT-73", "FIELD-111")
 @pytest.mark.parametrize("command", ["on", "off"])
 def test_job_pod_lost_after_sending_command_is_not_replaced(cluster, command):
-    cluster.machine()
-    claim = cluster.claim()
-    cluster.script(command, "m", seconds=60)
+    cluster.add_machine()
+    claim = cluster.create_claim()
+    cluster.set_power_script(command, "m", seconds=60)
     if command == "off":
         cluster.until("ready", lambda: cluster.phase(claim) == "ready")
         cluster.delete_claim(claim)
@@ -59,12 +64,12 @@ def test_job_pod_lost_after_sending_command_is_not_replaced(cluster, command):
     pod = next(entry for entry in cluster.pods() if entry.status.phase == "Running")
     cluster.client.delete(Pod, pod.name, "lab", grace_period=0)
     cluster.scripts.scripts.clear()
-    cluster.until("an end", lambda: cluster.phase(claim) in {"failed", "gone"})
+    cluster.until("ended", lambda: cluster.phase(claim) in {"failed", "gone"})
     cluster.until("off", lambda: cluster.power() == "off", within=300)
     cluster.run(900)
-    runs = [run[2] for run in cluster.scripts.runs]
+    runs = [job_name for _, _, job_name in cluster.scripts.runs]
     assert len(runs) == len(set(runs)), "no Job ran twice"
-    next_claim = cluster.ready()
+    next_claim = cluster.claim_and_wait_until_ready()
     cluster.run(900)
     assert cluster.phase(next_claim) == "ready"
     assert cluster.commands()[-1] == "on", "the earlier shutdown must not power it off again"
@@ -73,8 +78,8 @@ def test_job_pod_lost_after_sending_command_is_not_replaced(cluster, command):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-217", "FAULT-74", "FIELD-112")
 def test_shutdown_job_never_runs_on_pool_node_even_without_alternative(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": True}}))
     cluster.delete_claim(claim)
     cluster.run(1700)
@@ -87,15 +92,15 @@ def test_shutdown_job_never_runs_on_pool_node_even_without_alternative(cluster):
 
 @pytest.mark.requirement("CLAIM-83", "STATE-155", "FAULT-72", "FIELD-113")
 def test_operator_times_out_job_when_job_controller_is_down(cluster):
-    cluster.machine()
-    cluster.script("on", "m", hangs=True)
-    claim = cluster.claim()
-    cluster.until("it runs", lambda: cluster.commands() == ["on"])
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", hangs=True)
+    claim = cluster.create_claim()
+    cluster.until("running", lambda: cluster.commands() == ["on"])
     cluster.plane.server.faults.add(Fault(kind="error", user="*job-controller*"))
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=400)
     assert cluster.reason(claim) == "StartupJobTimeout"
     cluster.plane.server.faults.clear()
-    cluster.until("reversed", lambda: cluster.phase(claim) == "failed" and cluster.power() == "off", within=300)
+    cluster.until("powered off", lambda: cluster.phase(claim) == "failed" and cluster.power() == "off", within=300)
     assert not [pod for pod in cluster.pods() if "startup" in pod.name]
     assert cluster.phase(claim) == "failed"
     assert cluster.commands() == ["on", "off"]

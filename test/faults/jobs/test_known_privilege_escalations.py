@@ -46,11 +46,11 @@ def test_host_path_and_csi_volume_sources_are_pruned(cluster):
 @pytest.mark.requirement("FAULT-135", "FIELD-190")
 def test_owner_references_do_not_set_block_owner_deletion(cluster):
     """With OwnerReferencesPermissionEnforcement, blockOwnerDeletion needs extra RBAC permissions."""
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    second = cluster.ready()
+    second = cluster.claim_and_wait_until_ready()
     assert len(cluster.jobs()) >= 2
     for created in [second, *cluster.client.list(Job, "lab").items]:
         assert created.metadata.owner_references

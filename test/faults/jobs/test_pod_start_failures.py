@@ -6,7 +6,7 @@ from virtual.queries import job_commands
 from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import NodeReclaim
 from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
-from homelab_autoscaler.lifecycle.node.identity import MachineIdentifier
+from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
 from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.settings import Settings
@@ -17,25 +17,26 @@ pytestmark = pytest.mark.faults
 
 
 def start_job(cluster, command, **script):
-    cluster.machine()
-    cluster.script(command, "m", **script)
-    claim = cluster.claim() if command == "on" else cluster.ready()
+    cluster.add_machine()
+    cluster.set_power_script(command, "m", **script)
+    claim = cluster.create_claim() if command == "on" else cluster.claim_and_wait_until_ready()
     if command == "off":
         cluster.delete_claim(claim)
-    kind = "startup" if command == "on" else "shutdown"
-    cluster.until("it has a pod", lambda: any(kind in pod.name for pod in cluster.pods()))
+    operation = "startup" if command == "on" else "shutdown"
+    cluster.until("it has a pod", lambda: any(operation in pod.name for pod in cluster.pods()))
     return claim
 
 
 def explain_output(cluster):
     heartbeat = HeartbeatTracker(cluster.client, cluster.clock, 40)
     snapshot = UncachedSnapshotReader(
-        cluster.client, heartbeat, cluster.clock, 60, MachineIdentifier.from_lists([], [])
+        cluster.client, heartbeat, cluster.clock, 60, IdentityChecker.from_lists([], [])
     ).read("lab", "m")
     return "\n".join(line.text for line in explain_slot(snapshot, Settings()))
 
 
 def places_missing(message, cluster, claim):
+    """Return which of the claim, the slot, `explain` and the events do not contain the message."""
     places = {
         "claim": cluster.refetch(claim).status,
         "slot": cluster.slot().status,
@@ -57,7 +58,7 @@ def places_missing(message, cluster, claim):
     ],
 )
 def test_waiting_reason_is_reported_immediately_and_again_when_job_fails(cluster, command, waiting, reason):
-    claim = start_job(cluster, command, trouble=NotReadyYetError("it is not there", waiting=waiting))
+    claim = start_job(cluster, command, kubelet_error=NotReadyYetError("it is not there", waiting=waiting))
     message = f"{reason}: it is not there"
     cluster.run(8)
     assert places_missing(message, cluster, claim) == []
@@ -79,20 +80,20 @@ def test_waiting_reason_is_reported_immediately_and_again_when_job_fails(cluster
 @pytest.mark.requirement("FIELD-3")
 @pytest.mark.parametrize("command", ["on", "off"])
 def test_invalid_command_is_reported_with_container_runtime_error(cluster, command):
-    claim = start_job(cluster, command, trouble=StartError("ipmitol: no such program"))
+    claim = start_job(cluster, command, kubelet_error=StartError("ipmitol: no such program"))
     cluster.run(8)
     assert places_missing("StartError (exit code 128): ipmitol: no such program", cluster, claim) == []
-    cluster.script(command, "m")
+    cluster.set_power_script(command, "m")
     cluster.until("it is off", lambda: not any(item.committed for item in cluster.claims()), step=5)
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
     assert cluster.condition(cluster.slot(), "JobFailed") is None
 
 
 @pytest.mark.requirement("FIELD-2")
 def test_unschedulable_pod_is_reported_until_it_is_scheduled(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": True}}))
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(10)
     assert places_missing("Unschedulable: 0/", cluster, claim) == []
     cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": None}}))
@@ -105,9 +106,10 @@ def test_unschedulable_pod_is_reported_until_it_is_scheduled(cluster):
     [(NotReadyYetError("not there", waiting="ImagePullBackOff"), "cannot start"), (StartError("not there"), "failed")],
 )
 def test_reclaim_job_reports_why_its_pod_does_not_start(cluster, trouble, state):
-    cluster.script("leave", "m", trouble=trouble)
+    cluster.set_power_script("leave", "m", kubelet_error=trouble)
     leave = {"image": "power", "command": ["leave", "m"], "timeoutSeconds": 30}
-    cluster.ready(cluster.machine(slot={"reclaimPodSpec": leave}))
+    cluster.add_machine(slot={"reclaimPodSpec": leave})
+    cluster.claim_and_wait_until_ready()
     cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, "lab")
     cluster.run(20)
     assert f"(reclaim): {state}" in explain_output(cluster)

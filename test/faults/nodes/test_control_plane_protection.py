@@ -51,8 +51,8 @@ def test_only_workers_get_a_slot_and_only_admin_markers_block_a_reclaim(name):
 
 
 def ready_claim_with_marker(cluster, name):
-    cluster.machine(boot_seconds=10, slot={"killIfCommands": ["steam"]})
-    claim = cluster.ready()
+    cluster.add_machine(boot_seconds=10, slot={"killIfCommands": ["steam"]})
+    claim = cluster.claim_and_wait_until_ready()
     cluster.client.patch(CoreNode, "node-m", None, MergePatch(MARKERS[name]))
     return claim
 
@@ -68,14 +68,14 @@ def test_control_plane_node_stays_on_unless_allowed_and_is_never_deleted(cluster
 
     cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"allowControlPlane": True}}))
     cluster.until("off", lambda: cluster.slot().status.phase == "off", step=5)
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
     assert job_commands(cluster) == ["on", "off", "on"]
     assert cluster.node().uid == uid
 
 
 def test_marker_that_a_kubelet_can_write_does_not_block_a_reclaim(cluster):
     ready_claim_with_marker(cluster, "MicroK8s")
-    cluster.pod("guest")
+    cluster.create_pod("guest")
     cluster.annotate(cluster.node(), {names.ANNOTATION_RECLAIM_REQUESTED: "true"})
     cluster.until("reclaimed", lambda: cluster.slot().status.phase == "reclaimed", within=60)
     cluster.until("evicted", lambda: "guest" not in {pod.name for pod in cluster.pods()}, within=120)

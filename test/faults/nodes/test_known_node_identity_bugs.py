@@ -18,16 +18,18 @@ from kube_sandbox.kubelet.node_agent import NodeSpec
 @pytest.mark.requirement("CLAIM-210", "FIELD-21")
 @pytest.mark.parametrize("adopt", [False, True])
 def test_machine_running_before_slot_exists_is_adopted_or_powered_off(cluster, adopt):
-    cluster.group(adoptRunningMachines=adopt)
-    cluster.machine(on=True, declare=False)
-    cluster.until("it joins", lambda: cluster.node() is not None and cluster.node().condition("Ready").status == "True")
+    cluster.apply_group(adoptRunningMachines=adopt)
+    cluster.add_machine(on=True, create_slot=False)
+    cluster.until(
+        "Node registered", lambda: cluster.node() is not None and cluster.node().condition("Ready").status == "True"
+    )
     cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
     cluster.run(30)
     assert cluster.commands() == []
     cluster.run(600)
     if adopt:
         assert [(str(claim.spec.call), str(claim.phase)) for claim in cluster.claims()] == [("Adopt", "ready")]
-        assert cluster.target() == 1
+        assert cluster.target_size() == 1
         assert cluster.commands() == []
     else:
         assert cluster.commands() == ["off"]
@@ -37,22 +39,22 @@ def test_machine_running_before_slot_exists_is_adopted_or_powered_off(cluster, a
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-90", "FIELD-16")
-@pytest.mark.parametrize("foreign", ["", "k3s://node-x", "::not an id::", "homelab://lab/m/", "HOMELAB://LAB/M/1"])
-def test_unmanaged_node_has_no_group_and_does_not_block_scale_up(cluster, foreign):
-    cluster.machine()
+@pytest.mark.parametrize("provider_id", ["", "k3s://node-x", "::not an id::", "homelab://lab/m/", "HOMELAB://LAB/M/1"])
+def test_unmanaged_node_has_no_group_and_does_not_block_scale_up(cluster, provider_id):
+    cluster.add_machine()
     cluster.run(1)
     pool, _ = cluster.provider()
-    assert pool.group_of(NodeRef("stranger", foreign)) is None
-    assert cluster.increase()
+    assert pool.group_of(NodeRef("stranger", provider_id)) is None
+    assert cluster.increase_size()
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-14")
 def test_instance_ids_match_node_provider_ids_and_resolve_to_group(cluster):
-    cluster.machine("a", provider_id="k3s://node-a")
-    cluster.machine("b")
-    cluster.ready("a")
-    cluster.ready("b")
+    cluster.add_machine("a", provider_id="k3s://node-a")
+    cluster.add_machine("b")
+    cluster.claim_and_wait_until_ready("a")
+    cluster.claim_and_wait_until_ready("b")
     pool, _ = cluster.provider()
     view = pool.view("pool")
     ids = sorted(instance.id for instance in view.instances)
@@ -64,7 +66,7 @@ def test_instance_ids_match_node_provider_ids_and_resolve_to_group(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-66", "FIELD-98")
 def test_machine_that_cannot_join_is_reported_as_not_registered(cluster):
-    cluster.machine(join_refused=True)
+    cluster.add_machine(join_refused=True)
     cluster.run_autoscaler(1, 1500)
     assert cluster.commands() == ["on", "off"] * 3
     failed = [claim for claim in cluster.claims() if str(claim.phase) == "failed"]
@@ -75,10 +77,10 @@ def test_machine_that_cannot_join_is_reported_as_not_registered(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-99")
 def test_shutdown_is_not_confirmed_while_second_machine_uses_same_node_name(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     twin = MachineSpec("twin", NodeSpec("node-m"), Behaviour().changed({"boot_seconds": 1.0}), initially_on=True)
-    cluster.call_in_loop(lambda: cluster.room.fleet.add(twin) and None)
+    cluster.call_in_loop(lambda: cluster.room.fleet.add(twin))
     cluster.run(60)
     cluster.delete_claim(claim)
     cluster.run(1500)
@@ -91,17 +93,17 @@ def test_shutdown_is_not_confirmed_while_second_machine_uses_same_node_name(clus
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-64", "FIELD-100")
-@pytest.mark.parametrize("kept", [False, True])
-def test_autoscaler_sees_current_provider_id_after_second_boot(cluster, kept):
-    cluster.group(deleteNodeObjects=not kept)
-    cluster.machine()
-    first = cluster.ready()
+@pytest.mark.parametrize("keeps_node", [False, True])
+def test_autoscaler_sees_current_provider_id_after_second_boot(cluster, keeps_node):
+    cluster.apply_group(deleteNodeObjects=not keeps_node)
+    cluster.add_machine()
+    first = cluster.claim_and_wait_until_ready()
     earlier = cluster.node().spec.provider_id
     cluster.delete_claim(first)
     cluster.until("gone", lambda: cluster.phase(first) == "gone")
-    second = cluster.ready()
+    second = cluster.claim_and_wait_until_ready()
     present = cluster.node().spec.provider_id
-    assert (present == earlier) is kept
+    assert (present == earlier) is keeps_node
     pool, scaler = cluster.provider()
     assert [instance.id for instance in pool.view("pool").instances] == [present]
     ended = scaler.delete("pool", [NodeRef("node-m", present)])
@@ -113,8 +115,8 @@ def test_autoscaler_sees_current_provider_id_after_second_boot(cluster, kept):
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-103")
 def test_deleting_superseded_claim_does_not_affect_new_claim(cluster):
-    cluster.machine()
-    old = cluster.ready()
+    cluster.add_machine()
+    old = cluster.claim_and_wait_until_ready()
     cluster.run(2)
     new = cluster.create_manual_claim("by-hand")
     cluster.until("ready", lambda: cluster.phase(new) == "ready")
@@ -129,37 +131,37 @@ def test_deleting_superseded_claim_does_not_affect_new_claim(cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-183", "FIELD-106")
-@pytest.mark.parametrize("what", ["scale-down", "slot"])
-def test_node_is_deleted_only_after_machine_is_off(cluster, what):
+@pytest.mark.parametrize("trigger", ["scale-down", "slot"])
+def test_node_is_deleted_only_after_machine_is_off(cluster, trigger):
     """Deleting a Node deletes its pods. If the machine were still on, a stateful pod could run twice."""
-    cluster.machine(stop_seconds=30)
-    claim = cluster.ready()
-    cluster.pod("db-0")
-    gone = []
+    cluster.add_machine(stop_seconds=30)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("db-0")
+    power_at_node_deletion = []
 
     def listen(change):
         if change.type == "DELETED" and change.stored.key.name == "node-m" and change.collection == "/nodes":
-            gone.append(cluster.power())
+            power_at_node_deletion.append(cluster.power())
 
     cluster.plane.server.store.listeners.append(listen)
-    if what == "slot":
+    if trigger == "slot":
         cluster.client.delete(Node, "m", "lab")
     else:
         cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     cluster.run(60)
-    assert gone == ["off"]
+    assert power_at_node_deletion == ["off"]
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-102", "FIELD-107")
 def test_claim_stays_ready_when_deleted_node_returns_within_grace_period(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.client.delete(CoreNode, "node-m")
     cluster.run(300)
     assert cluster.phase(claim) == "ready"
-    cluster.call_in_loop(cluster.at("m").reboot)
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
     cluster.until("it registers again", lambda: cluster.node() is not None)
     cluster.run(1800)
     assert cluster.phase(claim) == "ready"
@@ -169,7 +171,7 @@ def test_claim_stays_ready_when_deleted_node_returns_within_grace_period(cluster
 
 @pytest.mark.slow
 def test_claim_recreated_with_same_name_keeps_machine_on(cluster):
-    cluster.machine()
+    cluster.add_machine()
     first = cluster.create_manual_claim("mine")
     cluster.until("ready", lambda: cluster.phase(first) == "ready")
     cluster.client.patch(NodeClaim, "mine", "lab", MergePatch({"metadata": {"finalizers": None}}))
@@ -187,8 +189,8 @@ def _shared_id_condition(cluster, name):
 @pytest.mark.requirement("FIELD-19")
 def test_machines_with_duplicate_provider_id_stay_on_and_both_slots_report_it(cluster):
     for name in ("a", "b"):
-        cluster.machine(name, provider_id="vsphere://")
-        cluster.ready(name)
+        cluster.add_machine(name, provider_id="vsphere://")
+        cluster.claim_and_wait_until_ready(name)
     cluster.run(5)
     for name, other in (("a", "node-b"), ("b", "node-a")):
         condition = _shared_id_condition(cluster, name)
@@ -206,7 +208,7 @@ def test_machines_with_duplicate_provider_id_stay_on_and_both_slots_report_it(cl
         assert cluster.provider()[1].delete("pool", [ref], warn=messages.append) == []
     assert len(messages) == 180
     assert "which node node-a has too" in messages[0]
-    assert cluster.target() == 2
+    assert cluster.target_size() == 2
     assert [cluster.commands(name) for name in "ab"] == [["on"], ["on"]]
     assert [cluster.slot(name).status.phase for name in "ab"] == ["ready", "ready"]
 
@@ -214,8 +216,8 @@ def test_machines_with_duplicate_provider_id_stay_on_and_both_slots_report_it(cl
 def test_scale_down_uses_node_name_when_provider_ids_are_duplicated(cluster):
     claims = {}
     for name in ("a", "b"):
-        cluster.machine(name, provider_id="vsphere://")
-        claims[name] = cluster.ready(name)
+        cluster.add_machine(name, provider_id="vsphere://")
+        claims[name] = cluster.claim_and_wait_until_ready(name)
     ended = cluster.provider()[1].delete("pool", [NodeRef("node-b", "vsphere://")])
     assert [claim.uid for claim in ended] == [claims["b"].uid]
     cluster.until("gone", lambda: cluster.phase(claims["b"]) == "gone")
@@ -225,8 +227,8 @@ def test_scale_down_uses_node_name_when_provider_ids_are_duplicated(cluster):
 
 
 def test_unique_provider_ids_set_no_condition(cluster):
-    cluster.machine("a", provider_id="k3s://a")
-    cluster.ready("a")
-    cluster.machine("b", provider_id="k3s://b")
-    cluster.ready("b")
+    cluster.add_machine("a", provider_id="k3s://a")
+    cluster.claim_and_wait_until_ready("a")
+    cluster.add_machine("b", provider_id="k3s://b")
+    cluster.claim_and_wait_until_ready("b")
     assert [_shared_id_condition(cluster, name) for name in "ab"] == [None, None]

@@ -8,30 +8,32 @@ from homelab_autoscaler.runtime import MergePatch
 
 IDENTITY_A = ("aaaaaaaa-1111-2222-3333-444444444444", "a" * 31 + "1")
 IDENTITY_B = ("bbbbbbbb-1111-2222-3333-444444444444", "b" * 31 + "1")
+IDENTITY_C = ("cccccccc-1111-2222-3333-444444444444", "c" * 31 + "1")
+"""An identity is the (system UUID, machine ID) that a kubelet reports."""
 ZERO_UUID = "00000000-0000-0000-0000-000000000000"
 
 
 def add_two_machines(cluster, a=IDENTITY_A, b=IDENTITY_B):
-    """Create slots a and b. Each identity is a (system UUID, machine ID) pair."""
+    """Create the machines a and b with the given identities."""
     for name, identity in (("a", a), ("b", b)):
-        cluster.machine(name, says=identity)
+        cluster.add_machine(name, hardware_ids=identity)
 
 
 def boot_wrong_machine(cluster):
     """Make machine b register under the node name of dead machine a. Return the booting claim for a."""
     add_two_machines(cluster)
     for name in ("a", "b"):
-        claim = cluster.ready(name)
+        claim = cluster.claim_and_wait_until_ready(name)
         cluster.delete_claim(claim)
         cluster.until("gone", lambda claim=claim: cluster.phase(claim) == "gone")
     cluster.run(120)
-    cluster.set_behaviour("a", dead=True)
+    cluster.make_unbootable("a")
     cluster.rename_node("b", "node-a")
-    cluster.script("off", "a", sends=0, code=0)
-    claim = cluster.claim("a")
-    cluster.until("a is asked to start", lambda: cluster.commands("a").count("on") == 2)
-    cluster.call_in_loop(cluster.at("b").press_button)
-    cluster.until("it registers", lambda: cluster.node("a") is not None)
+    cluster.set_power_script("off", "a", commands_sent=0, code=0)
+    claim = cluster.create_claim("a")
+    cluster.until("power-on sent to a", lambda: cluster.commands("a").count("on") == 2)
+    cluster.call_in_loop(cluster.simulated_machine("b").press_button)
+    cluster.until("Node registered", lambda: cluster.node("a") is not None)
     return claim
 
 
@@ -44,7 +46,7 @@ def test_wrong_machine_neither_makes_claim_ready_nor_is_powered_off(cluster):
     condition = cluster.condition(cluster.slot("a"), "WrongMachine")
     assert "slot lab/b" in condition.message
     assert "WrongMachine" in cluster.reasons("a")
-    cluster.pod("db-0", node="node-a")
+    cluster.create_pod("db-0", node="node-a")
     cluster.delete_claim(claim)
     cluster.run(7200)
     node = cluster.node("a")
@@ -64,7 +66,7 @@ def test_wrong_machine_neither_makes_claim_ready_nor_is_powered_off(cluster):
 @pytest.mark.slow
 def test_wrong_machine_fails_readiness_gate_and_stays_on(cluster):
     claim = boot_wrong_machine(cluster)
-    cluster.until("it fails", lambda: cluster.phase(claim) == "failed", within=900)
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=900)
     assert cluster.reason(claim) == "ReadinessGateTimeout"
     assert "slot lab/b" in cluster.refetch(claim).status.message
     cluster.run(1800)
@@ -78,14 +80,14 @@ def test_slots_recover_when_machine_gets_its_own_node_name_back(cluster):
     claim = boot_wrong_machine(cluster)
     cluster.delete_claim(claim)
     cluster.run(300)
-    wanted = cluster.claim("b")
+    claim_b = cluster.create_claim("b")
     cluster.rename_node("b", "node-b")
-    cluster.call_in_loop(cluster.at("b").reboot)
-    cluster.until("b is ready", lambda: cluster.phase(wanted) == "ready", within=900)
+    cluster.call_in_loop(cluster.simulated_machine("b").reboot)
+    cluster.until("b is ready", lambda: cluster.phase(claim_b) == "ready", within=900)
     cluster.until("a's claim is over", lambda: cluster.phase(claim) == "gone", within=1800)
     assert not cluster.condition(cluster.slot("a"), "WrongMachine")
     assert cluster.power("b") == "up"
-    assert cluster.phase(wanted) == "ready"
+    assert cluster.phase(claim_b) == "ready"
 
 
 @pytest.mark.slow
@@ -102,15 +104,15 @@ def test_removing_identity_annotation_lets_another_slot_use_machine(cluster):
 @pytest.mark.slow
 @pytest.mark.parametrize("adopts", [False, True])
 def test_unclaimed_wrong_machine_is_neither_adopted_nor_powered_off(cluster, adopts):
-    cluster.group(adoptRunningMachines=adopts)
-    cluster.machine("b", says=IDENTITY_B)
-    claim = cluster.ready("b")
+    cluster.apply_group(adoptRunningMachines=adopts)
+    cluster.add_machine("b", hardware_ids=IDENTITY_B)
+    claim = cluster.claim_and_wait_until_ready("b")
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.machine("a", says=IDENTITY_A)
+    cluster.add_machine("a", hardware_ids=IDENTITY_A)
     cluster.rename_node("b", "node-a")
-    cluster.call_in_loop(cluster.at("b").press_button)
-    cluster.until("it registers", lambda: cluster.node("a") is not None)
+    cluster.call_in_loop(cluster.simulated_machine("b").press_button)
+    cluster.until("Node registered", lambda: cluster.node("a") is not None)
     cluster.run(3600)
     assert cluster.power("b") == "up"
     assert not cluster.node("a").spec.unschedulable
@@ -121,11 +123,11 @@ def test_unclaimed_wrong_machine_is_neither_adopted_nor_powered_off(cluster, ado
 
 def test_ready_machine_replaced_by_wrong_machine_is_reported_and_not_shut_down(cluster):
     add_two_machines(cluster)
-    first = cluster.ready("a")
-    second = cluster.ready("b")
-    cluster.call_in_loop(cluster.at("a").cut_power)
+    first = cluster.claim_and_wait_until_ready("a")
+    second = cluster.claim_and_wait_until_ready("b")
+    cluster.call_in_loop(cluster.simulated_machine("a").cut_power)
     cluster.rename_node("b", "node-a")
-    cluster.call_in_loop(cluster.at("b").reboot)
+    cluster.call_in_loop(cluster.simulated_machine("b").reboot)
     cluster.run(180)
     assert cluster.condition(cluster.slot("a"), "WrongMachine")
     assert cluster.slot("a").status.phase == "booting"
@@ -139,17 +141,18 @@ def test_ready_machine_replaced_by_wrong_machine_is_reported_and_not_shut_down(c
 
 def test_renamed_machine_does_not_pass_gate_while_its_old_node_looks_ready(cluster):
     add_two_machines(cluster)
-    cluster.delete_claim(cluster.ready("a"))
+    ready_claim = cluster.claim_and_wait_until_ready("a")
+    cluster.delete_claim(ready_claim)
     cluster.until("a is off", lambda: not cluster.claims() and cluster.power("a") == "off")
-    cluster.ready("b")
-    cluster.set_behaviour("a", dead=True)
-    cluster.script("off", "a", sends=0, code=0)
-    claim = cluster.claim("a")
+    cluster.claim_and_wait_until_ready("b")
+    cluster.make_unbootable("a")
+    cluster.set_power_script("off", "a", commands_sent=0, code=0)
+    claim = cluster.create_claim("a")
     cluster.until("power-on sent", lambda: cluster.commands("a").count("on") == 2)
     cluster.set_behaviour("b", boot_seconds=1.0, stop_seconds=0.0, firmware_delay=0.0)
     cluster.rename_node("b", "node-a")
-    cluster.call_in_loop(cluster.at("b").reboot)
-    cluster.until("it fails", lambda: cluster.phase(claim) == "failed", within=1200)
+    cluster.call_in_loop(cluster.simulated_machine("b").reboot)
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=1200)
     assert cluster.condition(cluster.slot("a"), "WrongMachine")
     cluster.run(1800)
     assert "off" not in cluster.commands("b")
@@ -158,7 +161,7 @@ def test_renamed_machine_does_not_pass_gate_while_its_old_node_looks_ready(clust
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-102")
 @pytest.mark.parametrize(
-    "says",
+    "identity",
     [
         ("", "c" * 31 + "1"),
         (ZERO_UUID, "c" * 31 + "1"),
@@ -166,10 +169,10 @@ def test_renamed_machine_does_not_pass_gate_while_its_old_node_looks_ready(clust
         ("03000200-0400-0500-0006-000700080009", IDENTITY_A[1]),
     ],
 )
-def test_cloned_machines_work_and_both_slots_report_shared_id(cluster, says):
-    add_two_machines(cluster, a=says, b=says)
-    first = cluster.ready("a")
-    second = cluster.ready("b")
+def test_cloned_machines_work_and_both_slots_report_shared_id(cluster, identity):
+    add_two_machines(cluster, a=identity, b=identity)
+    first = cluster.claim_and_wait_until_ready("a")
+    second = cluster.claim_and_wait_until_ready("b")
     cluster.run(5)
     for name in ("a", "b"):
         assert cluster.condition(cluster.slot(name), "SharedMachineId")
@@ -182,19 +185,21 @@ def test_cloned_machines_work_and_both_slots_report_shared_id(cluster, says):
     assert not cluster.condition(cluster.slot("b"), "SharedMachineId")
     cluster.delete_claim(second)
     cluster.until("gone", lambda: cluster.phase(second) == "gone")
-    cluster.ready("a")
+    cluster.claim_and_wait_until_ready("a")
     assert cluster.commands("a") == ["on", "off", "on"]
     assert cluster.commands("b") == ["on", "off"]
 
 
 @pytest.mark.parametrize(
-    ("theirs", "reason"), [(IDENTITY_A[1], "AgentMayErr"), (IDENTITY_B[1], "SeenTwice")], ids=["system", "board"]
+    ("machine_id_of_b", "reason"),
+    [(IDENTITY_A[1], "AgentMayErr"), (IDENTITY_B[1], "SeenTwice")],
+    ids=["system", "board"],
 )
-def test_shared_machine_id_warns_that_agent_may_confuse_machines(cluster, theirs, reason):
-    cluster.machine("a", says=IDENTITY_A, slot={"killIfCommands": ["steam"]})
-    cluster.machine("b", says=(IDENTITY_A[0], theirs))
-    cluster.ready("a")
-    cluster.ready("b")
+def test_shared_machine_id_warns_that_agent_may_confuse_machines(cluster, machine_id_of_b, reason):
+    cluster.add_machine("a", hardware_ids=IDENTITY_A, slot={"killIfCommands": ["steam"]})
+    cluster.add_machine("b", hardware_ids=(IDENTITY_A[0], machine_id_of_b))
+    cluster.claim_and_wait_until_ready("a")
+    cluster.claim_and_wait_until_ready("b")
     cluster.run(5)
     condition = cluster.condition(cluster.slot("a"), "SharedMachineId")
     assert condition.reason == reason
@@ -206,7 +211,7 @@ def test_shared_machine_id_warns_that_agent_may_confuse_machines(cluster, theirs
 def test_clones_with_zero_uuid_work_when_never_on_together(cluster):
     add_two_machines(cluster, a=(ZERO_UUID, "c" * 31 + "1"), b=(ZERO_UUID, "c" * 31 + "1"))
     for name in ("a", "b", "a"):
-        claim = cluster.ready(name)
+        claim = cluster.claim_and_wait_until_ready(name)
         cluster.delete_claim(claim)
         cluster.until("gone", lambda claim=claim: cluster.phase(claim) == "gone")
     assert cluster.commands("a") == ["on", "off"] * 2
@@ -214,13 +219,14 @@ def test_clones_with_zero_uuid_work_when_never_on_together(cluster):
 
 @pytest.mark.slow
 def test_identity_is_updated_after_board_replacement_or_reinstall(cluster):
-    cluster.machine("a", says=IDENTITY_A)
-    for says in (IDENTITY_A, (IDENTITY_B[0], IDENTITY_A[1]), IDENTITY_B, ("", "")):
-        cluster.change_hardware_ids("a", *says)
-        claim = cluster.ready("a")
+    cluster.add_machine("a", hardware_ids=IDENTITY_A)
+    for identity in (IDENTITY_A, (IDENTITY_B[0], IDENTITY_A[1]), IDENTITY_B, ("", "")):
+        cluster.change_hardware_ids("a", *identity)
+        claim = cluster.claim_and_wait_until_ready("a")
         cluster.run(5)
         record = cluster.slot("a").metadata.annotations[names.ANNOTATION_MACHINE]
-        assert (says[1] or IDENTITY_B[1]) in record
+        _, machine_id = identity
+        assert (machine_id or IDENTITY_B[1]) in record, "an empty identity keeps the previous record"
         cluster.delete_claim(claim)
         cluster.until("gone", lambda claim=claim: cluster.phase(claim) == "gone")
     assert cluster.commands("a") == ["on", "off"] * 4
@@ -229,56 +235,56 @@ def test_identity_is_updated_after_board_replacement_or_reinstall(cluster):
 @pytest.mark.slow
 def test_recording_identity_needs_no_extra_write(cluster):
     counts = []
-    for name, says in (("a", ("", "")), ("b", IDENTITY_B)):
-        cluster.machine(name, says=says)
+    for name, identity in (("a", ("", "")), ("b", IDENTITY_B)):
+        cluster.add_machine(name, hardware_ids=identity)
         before = len(cluster.writes())
-        cluster.ready(name)
+        cluster.claim_and_wait_until_ready(name)
         cluster.run(5)
         operator_writes = [w for w in cluster.writes()[before:] if w.user == "system:serviceaccount:homelab:manager"]
         counts.append(len([w for w in operator_writes if name in str(w.name)]))
-    assert counts[0] == counts[1]
+    writes_without_identity, writes_with_identity = counts
+    assert writes_with_identity == writes_without_identity
     assert cluster.slot("b").metadata.annotations[names.ANNOTATION_MACHINE]
 
 
 def test_missing_identity_of_ready_machine_is_recorded_after_restart(cluster):
-    cluster.machine("a", says=IDENTITY_A)
-    cluster.ready("a")
+    cluster.add_machine("a", hardware_ids=IDENTITY_A)
+    cluster.claim_and_wait_until_ready("a")
     cluster.client.patch(Node, "a", "lab", MergePatch({"metadata": {"annotations": {names.ANNOTATION_MACHINE: None}}}))
     cluster.restart()
     cluster.run(30)
     assert IDENTITY_A[1] in cluster.slot("a").metadata.annotations[names.ANNOTATION_MACHINE]
 
 
-IDENTITY_C = ("cccccccc-1111-2222-3333-444444444444", "c" * 31 + "1")
-
-
-def rotate_node_names(cluster, names_of):
+def rotate_node_names(cluster, new_node_of):
     """Reboot ready machines under each other's node names. Return their claims by slot name."""
     identities = {"a": IDENTITY_A, "b": IDENTITY_B, "c": IDENTITY_C}
-    for name in names_of:
-        cluster.machine(name, says=identities[name])
-    claims = {name: cluster.ready(name) for name in names_of}
-    for name, other in names_of.items():
-        cluster.pod(f"app-{name}", node=f"node-{name}")
+    for name in new_node_of:
+        cluster.add_machine(name, hardware_ids=identities[name])
+    claims = {name: cluster.claim_and_wait_until_ready(name) for name in new_node_of}
+    for name, other in new_node_of.items():
+        cluster.create_pod(f"app-{name}", node=f"node-{name}")
         cluster.rename_node(name, f"node-{other}")
-    for name in names_of:
-        cluster.call_in_loop(cluster.at(name).reboot)
+    for name in new_node_of:
+        cluster.call_in_loop(cluster.simulated_machine(name).reboot)
     cluster.run(150)
     return claims
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-108")
-@pytest.mark.parametrize("names_of", [{"a": "b", "b": "a"}, {"a": "b", "b": "c", "c": "a"}], ids=["swapped", "round"])
-def test_machines_with_swapped_node_names_are_not_powered_off(cluster, names_of):
-    claims = rotate_node_names(cluster, names_of)
-    for name, other in names_of.items():
+@pytest.mark.parametrize(
+    "new_node_of", [{"a": "b", "b": "a"}, {"a": "b", "b": "c", "c": "a"}], ids=["swapped", "rotated"]
+)
+def test_machines_with_swapped_node_names_are_not_powered_off(cluster, new_node_of):
+    claims = rotate_node_names(cluster, new_node_of)
+    for name, other in new_node_of.items():
         condition = cluster.condition(cluster.slot(other), "WrongMachine")
         assert f"is the machine of slot lab/{name}," in condition.message
     cluster.delete_claim(claims["a"])
     cluster.run(1800)
-    assert all(cluster.commands(name) == ["on"] for name in names_of)
-    assert {f"app-{name}" for name in names_of} <= {pod.name for pod in cluster.pods()}
+    assert all(cluster.commands(name) == ["on"] for name in new_node_of)
+    assert {f"app-{name}" for name in new_node_of} <= {pod.name for pod in cluster.pods()}
     assert cluster.condition(cluster.slot("a"), "NeedsHuman").reason == "WrongMachine"
 
 
@@ -300,17 +306,17 @@ def test_swapped_node_names_are_accepted_after_both_identities_are_cleared(clust
 @pytest.mark.requirement("FIELD-108")
 def test_wrong_machine_is_reported_once_its_old_node_becomes_unknown(cluster):
     add_two_machines(cluster)
-    first = cluster.ready("a")
-    cluster.ready("b")
+    first = cluster.claim_and_wait_until_ready("a")
+    cluster.claim_and_wait_until_ready("b")
     cluster.delete_claim(first)
     cluster.until("a is off", lambda: not cluster.node("a") and cluster.power("a") == "off")
     cluster.set_behaviour("b", boot_seconds=1.0, stop_seconds=0.0, firmware_delay=0.0)
     cluster.rename_node("b", "node-a")
-    cluster.call_in_loop(cluster.at("b").reboot)
+    cluster.call_in_loop(cluster.simulated_machine("b").reboot)
 
-    def given_up():
+    def is_old_node_unknown():
         return cluster.node("b").condition("Ready").status == "Unknown"
 
-    cluster.until("its old Node is Unknown", given_up)
+    cluster.until("its old Node is Unknown", is_old_node_unknown)
     cluster.run(2)
     assert cluster.condition(cluster.slot("a"), "WrongMachine")

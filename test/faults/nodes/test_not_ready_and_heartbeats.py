@@ -19,17 +19,19 @@ NOT_READY_MESSAGE = "container runtime network not ready: cni plugin not initial
 
 def set_kubelet_ready(cluster, ready, machine="m", message=NOT_READY_MESSAGE):
     """Set the kubelet's Ready status and wait until the Node shows it."""
-    agent = cluster.at(machine).kubelet.agent
+    agent = cluster.simulated_machine(machine).kubelet.agent
     if ready:
         cluster.call_in_loop(lambda: agent.set_ready(ready=True))
     else:
         cluster.call_in_loop(lambda: agent.set_ready(ready=False, reason="KubeletNotReady", message=message))
-    wanted = "True" if ready else "False"
-    cluster.until("posted", lambda: cluster.node(machine).condition("Ready").status == wanted, step=0.5)
+    expected_status = "True" if ready else "False"
+    cluster.until(
+        "status updated", lambda: cluster.node(machine).condition("Ready").status == expected_status, step=0.5
+    )
 
 
-def find_condition(obj, kind):
-    return next((entry for entry in obj.status.conditions if entry.type == kind), None)
+def find_condition(obj, condition_type):
+    return next((entry for entry in obj.status.conditions if entry.type == condition_type), None)
 
 
 def condition_texts(cluster, claim, machine="m"):
@@ -50,8 +52,8 @@ def no_node_lifecycle_controller(monkeypatch):
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-98", "FIELD-51")
 def test_claimed_not_ready_machine_stays_on_and_reports_reason_immediately(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     set_kubelet_ready(cluster, ready=False)
     cluster.run(0.1)
     for obj in (cluster.slot(), cluster.refetch(claim)):
@@ -75,13 +77,13 @@ def test_claimed_not_ready_machine_stays_on_and_reports_reason_immediately(clust
 
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-100", "FIELD-51")
-@pytest.mark.parametrize("waited", [0, 1, 100, 1200])
-def test_not_ready_machine_is_drained_before_power_off(cluster, waited):
-    cluster.machine()
-    claim = cluster.ready()
+@pytest.mark.parametrize("not_ready_seconds", [0, 1, 100, 1200])
+def test_not_ready_machine_is_drained_before_power_off(cluster, not_ready_seconds):
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     set_kubelet_ready(cluster, ready=False)
-    cluster.run(waited)
-    cluster.pod("app")
+    cluster.run(not_ready_seconds)
+    cluster.create_pod("app")
     before = len(cluster.writes())
     cluster.delete_claim(claim)
     cluster.until("off", lambda: is_off_and_idle(cluster))
@@ -95,31 +97,31 @@ def test_not_ready_machine_is_drained_before_power_off(cluster, waited):
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-100")
 def test_pdb_blocks_drain_of_not_ready_machine_until_timeout(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cluster.create_pdb("never", {"app": "app"})
     set_kubelet_ready(cluster, ready=False)
     released_at = cluster.seconds
     cluster.delete_claim(claim)
     cluster.until("shutdown command sent", lambda: job_commands(cluster) == ["on", "off"])
-    assert cluster.seconds - released_at >= 300
+    assert cluster.seconds - released_at >= 300, "the default drain timeout"
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-98")
 def test_grace_period_starts_when_heartbeat_stops_not_when_node_turns_not_ready(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     set_kubelet_ready(cluster, ready=False)
     cluster.run(3600)
-    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     power_lost_at = cluster.seconds
-    cluster.until("silent", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
+    cluster.until("heartbeat missing", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
     detected_at = cluster.seconds
     assert 35 <= detected_at - power_lost_at <= 60
     assert "silent" in find_condition(cluster.refetch(claim), "MachineObservedOff").message
-    cluster.until("gone", lambda: cluster.phase(claim) == "failed")
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     assert cluster.reason(claim) == "MachineGone"
     assert cluster.seconds - detected_at >= cluster.settings.boot_window()
     assert cluster.seconds - detected_at <= cluster.settings.boot_window() + 60
@@ -129,13 +131,15 @@ def test_grace_period_starts_when_heartbeat_stops_not_when_node_turns_not_ready(
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-98")
 def test_each_heartbeat_of_flapping_kubelet_resets_grace_period(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     for round_ in range(4):
         cluster.set_behaviour("m", kubelet_hung=True)
-        cluster.until("silent", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
+        cluster.until("heartbeat missing", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
         cluster.run(600)
-        cluster.call_in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=False, reason="KubeletNotReady"))
+        cluster.call_in_loop(
+            lambda: cluster.simulated_machine("m").kubelet.agent.set_ready(ready=False, reason="KubeletNotReady")
+        )
         cluster.set_behaviour("m", kubelet_hung=False)
         cluster.until(
             "heartbeat resumes", lambda: not cluster.condition(cluster.refetch(claim), "MachineObservedOff"), within=90
@@ -152,16 +156,16 @@ def test_each_heartbeat_of_flapping_kubelet_resets_grace_period(cluster):
 @pytest.mark.requirement("STATE-101")
 @pytest.mark.parametrize("restarts", [0, 1, 5])
 def test_operator_restart_does_not_change_grace_period_for_missing_heartbeat(cluster, restarts):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     set_kubelet_ready(cluster, ready=False)
-    cluster.call_in_loop(cluster.at("m").cut_power)
-    cluster.until("silent", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+    cluster.until("heartbeat missing", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
     detected_at = cluster.seconds
     for _ in range(restarts):
         cluster.run(100)
         cluster.restart()
-    cluster.until("gone", lambda: cluster.phase(claim) == "failed")
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     assert cluster.settings.boot_window() <= cluster.seconds - detected_at <= cluster.settings.boot_window() + 31
 
 
@@ -170,12 +174,14 @@ def test_operator_restart_does_not_change_grace_period_for_missing_heartbeat(clu
 @pytest.mark.parametrize("restarted", [False, True])
 @pytest.mark.usefixtures("no_node_lifecycle_controller")
 def test_stopped_lease_counts_as_missing_heartbeat_while_node_is_not_ready(cluster, restarted):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     set_kubelet_ready(cluster, ready=False)
     cluster.run(60)
-    cluster.call_in_loop(cluster.at("m").cut_power)
-    cluster.until("silent", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"), within=120)
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+    cluster.until(
+        "heartbeat missing", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"), within=120
+    )
     detected_at = cluster.seconds
     cluster.run(600)
     if restarted:
@@ -184,7 +190,7 @@ def test_stopped_lease_counts_as_missing_heartbeat_while_node_is_not_ready(clust
         assert cluster.condition(cluster.refetch(claim), "MachineObservedOff"), (
             "a single Lease read does not clear the condition"
         )
-    cluster.until("gone", lambda: cluster.phase(claim) == "failed")
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     assert cluster.settings.boot_window() <= cluster.seconds - detected_at <= cluster.settings.boot_window() + 31
     assert cluster.node().condition("Ready").status == "False"
 
@@ -192,19 +198,19 @@ def test_stopped_lease_counts_as_missing_heartbeat_while_node_is_not_ready(clust
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-99")
 def test_renewed_lease_counts_as_alive_without_node_status_updates(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     node = cluster.node()
     cluster.call_in_loop(lambda: _stop_status_updates(cluster))
     unknown = {"type": "Ready", "status": "Unknown", "reason": "NodeStatusUnknown", "message": "stopped posting"}
     cluster.client.patch(
         CoreNode, node.name, None, MergePatch({"status": {"conditions": [unknown]}}), subresource="status"
     )
-    cluster.until("it is alive", lambda: cluster.condition(cluster.slot(), "KubeletAlive"), within=90)
+    cluster.until("KubeletAlive is set", lambda: cluster.condition(cluster.slot(), "KubeletAlive"), within=90)
     cluster.run(3600)
     assert cluster.phase(claim) == "ready"
     assert "no status of it arrives" in find_condition(cluster.refetch(claim), "KubeletAlive").message
-    cluster.pod("app")
+    cluster.create_pod("app")
     cluster.delete_claim(claim)
     cluster.until("off", lambda: is_off_and_idle(cluster))
     assert any("eviction" in str(write) for write in cluster.writes())
@@ -215,18 +221,18 @@ def _stop_status_updates(cluster):
     async def nothing():
         return None
 
-    cluster.at("m").kubelet.agent.post_status = nothing
+    cluster.simulated_machine("m").kubelet.agent.post_status = nothing
 
 
 @pytest.mark.usefixtures("no_node_lifecycle_controller")
 def test_node_without_ready_condition_is_unknown_until_lease_is_renewed(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.call_in_loop(lambda: _stop_status_updates(cluster))
     cluster.client.patch(CoreNode, "node-m", None, MergePatch({"status": {"conditions": None}}), subresource="status")
     cluster.run(0.1)
     assert find_condition(cluster.slot(), "Observed").reason == "Unknown"
-    cluster.until("it is alive", lambda: cluster.condition(cluster.slot(), "KubeletAlive"), within=90)
+    cluster.until("KubeletAlive is set", lambda: cluster.condition(cluster.slot(), "KubeletAlive"), within=90)
     cluster.run(1800)
     assert cluster.phase(claim) == "ready"
     assert cluster.commands() == ["on"]
@@ -234,8 +240,8 @@ def test_node_without_ready_condition_is_unknown_until_lease_is_renewed(cluster)
 
 @pytest.mark.slow
 def test_deleting_node_of_running_machine_fails_claim_and_powers_off(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.client.delete(CoreNode, "node-m", None)
     cluster.run(1)
     assert find_condition(cluster.slot(), "Observed").reason == "NoNode"
@@ -248,10 +254,10 @@ def test_deleting_node_of_running_machine_fails_claim_and_powers_off(cluster):
 
 @pytest.mark.slow
 def test_partitioned_machine_is_reported_and_recovers_when_network_returns(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.set_behaviour("m", kubelet_hung=True)
-    cluster.until("silent", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
+    cluster.until("heartbeat missing", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
     assert find_condition(cluster.slot(), "Usable").message == (
         "node node-m is silent (NodeStatusUnknown): its machine is off, hung or cut off"
     )
@@ -266,8 +272,8 @@ def test_partitioned_machine_is_reported_and_recovers_when_network_returns(clust
 def test_pool_wide_cni_failure_is_not_mass_failure_and_keeps_claims(cluster):
     names = ["m0", "m1", "m2", "m3"]
     for name in names:
-        cluster.machine(name, boot_seconds=10)
-    claims = [cluster.claim(name) for name in names]
+        cluster.add_machine(name, boot_seconds=10)
+    claims = [cluster.create_claim(name) for name in names]
     cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in claims))
     for name in names:
         set_kubelet_ready(cluster, ready=False, machine=name)
@@ -278,8 +284,8 @@ def test_pool_wide_cni_failure_is_not_mass_failure_and_keeps_claims(cluster):
 
 
 def test_kubelet_message_with_changing_duration_is_not_rewritten(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     set_kubelet_ready(cluster, ready=False, message="PLEG is not healthy: pleg was last seen active 3m1s ago")
     cluster.run(20)
     before = len(cluster.writes())
@@ -288,9 +294,7 @@ def test_kubelet_message_with_changing_duration_is_not_rewritten(cluster):
             cluster, ready=False, message=f"PLEG is not healthy: pleg was last seen active 3m{second}.5s ago"
         )
         cluster.run(20)
-    operator_writes = [
-        str(w) for w in cluster.writes()[before:] if w.resource.endswith(("nodeclaims", "infra.homecluster.dev/nodes"))
-    ]
+    operator_writes = [str(w) for w in cluster.writes()[before:] if w.group == "infra.homecluster.dev"]
     assert operator_writes == []
     assert "3m1s" in find_condition(cluster.refetch(claim), "KubeletAlive").message
 
@@ -298,18 +302,21 @@ def test_kubelet_message_with_changing_duration_is_not_rewritten(cluster):
 @pytest.mark.slow
 def test_leases_of_ready_and_off_machines_are_not_read(cluster):
     """No Lease is read for a Ready node or for an unclaimed machine that is off."""
-    cluster.group(deleteNodeObjects=False)
-    cluster.machine("serves")
-    cluster.machine("rests")
-    cluster.ready("serves")
-    gone = cluster.ready("rests")
-    cluster.delete_claim(gone)
-    cluster.until("gone", lambda: cluster.phase(gone) == "gone")
+    cluster.apply_group(deleteNodeObjects=False)
+    cluster.add_machine("ready")
+    cluster.add_machine("off")
+    cluster.claim_and_wait_until_ready("ready")
+    claim = cluster.claim_and_wait_until_ready("off")
+    cluster.delete_claim(claim)
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     cluster.run(1000)
     lease_requests = []
-    cluster.operator.client.transport.before = lambda method, target, _: (
-        "/leases/" in target and lease_requests.append(target)
-    )
+
+    def record_lease_request(_method, target, _body):
+        if "/leases/" in target:
+            lease_requests.append(target)
+
+    cluster.operator.client.transport.before = record_lease_request
     cluster.run(3600)
     assert lease_requests == []
 
@@ -317,8 +324,8 @@ def test_leases_of_ready_and_off_machines_are_not_read(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-99")
 def test_deleted_lease_is_not_missing_heartbeat_if_kubelet_recreates_it(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     set_kubelet_ready(cluster, ready=False)
     for _ in range(5):
         cluster.client.delete(Lease, "node-m", "kube-node-lease")
@@ -329,8 +336,8 @@ def test_deleted_lease_is_not_missing_heartbeat_if_kubelet_recreates_it(cluster)
 
 @pytest.mark.slow
 def test_released_not_ready_slot_reports_draining_until_machine_is_off(cluster):
-    cluster.machine(stop_seconds=30, announce_shutdown=True)
-    claim = cluster.ready()
+    cluster.add_machine(stop_seconds=30, announce_shutdown=True)
+    claim = cluster.claim_and_wait_until_ready()
     set_kubelet_ready(cluster, ready=False)
     cluster.delete_claim(claim)
     while cluster.power() != "off":
@@ -343,8 +350,8 @@ def test_released_not_ready_slot_reports_draining_until_machine_is_off(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-54")
 def test_new_claim_during_graceful_node_shutdown_waits_until_machine_is_off(cluster):
-    cluster.machine(stop_seconds=40, announce_shutdown=True)
-    first = cluster.ready()
+    cluster.add_machine(stop_seconds=40, announce_shutdown=True)
+    first = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(first)
     cluster.until("shutdown command sent", lambda: job_commands(cluster) == ["on", "off"], step=0.2)
     cluster.run(3)
@@ -357,13 +364,15 @@ def test_new_claim_during_graceful_node_shutdown_waits_until_machine_is_off(clus
 
 @pytest.mark.slow
 def test_unclaimed_machine_that_never_becomes_ready_is_powered_off(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
     cluster.until("off", lambda: is_off_and_idle(cluster))
-    cluster.call_in_loop(cluster.at("m").press_button)
-    cluster.until("it joined", lambda: cluster.node() is not None, step=0.2)
-    cluster.call_in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=False, reason="KubeletNotReady"))
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
+    cluster.until("Node registered", lambda: cluster.node() is not None, step=0.2)
+    cluster.call_in_loop(
+        lambda: cluster.simulated_machine("m").kubelet.agent.set_ready(ready=False, reason="KubeletNotReady")
+    )
     cluster.until("off again", lambda: is_off_and_idle(cluster), within=900)
     assert job_commands(cluster) == ["on", "off", "off"]
     assert cluster.get(Node, "m").status.phase == "off"

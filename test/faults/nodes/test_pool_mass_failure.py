@@ -16,11 +16,11 @@ SLOT_NAMES = ["m0", "m1", "m2", "m3"]
 def outage_claims(cluster):
     """The claims of four ready machines, by slot name. Three of the machines have lost power."""
     for name in [*SLOT_NAMES, "spare"]:
-        cluster.machine(name, boot_seconds=10)
-    claims = {name: cluster.claim(name) for name in SLOT_NAMES}
+        cluster.add_machine(name, boot_seconds=10)
+    claims = {name: cluster.create_claim(name) for name in SLOT_NAMES}
     cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in claims.values()))
     for name in SLOT_NAMES[1:]:
-        cluster.call_in_loop(cluster.at(name).cut_power)
+        cluster.call_in_loop(cluster.simulated_machine(name).cut_power)
     cluster.until("suspect", lambda: pool_suspect_condition(cluster))
     return claims
 
@@ -38,7 +38,7 @@ def test_pool_suspect_is_reported_and_clears_when_half_of_machines_return(cluste
     assert "3 of 4 ready machines fell silent together" in pool_suspect_condition(cluster).message
     assert cluster.reasons("pool").count("PoolSuspect") == 1
     for name in SLOT_NAMES[1:3]:
-        cluster.call_in_loop(cluster.at(name).press_button)
+        cluster.call_in_loop(cluster.simulated_machine(name).press_button)
     cluster.until("recovered", lambda: not pool_suspect_condition(cluster), within=120)
     cluster.run(800)
     assert slots_with_machine_gone(cluster, outage_claims) == ["m3"], "the machine that stayed off loses its claim"
@@ -51,8 +51,8 @@ def test_pool_suspect_is_reported_and_clears_when_half_of_machines_return(cluste
 def test_suspect_pool_delays_and_staggers_claim_failures_but_not_user_requests(cluster, outage_claims, restarted):
     detected_at = cluster.seconds
     cluster.delete_claim(outage_claims["m0"])
-    wanted = cluster.claim("spare")
-    cluster.until("startup is not delayed", lambda: cluster.phase(wanted) == "ready", within=300)
+    spare_claim = cluster.create_claim("spare")
+    cluster.until("startup is not delayed", lambda: cluster.phase(spare_claim) == "ready", within=300)
     cluster.until("off", lambda: job_commands(cluster, "m0") == ["on", "off"], within=300)
     if restarted:
         cluster.restart()
@@ -66,7 +66,7 @@ def test_suspect_pool_delays_and_staggers_claim_failures_but_not_user_requests(c
             failed_at.setdefault(name, cluster.seconds)
         cluster.run(1)
     times = sorted(failed_at.values())
-    assert all(later - earlier >= 9 for earlier, later in itertools.pairwise(times)), times
+    assert all(later - earlier >= 9 for earlier, later in itertools.pairwise(times)), f"not about 10 s apart: {times}"
     assert all(job_commands(cluster, name) == ["on"] for name in SLOT_NAMES[1:])
 
 
@@ -74,11 +74,11 @@ def boot_and_cut_power(cluster, count):
     """Boot `count` machines, cut their power and return their claims by slot name."""
     names = [f"m{number}" for number in range(count)]
     for name in names:
-        cluster.machine(name, boot_seconds=10)
-    claims = {name: cluster.claim(name) for name in names}
+        cluster.add_machine(name, boot_seconds=10)
+    claims = {name: cluster.create_claim(name) for name in names}
     cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in claims.values()))
     for name in names:
-        cluster.call_in_loop(cluster.at(name).cut_power)
+        cluster.call_in_loop(cluster.simulated_machine(name).cut_power)
     return claims
 
 
@@ -89,13 +89,13 @@ def test_remaining_machines_get_full_grace_period_when_half_return(cluster):
     cluster.until("suspect", lambda: pool_suspect_condition(cluster))
     cluster.run(1000)
     for name in list(claims)[:5]:
-        cluster.call_in_loop(cluster.at(name).press_button)
+        cluster.call_in_loop(cluster.simulated_machine(name).press_button)
         cluster.run(20)
     cluster.run(300)
     assert [cluster.phase(claim) for claim in claims.values()] == ["ready"] * 6
     assert all(job_commands(cluster, name) == ["on"] for name in claims)
     cluster.run(cluster.settings.boot_window())
-    assert slots_with_machine_gone(cluster, claims) == ["m5"], "the one that never came back is gone in the end"
+    assert slots_with_machine_gone(cluster, claims) == ["m5"], "only the machine that stayed off loses its claim"
 
 
 @pytest.mark.slow
@@ -110,4 +110,4 @@ def test_claim_failures_are_staggered_despite_frequent_resyncs(cluster):
         for name in slots_with_machine_gone(cluster, claims):
             failed_at.setdefault(name, cluster.seconds)
     times = sorted(failed_at.values())
-    assert all(later - earlier >= 9 for earlier, later in itertools.pairwise(times)), times
+    assert all(later - earlier >= 9 for earlier, later in itertools.pairwise(times)), f"not about 10 s apart: {times}"

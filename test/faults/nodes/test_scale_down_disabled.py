@@ -13,23 +13,24 @@ from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
 
-DISABLED, OURS = names.ANNOTATION_SCALE_DOWN_DISABLED, names.ANNOTATION_SCALE_DOWN_OURS
+DISABLED = names.ANNOTATION_SCALE_DOWN_DISABLED
+SET_BY_OPERATOR = names.ANNOTATION_SCALE_DOWN_OURS
 
 
 @pytest.fixture
 def suspending_cluster(cluster):
-    cluster.group(deleteNodeObjects=False)
-    cluster.machine(boot_seconds=5, stop_seconds=3, suspends=True)
+    cluster.apply_group(deleteNodeObjects=False)
+    cluster.add_machine(boot_seconds=5, stop_seconds=3, suspends=True)
     return cluster
 
 
 def scale_down_annotations(cluster):
-    return {key for key in cluster.node().metadata.annotations if key in {DISABLED, OURS}}
+    return {key for key in cluster.node().metadata.annotations if key in {DISABLED, SET_BY_OPERATOR}}
 
 
 def annotations_during_claim(cluster, call):
     """Create and delete a claim. Return the scale-down annotations that were set while it was ready."""
-    claim = cluster.ready(call=call)
+    claim = cluster.claim_and_wait_until_ready(call=call)
     found = scale_down_annotations(cluster)
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
@@ -40,9 +41,9 @@ def annotations_during_claim(cluster, call):
 @pytest.mark.requirement("CLAIM-223")
 @pytest.mark.parametrize("call", [Call.MANUAL, Call.SCHEDULE])
 def test_annotation_is_removed_when_autoscaler_claims_kept_node(suspending_cluster, call):
-    assert annotations_during_claim(suspending_cluster, call) == {DISABLED, OURS}
+    assert annotations_during_claim(suspending_cluster, call) == {DISABLED, SET_BY_OPERATOR}
     assert annotations_during_claim(suspending_cluster, Call.INCREASE_SIZE) == set()
-    assert annotations_during_claim(suspending_cluster, call) == {DISABLED, OURS}
+    assert annotations_during_claim(suspending_cluster, call) == {DISABLED, SET_BY_OPERATOR}
 
 
 @pytest.mark.slow
@@ -57,11 +58,13 @@ def test_annotation_set_by_user_is_kept(suspending_cluster):
 
 @pytest.mark.requirement("SCHEDULE-25")
 def test_schedule_disables_scale_down_for_autoscaler_claim(suspending_cluster):
-    suspending_cluster.ready(call=Call.INCREASE_SIZE)
+    suspending_cluster.claim_and_wait_until_ready(call=Call.INCREASE_SIZE)
     assert scale_down_annotations(suspending_cluster) == set()
-    suspending_cluster.schedule(schedule={"windows": [{"from": "00:00", "to": "24:00"}]})
+    suspending_cluster.apply_schedule(schedule={"windows": [{"from": "00:00", "to": "24:00"}]})
     suspending_cluster.until(
-        "scale-down disabled", lambda: scale_down_annotations(suspending_cluster) == {DISABLED, OURS}, within=10
+        "scale-down disabled",
+        lambda: scale_down_annotations(suspending_cluster) == {DISABLED, SET_BY_OPERATOR},
+        within=10,
     )
     suspending_cluster.client.delete(ScheduledMachine, "hours", "lab")
     suspending_cluster.until(

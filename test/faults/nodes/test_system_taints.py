@@ -13,17 +13,17 @@ def usable_condition(cluster, machine="m"):
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-18")
-@pytest.mark.parametrize("how", ["boot", "adopted", "manual"])
-def test_uninitialized_node_becomes_ready_after_cloud_controller_sets_provider_id(cluster, how):
-    cluster.group(adoptRunningMachines=how == "adopted")
+@pytest.mark.parametrize("started_by", ["boot", "adopted", "manual"])
+def test_uninitialized_node_becomes_ready_after_cloud_controller_sets_provider_id(cluster, started_by):
+    cluster.apply_group(adoptRunningMachines=started_by == "adopted")
     cloud = CloudController(cluster, after=40)
-    cluster.machine(taints=(UNINITIALIZED_TAINT,), on=how != "boot", declare=how != "manual")
-    if how == "boot":
-        claim = cluster.claim()
-    elif how == "manual":
-        cluster.until("it runs", lambda: cluster.node() and cluster.node().condition("Ready").status == "True")
+    cluster.add_machine(taints=(UNINITIALIZED_TAINT,), on=started_by != "boot", create_slot=started_by != "manual")
+    if started_by == "boot":
+        claim = cluster.create_claim()
+    elif started_by == "manual":
+        cluster.until("running", lambda: cluster.node() and cluster.node().condition("Ready").status == "True")
         cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
-        claim = cluster.claim(call=Call.MANUAL)
+        claim = cluster.create_claim(call=Call.MANUAL)
     else:
         cluster.until("adopted", cluster.claims)
         (claim,) = cluster.claims()
@@ -42,15 +42,15 @@ def test_uninitialized_node_becomes_ready_after_cloud_controller_sets_provider_i
     assert cluster.node().spec.provider_id == "cloud://zone-a/node-m"
     cluster.run(1800)
     assert cluster.phase(claim) == "ready"
-    assert cluster.commands() == (["on"] if how == "boot" else [])
+    assert cluster.commands() == (["on"] if started_by == "boot" else [])
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-49")
 def test_provider_uses_claim_id_until_node_has_provider_id_then_accepts_both(cluster):
     CloudController(cluster, after=60)
-    cluster.machine(taints=(UNINITIALIZED_TAINT,))
-    assert cluster.increase()
+    cluster.add_machine(taints=(UNINITIALIZED_TAINT,))
+    assert cluster.increase_size()
     cluster.until("the node registers", cluster.node)
     (claim,) = cluster.claims()
     claim_provider_id = f"homelab://lab/m/{claim.uid}"
@@ -76,9 +76,9 @@ def test_provider_uses_claim_id_until_node_has_provider_id_then_accepts_both(clu
 
 @pytest.mark.slow
 def test_claim_fails_and_names_taint_if_cloud_controller_never_initializes_node(cluster):
-    cluster.machine(taints=(UNINITIALIZED_TAINT,))
-    claim = cluster.claim()
-    cluster.until("it fails", lambda: cluster.phase(claim) == "failed", within=900)
+    cluster.add_machine(taints=(UNINITIALIZED_TAINT,))
+    claim = cluster.create_claim()
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=900)
     assert cluster.reason(claim) == "ReadinessGateTimeout"
     assert "node.cloudprovider.kubernetes.io/uninitialized" in cluster.refetch(claim).status.message
     cluster.until("off", lambda: cluster.power() == "off")
@@ -86,8 +86,8 @@ def test_claim_fails_and_names_taint_if_cloud_controller_never_initializes_node(
 
 def test_slot_that_removes_uninitialized_taint_gets_operator_provider_id(cluster):
     removed = {"key": UNINITIALIZED_TAINT["key"], "effect": "NoSchedule"}
-    cluster.machine(taints=(UNINITIALIZED_TAINT,), slot={"taintsToRemove": [removed]})
-    claim = cluster.ready()
+    cluster.add_machine(taints=(UNINITIALIZED_TAINT,), slot={"taintsToRemove": [removed]})
+    claim = cluster.claim_and_wait_until_ready()
     node = cluster.node()
     assert node.spec.provider_id == f"homelab://lab/m/{claim.uid}"
     assert all(taint.key != UNINITIALIZED_TAINT["key"] for taint in node.spec.taints)
@@ -97,9 +97,9 @@ def test_slot_that_removes_uninitialized_taint_gets_operator_provider_id(cluster
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-28")
 def test_startup_waits_while_node_network_is_unavailable(cluster):
-    cluster.machine()
-    claim = cluster.claim()
-    cluster.until("it registers", cluster.node)
+    cluster.add_machine()
+    claim = cluster.create_claim()
+    cluster.until("Node registered", cluster.node)
     cluster.set_node_condition("NetworkUnavailable", "True")
     cluster.until("Ready", lambda: cluster.node() and cluster.node().condition("Ready").status == "True")
     cluster.run(60)
@@ -114,8 +114,8 @@ def test_startup_waits_while_node_network_is_unavailable(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-47")
 def test_network_loss_on_ready_node_is_reported_without_power_command(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.set_node_condition("NetworkUnavailable", "True")
     cluster.run(5)
     assert cluster.slot().status.phase == "booting"
@@ -131,12 +131,12 @@ def test_network_loss_on_ready_node_is_reported_without_power_command(cluster):
 @pytest.mark.slow
 def test_new_node_with_disk_pressure_becomes_ready(cluster):
     key = "example.com/starting"
-    cluster.group(nodeReadinessTaints=[{"key": key, "effect": "NoExecute"}])
+    cluster.apply_group(nodeReadinessTaints=[{"key": key, "effect": "NoExecute"}])
     starting = {"key": key, "effect": "NoExecute"}
-    cluster.machine(startup_taints=[starting], startup_taints_clear=30.0)
-    claim = cluster.claim()
-    cluster.until("it registers", cluster.node)
-    cluster.at("m").kubelet.agent.pressures = frozenset({"DiskPressure"})
+    cluster.add_machine(startup_taints=[starting], startup_taints_clear=30.0)
+    claim = cluster.create_claim()
+    cluster.until("Node registered", cluster.node)
+    cluster.simulated_machine("m").kubelet.agent.pressures = frozenset({"DiskPressure"})
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
     assert "node.kubernetes.io/disk-pressure" in {taint.key for taint in cluster.node().spec.taints}
 
@@ -146,8 +146,8 @@ def test_new_node_with_disk_pressure_becomes_ready(cluster):
 @pytest.mark.parametrize("effect", ["NoSchedule", "NoExecute"])
 def test_pool_waits_for_cilium_taint_with_either_effect_by_default(cluster, effect):
     taint = {"key": "node.cilium.io/agent-not-ready", "value": "true", "effect": effect}
-    cluster.machine(startup_taints=[taint], startup_taints_clear=50.0)
-    claim = cluster.claim()
+    cluster.add_machine(startup_taints=[taint], startup_taints_clear=50.0)
+    claim = cluster.create_claim()
     cluster.until("Ready", lambda: cluster.node() and cluster.node().condition("Ready").status == "True")
     cluster.run(40)
     assert cluster.phase(claim) == "booting"

@@ -19,8 +19,8 @@ def usable_condition(cluster):
 
 def leave_terminating_node(cluster):
     """Boot and shut down a machine so that its Node object is left terminating."""
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     set_node_finalizers(cluster, FOREIGN_FINALIZER)
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
@@ -32,7 +32,7 @@ def leave_terminating_node(cluster):
 @pytest.mark.requirement("FIELD-105")
 def test_startup_waits_until_terminating_node_is_gone(cluster):
     leave_terminating_node(cluster)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(400)
     assert cluster.phase(claim) == "pending"
     assert not cluster.refetch(claim).committed
@@ -64,8 +64,8 @@ def test_waiting_for_terminating_node_causes_no_writes(cluster):
 @pytest.mark.requirement("STATE-48")
 def test_claim_blocked_by_terminating_node_fails_at_deadline_and_names_finalizer(cluster):
     leave_terminating_node(cluster)
-    claim = cluster.claim()
-    cluster.until("it ends", lambda: cluster.phase(claim) == "failed", within=1200)
+    claim = cluster.create_claim()
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=1200)
     assert cluster.reason(claim) == "DeadlineExceeded"
     assert FOREIGN_FINALIZER in cluster.refetch(claim).status.message
     assert cluster.commands() == ["on", "off"]
@@ -76,13 +76,13 @@ def test_claim_blocked_by_terminating_node_fails_at_deadline_and_names_finalizer
 
 def test_blocked_deletion_of_stale_node_is_reported_as_waiting(cluster):
     """After a power loss, the Node object stays until the next startup deletes it."""
-    cluster.machine()
-    first = cluster.ready()
+    cluster.add_machine()
+    first = cluster.claim_and_wait_until_ready()
     set_node_finalizers(cluster, FOREIGN_FINALIZER)
-    cluster.call_in_loop(cluster.at("m").cut_power)
-    cluster.until("over", lambda: cluster.phase(first) == "failed", within=3600)
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+    cluster.until("ended", lambda: cluster.phase(first) == "failed", within=3600)
     cluster.run(300)
-    second = cluster.claim()
+    second = cluster.create_claim()
     cluster.until("node is terminating", lambda: cluster.node().deleting, within=120)
     assert any(entry.reason == "NodeDeletionWaits" and FOREIGN_FINALIZER in entry.message for entry in cluster.reported)
     assert "StaleNodeDeleted" not in cluster.reasons()
@@ -92,24 +92,24 @@ def test_blocked_deletion_of_stale_node_is_reported_as_waiting(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("ends", ["goes and comes back", "stays"])
-def test_claim_does_not_become_ready_while_node_is_terminating(cluster, ends):
-    cluster.machine(boot_seconds=20)
-    claim = cluster.claim()
-    cluster.until("it registers", cluster.node)
+@pytest.mark.parametrize("node_outcome", ["is replaced", "stays"])
+def test_claim_does_not_become_ready_while_node_is_terminating(cluster, node_outcome):
+    cluster.add_machine(boot_seconds=20)
+    claim = cluster.create_claim()
+    cluster.until("Node registered", cluster.node)
     set_node_finalizers(cluster, FOREIGN_FINALIZER)
     cluster.client.delete(CoreNode, "node-m")
     cluster.run(20)
     assert cluster.phase(claim) == "booting"
     assert usable_condition(cluster).reason == "NodeBeingDeleted"
-    if ends == "stays":
-        cluster.until("it fails", lambda: cluster.phase(claim) == "failed", within=900)
+    if node_outcome == "stays":
+        cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=900)
         assert cluster.reason(claim) == "ReadinessGateTimeout"
         assert FOREIGN_FINALIZER in cluster.refetch(claim).status.message
         cluster.until("off", lambda: cluster.power() == "off", within=900)
         return
     set_node_finalizers(cluster)
-    cluster.call_in_loop(cluster.at("m").reboot)
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=200)
     assert not cluster.node().deleting
     assert cluster.commands() == ["on"]
@@ -118,8 +118,8 @@ def test_claim_does_not_become_ready_while_node_is_terminating(cluster, ends):
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-48")
 def test_terminating_node_of_ready_claim_is_reported_and_machine_stays_on(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     set_node_finalizers(cluster, FOREIGN_FINALIZER)
     cluster.client.delete(CoreNode, "node-m")
     cluster.run(3600)
@@ -135,9 +135,9 @@ def test_terminating_node_of_ready_claim_is_reported_and_machine_stays_on(cluste
 @pytest.mark.requirement("FIELD-109")
 def test_slot_with_terminating_node_is_chosen_last_for_scale_up(cluster):
     leave_terminating_node(cluster)
-    cluster.machine("z", slot={"pricing": {"hourlyRate": "9"}})
+    cluster.add_machine("z", slot={"pricing": {"hourlyRate": "9"}})
     cluster.run(5)
     for chosen in ("z", "m"):
-        assert cluster.increase()
+        assert cluster.increase_size()
         assert chosen in [claim.slot_name for claim in cluster.claims() if claim.active]
-    assert not cluster.increase()
+    assert not cluster.increase_size()

@@ -17,22 +17,29 @@ from homelab_api.core import Job, Pod
 from homelab_api.v2alpha1 import ClaimCondition, Node, NodeReclaim, SlotCondition
 from homelab_autoscaler.doctor.devices import check_mac_addresses
 from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX, ProbeRecord
-from homelab_autoscaler.power.request import NOTHING_SENT_CODES
+from homelab_autoscaler.power.request import NOTHING_SENT_CODES, UNREACHABLE_CODE
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.settings import Settings
 
 pytestmark = pytest.mark.faults
 
+# Exit codes of a power driver.
+CREDENTIALS_CODE = 11
+REJECTED_CODE = 13
+UNCONFIRMED_CODE = 14
+
 
 @pytest.fixture
 def redfish_cluster(cluster):
-    cluster.machine(slot=redfish_slot_spec("m"))
+    cluster.add_machine(slot=redfish_slot_spec("m"))
     return cluster
 
 
 def script_driver_result(cluster, action, code, message, **script):
     """Script the driver's exit code and termination message. By default it sends no power command."""
-    cluster.script(action, "m", **{"sends": 0, "code": code, "says": message, **script})
+    cluster.set_power_script(
+        action, "m", **{"commands_sent": 0, "code": code, "termination_message": message, **script}
+    )
 
 
 def shutdown_jobs(cluster):
@@ -42,7 +49,7 @@ def shutdown_jobs(cluster):
 
 @pytest.mark.slow
 def test_machine_is_powered_on_and_off_through_bmc(redfish_cluster):
-    claim = redfish_cluster.ready()
+    claim = redfish_cluster.claim_and_wait_until_ready()
     redfish_cluster.run(60)
     redfish_cluster.delete_claim(claim)
     redfish_cluster.until("off", lambda: is_off_and_idle(redfish_cluster))
@@ -54,7 +61,7 @@ def test_machine_is_powered_on_and_off_through_bmc(redfish_cluster):
 @pytest.mark.parametrize("code", sorted(NOTHING_SENT_CODES))
 def test_startup_that_sent_no_command_reports_reason_and_needs_no_shutdown(redfish_cluster, code):
     script_driver_result(redfish_cluster, "on", code, "credentials: the BMC refuses them: check the Secret")
-    claim = redfish_cluster.claim()
+    claim = redfish_cluster.create_claim()
     redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=120)
     assert redfish_cluster.reason(claim) == "StartupJobFailed"
     assert "the BMC refuses them: check the Secret" in redfish_cluster.refetch(claim).status.message
@@ -68,8 +75,10 @@ def test_startup_that_sent_no_command_reports_reason_and_needs_no_shutdown(redfi
 
 @pytest.mark.slow
 def test_unconfirmed_power_on_is_followed_by_shutdown(redfish_cluster):
-    script_driver_result(redfish_cluster, "on", 14, "not proven: its device still says off", sends=1)
-    claim = redfish_cluster.claim()
+    script_driver_result(
+        redfish_cluster, "on", UNCONFIRMED_CODE, "not proven: its device still says off", commands_sent=1
+    )
+    claim = redfish_cluster.create_claim()
     redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=120)
     redfish_cluster.until("off", lambda: is_off_and_idle(redfish_cluster))
     assert job_commands(redfish_cluster) == ["on", "off"]
@@ -77,15 +86,15 @@ def test_unconfirmed_power_on_is_followed_by_shutdown(redfish_cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-158")
-@pytest.mark.parametrize("pod_is_there", [True, False])
-def test_new_leader_skips_shutdown_only_if_pod_proves_no_command_was_sent(redfish_cluster, pod_is_there):
+@pytest.mark.parametrize("pod_exists", [True, False])
+def test_new_leader_skips_shutdown_only_if_pod_proves_no_command_was_sent(redfish_cluster, pod_exists):
     """Only the pod of a finished Job can prove that no command was sent."""
-    script_driver_result(redfish_cluster, "on", 11, "credentials: refused", seconds=30)
-    claim = redfish_cluster.claim()
-    redfish_cluster.until("it runs", lambda: redfish_cluster.scripts.runs, within=30)
-    redfish_cluster.kill()
+    script_driver_result(redfish_cluster, "on", CREDENTIALS_CODE, "credentials: refused", seconds=30)
+    claim = redfish_cluster.create_claim()
+    redfish_cluster.until("running", lambda: redfish_cluster.scripts.runs, within=30)
+    redfish_cluster.kill_operator()
     redfish_cluster.run(60)
-    if not pod_is_there:
+    if not pod_exists:
         for pod in redfish_cluster.pods():
             redfish_cluster.client.delete(Pod, pod.name, "lab", grace_period=0)
     redfish_cluster.start()
@@ -94,38 +103,40 @@ def test_new_leader_skips_shutdown_only_if_pod_proves_no_command_was_sent(redfis
         lambda: redfish_cluster.phase(claim) == "failed" and not redfish_cluster.refetch(claim).committed,
         within=900,
     )
-    assert len(shutdown_jobs(redfish_cluster)) == (0 if pod_is_there else 1)
+    assert len(shutdown_jobs(redfish_cluster)) == (0 if pod_exists else 1)
 
 
 @pytest.mark.slow
 def test_cancelled_startup_with_unknown_driver_result_is_followed_by_shutdown(redfish_cluster):
     """The driver sent no command, but its pod is deleted with the Job before the operator reads that."""
-    script_driver_result(redfish_cluster, "on", 13, "refused: stopped before a command was sent", seconds=0.5)
-    claim = redfish_cluster.claim()
-    redfish_cluster.until("it runs", lambda: redfish_cluster.scripts.runs, within=30, step=0.1)
+    script_driver_result(
+        redfish_cluster, "on", REJECTED_CODE, "refused: stopped before a command was sent", seconds=0.5
+    )
+    claim = redfish_cluster.create_claim()
+    redfish_cluster.until("running", lambda: redfish_cluster.scripts.runs, within=30, step=0.1)
     redfish_cluster.delete_claim(claim)
     redfish_cluster.until("gone", lambda: redfish_cluster.phase(claim) == "gone", within=300)
     assert len(shutdown_jobs(redfish_cluster)) == 1
 
 
 def test_unreachable_machine_that_never_booted_gets_one_shutdown_attempt(redfish_cluster):
-    redfish_cluster.set_behaviour("m", dead=True)
-    script_driver_result(redfish_cluster, "off", 15, "nobody there: ssh: nobody answered for 30 s")
-    claim = redfish_cluster.claim()
+    redfish_cluster.make_unbootable("m")
+    script_driver_result(redfish_cluster, "off", UNREACHABLE_CODE, "nobody there: ssh: nobody answered for 30 s")
+    claim = redfish_cluster.create_claim()
     redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=900)
     redfish_cluster.until("finalizer removed", lambda: not redfish_cluster.refetch(claim).committed, within=300)
     unknown = redfish_cluster.condition(redfish_cluster.slot(), SlotCondition.POWER_UNKNOWN)
     assert "found nobody (nobody there: ssh: nobody answered for 30 s)" in unknown.message
     redfish_cluster.run(3600)
     assert len(shutdown_jobs(redfish_cluster)) == 1
-    record = json.loads(redfish_cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_LEDGER])
+    record = json.loads(redfish_cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_RECORD])
     assert record["releases"] == [], "no power command, so nothing for PowerFlapping to count"
 
 
 def test_deleted_claim_of_unreachable_machine_ends_after_one_shutdown_attempt(redfish_cluster):
-    redfish_cluster.set_behaviour("m", dead=True)
-    script_driver_result(redfish_cluster, "off", 15, "nobody there")
-    claim = redfish_cluster.claim()
+    redfish_cluster.make_unbootable("m")
+    script_driver_result(redfish_cluster, "off", UNREACHABLE_CODE, "nobody there")
+    claim = redfish_cluster.create_claim()
     redfish_cluster.until(
         "command sent",
         lambda: "on" in job_commands(redfish_cluster) and all(job.finished for job in redfish_cluster.jobs()),
@@ -137,8 +148,8 @@ def test_deleted_claim_of_unreachable_machine_ends_after_one_shutdown_attempt(re
 
 
 def test_failed_shutdowns_report_driver_termination_message(redfish_cluster):
-    claim = redfish_cluster.ready()
-    script_driver_result(redfish_cluster, "off", 13, "refused: the BMC knows no GracefulShutdown")
+    claim = redfish_cluster.claim_and_wait_until_ready()
+    script_driver_result(redfish_cluster, "off", REJECTED_CODE, "refused: the BMC knows no GracefulShutdown")
     redfish_cluster.delete_claim(claim)
     redfish_cluster.until(
         "attempt limit reached",
@@ -152,7 +163,7 @@ def test_failed_shutdowns_report_driver_termination_message(redfish_cluster):
     assert any(
         "knows no GracefulShutdown" in event.message for event in redfish_cluster.reported if "Shutdown" in event.reason
     )
-    redfish_cluster.call_in_loop(redfish_cluster.at("m").cut_power)
+    redfish_cluster.call_in_loop(redfish_cluster.simulated_machine("m").cut_power)
     redfish_cluster.until("gone", lambda: redfish_cluster.phase(claim) == "gone", within=2400)
     assert len(shutdown_jobs(redfish_cluster)) == 3
 
@@ -160,55 +171,58 @@ def test_failed_shutdowns_report_driver_termination_message(redfish_cluster):
 @pytest.mark.slow
 def test_slow_boot_gets_full_job_timeout_even_if_job_finishes_early(redfish_cluster):
     redfish_cluster.set_behaviour("m", boot_seconds=380)
-    claim = redfish_cluster.claim()
-    redfish_cluster.until("the Job is over", lambda: any(job.succeeded for job in redfish_cluster.jobs()), within=30)
+    claim = redfish_cluster.create_claim()
+    redfish_cluster.until("the Job finished", lambda: any(job.succeeded for job in redfish_cluster.jobs()), within=30)
     redfish_cluster.until("ready", lambda: redfish_cluster.phase(claim) in {"ready", "failed"}, within=600)
     assert redfish_cluster.phase(claim) == "ready"
 
 
-def retarget_slot(cluster, form, action):
+def retarget_slot(cluster, configured_with, action):
     """Point the slot's power configuration at another machine."""
-    if form == "driver":
+    if configured_with == "driver":
         patch = {"power": {"redfish": {"system": "other"}}}
     else:
-        patch = {f"{'startup' if action == 'on' else 'shutdown'}PodSpec": {"command": [action, "other"]}}
+        field = "startupPodSpec" if action == "on" else "shutdownPodSpec"
+        patch = {field: {"command": [action, "other"]}}
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": patch}))
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-157")
-@pytest.mark.parametrize("form", ["driver", "script"])
-@pytest.mark.parametrize("way", ["on", "off"])
+@pytest.mark.parametrize("configured_with", ["driver", "script"])
+@pytest.mark.parametrize("action", ["on", "off"])
 @pytest.mark.parametrize("killed", [False, True])
-def test_job_uses_slot_spec_from_time_of_unsuspend(cluster, form, way, killed):
-    """The slot is edited after the Job is created and before it is unsuspended."""
-    cluster.machine(slot=redfish_slot_spec("m") if form == "driver" else None)
-    cluster.machine("other", declare=False, on=way == "off")
-    claim = cluster.ready() if way == "off" else None
+def test_job_uses_slot_spec_from_time_of_unsuspend(cluster, configured_with, action, killed):
+    """The Job targets the other machine if the slot is edited between its creation and its unsuspend."""
+    cluster.add_machine(slot=redfish_slot_spec("m") if configured_with == "driver" else None)
+    cluster.add_machine("other", create_slot=False, on=action == "off")
+    claim = cluster.claim_and_wait_until_ready() if action == "off" else None
 
     def is_job_creation(method, target, _):
         return method == "POST" and target.endswith("/jobs")
 
-    injection = RequestHook(cluster, is_job_creation, action=lambda: retarget_slot(cluster, form, way), kills=killed)
+    hook = RequestHook(
+        cluster, is_job_creation, action=lambda: retarget_slot(cluster, configured_with, action), kills_operator=killed
+    )
     if claim is not None:
         cluster.delete_claim(claim)
     else:
-        cluster.claim()
-    cluster.until("edited", lambda: injection.triggered, within=120)
+        cluster.create_claim()
+    cluster.until("edited", lambda: hook.triggered, within=120)
     if killed:
         cluster.run(2)
         cluster.restart()
-    cluster.until("command sent", lambda: way in cluster.commands("other"), within=120)
-    assert cluster.commands("m") == ([] if way == "on" else ["on"])
-    assert cluster.commands("other") == [way]
+    cluster.until("command sent", lambda: action in cluster.commands("other"), within=120)
+    assert cluster.commands("m") == ([] if action == "on" else ["on"])
+    assert cluster.commands("other") == [action]
 
 
 @pytest.mark.slow
 def test_jobs_for_same_device_are_five_seconds_apart(redfish_cluster):
-    redfish_cluster.machine("n", slot=redfish_slot_spec("n"))
-    redfish_cluster.claim("m")
-    redfish_cluster.until("over", lambda: any(job.finished for job in redfish_cluster.jobs()), within=60, step=0.5)
-    redfish_cluster.claim("n")
+    redfish_cluster.add_machine("n", slot=redfish_slot_spec("n"))
+    redfish_cluster.create_claim("m")
+    redfish_cluster.until("ended", lambda: any(job.finished for job in redfish_cluster.jobs()), within=60, step=0.5)
+    redfish_cluster.create_claim("n")
     redfish_cluster.until(
         "both",
         lambda: len(redfish_cluster.jobs()) == 2 and all(job.finished for job in redfish_cluster.jobs()),
@@ -235,7 +249,7 @@ def request_probe(cluster, value):
 
 @pytest.mark.requirement("FIELD-2")
 def test_probe_reports_why_its_pod_cannot_start(redfish_cluster):
-    redfish_cluster.script("ask", "m", image_missing=True)
+    redfish_cluster.set_power_script("ask", "m", image_missing=True)
     request_probe(redfish_cluster, "1")
     redfish_cluster.until(
         "reported", lambda: "cannot start: ImagePullBackOff" in str(redfish_cluster.slot().status.conditions), within=10
@@ -247,7 +261,7 @@ def test_probe_reports_why_its_pod_cannot_start(redfish_cluster):
 @pytest.mark.slow
 def test_power_state_is_reported_as_condition_and_probed_after_five_minutes(redfish_cluster):
     redfish_cluster.until("reported", lambda: power_condition(redfish_cluster) == ("Unknown", "NotAsked"), within=30)
-    claim = redfish_cluster.ready()
+    claim = redfish_cluster.claim_and_wait_until_ready()
     redfish_cluster.until("reported", lambda: power_condition(redfish_cluster) == ("True", "DeviceSaysOn"), within=30)
     redfish_cluster.run(280)
     assert probe_count(redfish_cluster) == 0
@@ -265,12 +279,12 @@ def test_power_state_is_reported_as_condition_and_probed_after_five_minutes(redf
 
 def test_requested_probe_runs_without_blocking_startup(redfish_cluster):
     redfish_cluster.run(30)
-    redfish_cluster.script("ask", "m", hangs=True)
+    redfish_cluster.set_power_script("ask", "m", hangs=True)
     request_probe(redfish_cluster, "1")
     redfish_cluster.until(
-        "it asks", lambda: ("ask", "m") in [run[:2] for run in redfish_cluster.scripts.runs], within=30
+        "the probe runs", lambda: ("ask", "m") in [run[:2] for run in redfish_cluster.scripts.runs], within=30
     )
-    claim = redfish_cluster.ready()
+    claim = redfish_cluster.claim_and_wait_until_ready()
     assert redfish_cluster.slot().status.last_claim is None
     assert redfish_cluster.phase(claim) == "ready"
     redfish_cluster.scripts.scripts.clear()
@@ -279,12 +293,14 @@ def test_requested_probe_runs_without_blocking_startup(redfish_cluster):
         "answered", lambda: "is on, as its device says" in ProbeRecord.read(redfish_cluster.slot()).answer, within=60
     )
     redfish_cluster.run(30)
-    assert ProbeRecord.read(redfish_cluster.slot()).request == "2"
+    assert ProbeRecord.read(redfish_cluster.slot()).trigger == "2"
 
 
 def test_two_contradicting_probes_set_power_mismatch(redfish_cluster):
-    claim = redfish_cluster.ready()
-    redfish_cluster.script("ask", "m", code=0, sends=0, says="off: redfish: the machine is off, as its device says")
+    claim = redfish_cluster.claim_and_wait_until_ready()
+    redfish_cluster.set_power_script(
+        "ask", "m", code=0, commands_sent=0, termination_message="off: redfish: the machine is off, as its device says"
+    )
     redfish_cluster.run(400)
     assert probe_count(redfish_cluster) == 1
     assert redfish_cluster.condition(redfish_cluster.slot(), SlotCondition.POWER_MISMATCH) is None
@@ -294,9 +310,9 @@ def test_two_contradicting_probes_set_power_mismatch(redfish_cluster):
     assert redfish_cluster.reasons("m").count("PowerMismatch") == 1
     assert redfish_cluster.phase(claim) == "ready", "a mismatch is only reported"
     redfish_cluster.scripts.scripts.clear()
-    request_probe(redfish_cluster, "anew")
+    request_probe(redfish_cluster, "again")
     redfish_cluster.until(
-        "over",
+        "ended",
         lambda: redfish_cluster.condition(redfish_cluster.slot(), SlotCondition.POWER_MISMATCH) is None,
         within=60,
     )
@@ -314,14 +330,15 @@ def probe_times(cluster, since):
     [(10, "on", 0, [10]), (10, "off", 0, [10, 20]), (10, "on", 29, [29]), (10, "on", 30, []), (0, "off", 0, [])],
 )
 def test_device_is_probed_after_a_boot_and_again_only_if_it_contradicts(interval, answer, downtime, times):
+    """Probes run at `times` seconds after the claim became ready, given the `probe_after` setting `interval`."""
     with VirtualCluster(settings=Settings(probe_after=interval)) as cluster:
         cluster.start()
-        cluster.machine(slot=redfish_slot_spec("m"), boot_seconds=2)
-        cluster.script("on", "m")
+        cluster.add_machine(slot=redfish_slot_spec("m"), boot_seconds=2)
+        cluster.set_power_script("on", "m")
         script_driver_result(cluster, "ask", 0, f"{answer}: redfish: the machine is {answer}")
-        ready_at = cluster.refetch(cluster.ready()).status.ready_at
+        ready_at = cluster.refetch(cluster.claim_and_wait_until_ready()).status.ready_at
         if downtime:
-            cluster.kill()
+            cluster.kill_operator()
             cluster.run(downtime - (cluster.time.now() - ready_at).total_seconds())
             cluster.start()
         cluster.run(35)
@@ -333,71 +350,76 @@ def test_device_is_probed_after_a_boot_and_again_only_if_it_contradicts(interval
 def test_device_on_after_shutdown_is_mismatch_unless_machine_may_sleep(answer, keeps_node, count):
     with VirtualCluster(settings=Settings(probe_after=60)) as cluster:
         cluster.start()
-        cluster.group(deleteNodeObjects=not keeps_node)
-        cluster.machine(slot=redfish_slot_spec("m"), boot_seconds=2)
-        for way in ("on", "off"):
-            cluster.script(way, "m")
+        cluster.apply_group(deleteNodeObjects=not keeps_node)
+        cluster.add_machine(slot=redfish_slot_spec("m"), boot_seconds=2)
+        for action in ("on", "off"):
+            cluster.set_power_script(action, "m")
         script_driver_result(cluster, "ask", 0, f"{answer}: redfish: the machine is {answer}")
-        cluster.delete_claim(cluster.ready())
+        claim = cluster.claim_and_wait_until_ready()
+        cluster.delete_claim(claim)
         cluster.run(200)
         assert probe_count(cluster) == count
         assert bool(cluster.condition(cluster.slot(), SlotCondition.POWER_MISMATCH)) == (count == 2)
 
 
 def test_requested_probe_waits_for_the_startup_job_and_records_a_failure(redfish_cluster):
-    redfish_cluster.script("on", "m", seconds=10)
-    redfish_cluster.script("ask", "m", sends=0, code=1)
-    redfish_cluster.claim()
+    redfish_cluster.set_power_script("on", "m", seconds=10)
+    redfish_cluster.set_power_script("ask", "m", commands_sent=0, code=1)
+    redfish_cluster.create_claim()
     redfish_cluster.run(2)
     request_probe(redfish_cluster, "1")
     redfish_cluster.run(5)
     assert probe_count(redfish_cluster) == 0
     redfish_cluster.until("answered", lambda: ProbeRecord.read(redfish_cluster.slot()).answer, within=90)
-    assert (probe_count(redfish_cluster), ProbeRecord.read(redfish_cluster.slot()).contradictions) == (1, 0)
+    assert probe_count(redfish_cluster) == 1
+    assert ProbeRecord.read(redfish_cluster.slot()).contradictions == 0
 
 
 def test_probe_of_slot_without_driver_is_answered_without_job(cluster):
-    cluster.machine()
+    cluster.add_machine()
     request_probe(cluster, "1")
     cluster.until("answered", lambda: "nothing under power" in ProbeRecord.read(cluster.slot()).answer, within=30)
-    assert (probe_count(cluster), power_condition(cluster)) == (0, None)
+    assert probe_count(cluster) == 0
+    assert power_condition(cluster) is None
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("wish", [1, 4, 5, 6], ids=["asking", "before the command", "after it", "looking"])
-@pytest.mark.parametrize("way", ["on", "off"])
-def test_driver_killed_at_any_step_does_not_leave_machine_on(redfish_cluster, way, wish):
-    claim = redfish_cluster.ready() if way == "off" else redfish_cluster.claim()
-    redfish_cluster.script(way, "m", killed_after=wish)
-    if way == "off":
+@pytest.mark.parametrize(
+    "driver_step", [1, 4, 5, 6], ids=["first query", "before the command", "after the command", "confirming"]
+)
+@pytest.mark.parametrize("action", ["on", "off"])
+def test_driver_killed_at_any_step_does_not_leave_machine_on(redfish_cluster, action, driver_step):
+    claim = redfish_cluster.claim_and_wait_until_ready() if action == "off" else redfish_cluster.create_claim()
+    redfish_cluster.set_power_script(action, "m", killed_after=driver_step)
+    if action == "off":
         redfish_cluster.delete_claim(claim)
     redfish_cluster.until("killed", lambda: any(job.failed for job in redfish_cluster.jobs()), within=120)
     redfish_cluster.scripts.scripts.clear()
-    redfish_cluster.until("off", lambda: is_off_and_idle(redfish_cluster, by_us=False), within=2400)
+    redfish_cluster.until("off", lambda: is_off_and_idle(redfish_cluster, expect_node_deleted=False), within=2400)
     assert redfish_cluster.condition(redfish_cluster.slot(), SlotCondition.POWER_UNKNOWN) is None
     assert job_commands(redfish_cluster).count("on") <= 1, "one power-on per claim"
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("wish", [4, 6, 10, 12])
-def test_driver_killed_between_sequence_steps_does_not_leave_machine_on(cluster, wish):
+@pytest.mark.parametrize("driver_step", [4, 6, 10, 12])
+def test_driver_killed_between_sequence_steps_does_not_leave_machine_on(cluster, driver_step):
     step = redfish_slot_spec("m")["power"]
     power = {"startup": step, "shutdown": {"sequence": [{**step, "thenWaitSeconds": 5}, step]}}
-    cluster.machine(slot={**redfish_slot_spec("m"), "power": power})
-    claim = cluster.ready()
-    cluster.script("off", "m", killed_after=wish)
+    cluster.add_machine(slot={**redfish_slot_spec("m"), "power": power})
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", killed_after=driver_step)
     cluster.delete_claim(claim)
     cluster.until("killed", lambda: any(job.failed for job in cluster.jobs()), within=120)
     cluster.scripts.scripts.clear()
-    cluster.until("off", lambda: is_off_and_idle(cluster, by_us=False), within=2400)
+    cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), within=2400)
     assert job_commands(cluster) == ["on", "off"]
 
 
 def test_powered_on_machine_that_never_joins_is_reported_as_possibly_hung(redfish_cluster):
-    redfish_cluster.set_behaviour("m", dead=True)
-    redfish_cluster.call_in_loop(redfish_cluster.at("m").press_button)
+    redfish_cluster.make_unbootable("m")
+    redfish_cluster.call_in_loop(redfish_cluster.simulated_machine("m").press_button)
     redfish_cluster.run(5)
-    claim = redfish_cluster.claim()
+    claim = redfish_cluster.create_claim()
     redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=600)
     assert "on already, as its device says: it may hang" in redfish_cluster.refetch(claim).status.message
     redfish_cluster.until("off", lambda: is_off_and_idle(redfish_cluster), within=600)
@@ -408,8 +430,9 @@ def test_reclaim_prevents_pending_forced_power_off(cluster):
     """The operating system is slow to shut down, and the forced power-off would follow after a minute."""
     device = redfish_slot_spec("m")
     device["power"]["redfish"]["hardAfterSeconds"] = 60
-    cluster.machine(slot=device, stop_seconds=600)
-    cluster.delete_claim(cluster.ready())
+    cluster.add_machine(slot=device, stop_seconds=600)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(claim)
     cluster.until("shutdown command sent", lambda: "off" in job_commands(cluster), within=300)
     cluster.run(30)
     reclaim = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "source": "Manual"}}
@@ -419,23 +442,24 @@ def test_reclaim_prevents_pending_forced_power_off(cluster):
     assert cluster.power() == "stopping"
 
 
-@pytest.mark.parametrize(("declared", "verdict"), [("52-54-00-12-34-AB", "ok"), ("02:00:00:00:00:00", "found")])
-def test_mac_address_probe_uses_host_network_and_reports_mismatch(cluster, declared, verdict):
+@pytest.mark.parametrize(("configured_mac", "outcome"), [("52-54-00-12-34-AB", "ok"), ("02:00:00:00:00:00", "found")])
+def test_mac_address_probe_uses_host_network_and_reports_mismatch(cluster, configured_mac, outcome):
     cluster.assembly = replace(cluster.assembly, policy=replace(cluster.assembly.policy, allow_wake_on_lan=True))
     cluster.restart()
-    power = {"startup": {"wakeOnLan": {"mac": declared}}, "shutdown": redfish_slot_spec("m")["power"]}
-    cluster.machine(slot={**redfish_slot_spec("m"), "power": power})
-    cluster.script("on", "m")
-    cluster.ready()
+    power = {"startup": {"wakeOnLan": {"mac": configured_mac}}, "shutdown": redfish_slot_spec("m")["power"]}
+    cluster.add_machine(slot={**redfish_slot_spec("m"), "power": power})
+    cluster.set_power_script("on", "m")
+    cluster.claim_and_wait_until_ready()
     script_driver_result(cluster, "ask", 0, "done: wakeOnLan: 10.0.0.31 has the card 52:54:00:12:34:ab")
-    asked = {"annotations": {names.ANNOTATION_PROBE: f"{MAC_PROBE_PREFIX}1"}}
-    cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": asked}))
+    probe_request = {"annotations": {names.ANNOTATION_PROBE: f"{MAC_PROBE_PREFIX}1"}}
+    cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": probe_request}))
     cluster.until("answered", lambda: ProbeRecord.read(cluster.slot()).answer, within=30)
     probe_pod = next(write.after for write in cluster.writes() if write.resource == "pods" and "probe" in write.name)
     assert probe_pod["spec"]["hostNetwork"]
-    assert "lastAddress" in probe_pod["metadata"]["annotations"][names.ANNOTATION_POWER_ORDER]
+    assert "lastAddress" in probe_pod["metadata"]["annotations"][names.ANNOTATION_POWER_REQUEST]
     (finding,) = check_mac_addresses([cluster.slot()], {"m": ProbeRecord.read(cluster.slot()).answer})
-    assert (finding.verdict, "52:54:00:12:34:ab" in finding.text) == (verdict, True)
+    assert finding.verdict == outcome
+    assert "52:54:00:12:34:ab" in finding.text
 
 
 def test_driver_pod_prefers_operator_node_to_avoid_image_pull(redfish_cluster):
@@ -443,7 +467,7 @@ def test_driver_pod_prefers_operator_node_to_avoid_image_pull(redfish_cluster):
         redfish_cluster.assembly, jobs=replace(redfish_cluster.assembly.jobs, image_node="host")
     )
     redfish_cluster.restart()
-    redfish_cluster.ready()
+    redfish_cluster.claim_and_wait_until_ready()
     pod = next(write.after for write in redfish_cluster.writes() if write.resource == "pods")["spec"]
     (preferred,) = pod["affinity"]["nodeAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"]
     assert preferred["preference"]["matchFields"][0]["values"] == ["host"]
@@ -451,18 +475,20 @@ def test_driver_pod_prefers_operator_node_to_avoid_image_pull(redfish_cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("pod_takes", "waited"), [(10, 10), (600, 30)])
-def test_pods_deleted_at_drain_timeout_get_at_most_thirty_seconds_to_stop(redfish_cluster, pod_takes, waited):
-    redfish_cluster.group(drain={"timeout": "20s"})
-    claim = redfish_cluster.ready()
-    slow = {"name": "app", "labels": {"app": "a"}, "annotations": {"kube-sandbox/stop-seconds": str(pod_takes)}}
+@pytest.mark.parametrize(("pod_stop_seconds", "expected_wait"), [(10, 10), (600, 30)])
+def test_pods_deleted_at_drain_timeout_get_at_most_thirty_seconds_to_stop(
+    redfish_cluster, pod_stop_seconds, expected_wait
+):
+    redfish_cluster.apply_group(drain={"timeout": "20s"})
+    claim = redfish_cluster.claim_and_wait_until_ready()
+    slow = {"name": "app", "labels": {"app": "a"}, "annotations": {"kube-sandbox/stop-seconds": str(pod_stop_seconds)}}
     spec = {"nodeName": "node-m", "terminationGracePeriodSeconds": 900, "containers": [{"name": "c", "image": "app"}]}
     redfish_cluster.client.create_json(Pod, {"metadata": slow, "spec": spec}, "lab")
     redfish_cluster.run(10)
     redfish_cluster.create_pdb("a", {"app": "a"})
     redfish_cluster.delete_claim(claim)
     redfish_cluster.until("deleted", lambda: redfish_cluster.get(Pod, "app").deleting)
-    redfish_cluster.run(waited - 3)
+    redfish_cluster.run(expected_wait - 3)
     assert job_commands(redfish_cluster) == ["on"]
     redfish_cluster.until("shutdown command sent", lambda: job_commands(redfish_cluster) == ["on", "off"], within=8)
     assert redfish_cluster.reasons().count("DrainForced") == 1
@@ -473,23 +499,21 @@ def test_pods_deleted_at_drain_timeout_get_at_most_thirty_seconds_to_stop(redfis
     [
         (0, "on: redfish: powered on", ("True", "DeviceSaysOn"), 0),
         (0, "off: redfish: still off", ("False", "DeviceSaysOff"), 0),
-        (11, "credentials: rejected", ("Unknown", "NotAsked"), 0),
-        (14, "not proven: no answer", ("Unknown", "NotProvable"), 1),
+        (CREDENTIALS_CODE, "credentials: rejected", ("Unknown", "NotAsked"), 0),
+        (UNCONFIRMED_CODE, "not proven: no answer", ("Unknown", "NotProvable"), 1),
     ],
 )
 def test_driver_result_sets_the_power_condition_and_decides_on_a_shutdown(
     redfish_cluster, code, message, power, shutdowns
 ):
     script_driver_result(redfish_cluster, "on", code, message)
-    redfish_cluster.script("off", "m", hangs=True)
+    redfish_cluster.set_power_script("off", "m", hangs=True)
     redfish_cluster.run(1)
     assert power_condition(redfish_cluster) == ("Unknown", "NotAsked")
-    claim = redfish_cluster.claim()
+    claim = redfish_cluster.create_claim()
     redfish_cluster.run(10)
-    assert (redfish_cluster.phase(claim), len(shutdown_jobs(redfish_cluster))) == (
-        "failed" if code else "booting",
-        shutdowns,
-    )
+    assert redfish_cluster.phase(claim) == ("failed" if code else "booting")
+    assert len(shutdown_jobs(redfish_cluster)) == shutdowns
     redfish_cluster.restart()
     redfish_cluster.run(1)
     (found,) = (entry for entry in redfish_cluster.slot().status.conditions if entry.type == SlotCondition.POWER)

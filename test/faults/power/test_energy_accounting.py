@@ -1,5 +1,7 @@
 """Recorded energy matches what the machine really did, including across crashes and downtime."""
 
+from typing import NamedTuple
+
 import pytest
 from virtual.queries import is_off_and_idle
 from virtual.request_hooks import RequestHook
@@ -13,6 +15,7 @@ from homelab_autoscaler.views.energy import EnergyPeriod, claim_figures, slot_en
 pytestmark = pytest.mark.faults
 
 WATTS = {"watts": {"idle": 100, "standby": 4}}
+JOULES_PER_KWH = 3.6e6
 _PLUG = {"plug": {"kind": "shelly", "address": "http://plug", "cutRunning": True}}
 METERED_SLOT = {
     "startupPodSpec": None,
@@ -22,6 +25,12 @@ METERED_SLOT = {
 }
 
 
+class SecondsByState(NamedTuple):
+    on: int
+    off: int
+    unknown: int
+
+
 def energy(cluster):
     return slot_energy(cluster.slot(), cluster.get(Group, "pool"), cluster.time.now())
 
@@ -29,10 +38,16 @@ def energy(cluster):
 def seconds_by_state(cluster):
     """Return this month's seconds on, seconds off (derived from the energy saved) and seconds unknown."""
     used = energy(cluster).periods[EnergyPeriod.MONTH]
-    return round(used.on_hours * 3600), round(used.saved_kwh * 3.6e6 / 96), round(used.unknown_hours * 3600)
+    saved_watts = WATTS["watts"]["idle"] - WATTS["watts"]["standby"]
+    return SecondsByState(
+        on=round(used.on_hours * 3600),
+        off=round(used.saved_kwh * JOULES_PER_KWH / saved_watts),
+        unknown=round(used.unknown_hours * 3600),
+    )
 
 
 def scrape(cluster):
+    """Return the energy metrics by their short name and extra label values, for example "cost_total EUR"."""
     leadership_period = cluster.operator.leadership.since, cluster.time.now()
     return {
         " ".join(
@@ -47,22 +62,31 @@ def scrape(cluster):
 
 def set_meter_readings(cluster, first, last):
     for action, total in (("on", first), ("off", last)):
-        cluster.script(action, "m", says=f"{action}: switched" + ("" if total is None else f" [meter {total:.3f} Wh]"))
+        reading = "" if total is None else f" [meter {total:.3f} Wh]"
+        cluster.set_power_script(action, "m", termination_message=f"{action}: switched{reading}")
 
 
 def run_power_cycle(cluster, each_step=lambda: None):
     """Run one claim from start to end. Return the seconds from the power-on request until the slot is off."""
-    claim = cluster.claim()
-    cluster.until("ready", lambda: each_step() or cluster.phase(claim) == "ready", step=2)
+
+    def until(what, predicate):
+        def step_and_check():
+            each_step()
+            return predicate()
+
+        cluster.until(what, step_and_check, step=2)
+
+    claim = cluster.create_claim()
+    until("ready", lambda: cluster.phase(claim) == "ready")
     requested_at = cluster.refetch(claim).status.power_requested_at
     cluster.run(200)
     cluster.delete_claim(claim)
-    cluster.until("off", lambda: each_step() or is_off_and_idle(cluster), step=2)
+    until("off", lambda: is_off_and_idle(cluster))
     return (cluster.slot().status.last_transition_time - requested_at).total_seconds()
 
 
 @pytest.mark.parametrize(
-    ("slot", "totals", "measured"),
+    ("slot", "meter_readings_wh", "measured_joules"),
     [
         (WATTS, None, None),
         (METERED_SLOT, (500, 501), 3600),
@@ -72,11 +96,13 @@ def run_power_cycle(cluster, each_step=lambda: None):
     ],
     ids=["declared", "metered", "meter went back", "no last reading", "no first reading"],
 )
-def test_power_cycle_is_recorded_without_extra_writes_and_counters_never_decrease(cluster, slot, totals, measured):
-    cluster.group(energy={"pricePerKWh": "0.36", "currency": "EUR"})
-    cluster.machine(slot=slot)
-    if totals:
-        set_meter_readings(cluster, *totals)
+def test_power_cycle_is_recorded_without_extra_writes_and_counters_never_decrease(
+    cluster, slot, meter_readings_wh, measured_joules
+):
+    cluster.apply_group(energy={"pricePerKWh": "0.36", "currency": "EUR"})
+    cluster.add_machine(slot=slot)
+    if meter_readings_wh:
+        set_meter_readings(cluster, *meter_readings_wh)
     cluster.run(60)
     samples = []
     actual_seconds = run_power_cycle(
@@ -84,21 +110,22 @@ def test_power_cycle_is_recorded_without_extra_writes_and_counters_never_decreas
     )
     on, saved, unknown = seconds_by_state(cluster)
     assert (on, on + saved, unknown) == pytest.approx((actual_seconds, cluster.seconds, 0), abs=1)
-    joules, used = measured or on * 100, energy(cluster).periods[EnergyPeriod.MONTH]
-    assert used.kwh * 3.6e6 == pytest.approx(joules + saved * 4)
-    assert (used.source, used.cost) == ("mixed" if measured else "declared", pytest.approx(used.kwh * 0.36))
+    # Without a measurement, the machine counts with 100 W while it is on. It counts with 4 W while it is off.
+    joules = measured_joules or on * 100
+    used = energy(cluster).periods[EnergyPeriod.MONTH]
+    assert used.kwh * JOULES_PER_KWH == pytest.approx(joules + saved * 4)
+    assert (used.source, used.cost) == ("mixed" if measured_joules else "declared", pytest.approx(used.kwh * 0.36))
     claim_energy = cluster.slot().status.last_claim.energy
-    assert (claim_energy.on_seconds, claim_energy.joules, claim_energy.source) == (
-        on,
-        joules,
-        "measured" if measured else "declared",
-    )
+    assert claim_energy.on_seconds == on
+    assert claim_energy.joules == joules
+    assert claim_energy.source == ("measured" if measured_joules else "declared")
 
     for name in (name for name in samples[-1] if "total" in name):
         assert [row[name] for row in samples] == sorted(row[name] for row in samples), name
     last = scrape(cluster)
-    assert (last["on_seconds_total"], last["power_watts declared"]) == (on, 4)
-    assert last.get("energy_joules_total measured", 0) == (measured or 0)
+    assert last["on_seconds_total"] == on
+    assert last["power_watts declared"] == 4
+    assert last.get("energy_joules_total measured", 0) == (measured_joules or 0)
     assert last["cost_total EUR"] == pytest.approx(used.cost, abs=1e-5)
     changes = [
         {key for key, value in write.after["status"].items() if write.before.get("status", {}).get(key) != value}
@@ -119,17 +146,17 @@ def _lose_reply():
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "fault",
-    [{"kills": True, "before": True}, {"kills": True}, {"action": _lose_reply}],
+    [{"kills_operator": True, "before": True}, {"kills_operator": True}, {"action": _lose_reply}],
     ids=["before", "after", "lost reply"],
 )
 def test_fault_at_any_energy_write_neither_double_counts_nor_loses_readings(cluster, fault):
-    cluster.machine(slot=METERED_SLOT, boot_seconds=20)
+    cluster.add_machine(slot=METERED_SLOT, boot_seconds=20)
     cluster.run(10)
 
     handled = set()
 
     def restart_if_crashed():
-        if injection.triggered and "kills" in fault and injection not in handled:
+        if injection.triggered and "kills_operator" in fault and injection not in handled:
             handled.add(injection)
             cluster.restart()
 
@@ -137,35 +164,36 @@ def test_fault_at_any_energy_write_neither_double_counts_nor_loses_readings(clus
     # The five energy writes: booting, first meter reading, off, claim finished, claim recorded on the slot.
     for number in range(5):
         set_meter_readings(cluster, number * 10, number * 10 + 1)
-        due = iter([False] * number + [True])
+        due = iter([False] * number + [True])  # Skip `number` energy writes and match the next one.
         injection = RequestHook(
             cluster, lambda _method, _target, body, due=due: b'"energy"' in body and next(due), **fault
         )
         actual_seconds += run_power_cycle(cluster, restart_if_crashed)
         assert injection.triggered
-        assert cluster.slot().status.last_claim.energy.joules == 3600
+        assert cluster.slot().status.last_claim.energy.joules == 3600, "one watt-hour"
     on, saved, _ = seconds_by_state(cluster)
     assert on == pytest.approx(actual_seconds, abs=5)
     assert on + saved == pytest.approx(cluster.seconds, abs=1)
-    assert energy(cluster).periods[EnergyPeriod.MONTH].kwh * 3.6e6 == pytest.approx(5 * 3600 + saved * 4)
+    assert energy(cluster).periods[EnergyPeriod.MONTH].kwh * JOULES_PER_KWH == pytest.approx(5 * 3600 + saved * 4)
 
 
 def test_operator_downtime_stays_unknown_after_another_restart(cluster):
-    cluster.machine(slot=WATTS)
+    cluster.add_machine(slot=WATTS)
     cluster.run(100)
-    for away in (600, 30):
-        cluster.kill()
+    for downtime in (600, 30):
+        cluster.kill_operator()
         stopped_at = cluster.time.now()
-        cluster.run(away)
+        cluster.run(downtime)
         cluster.start(vacant_since=stopped_at)
         cluster.run(10)
-    assert seconds_by_state(cluster) == (0, 150, 600)
+    # A downtime of 30 seconds is too short to count as unknown.
+    assert seconds_by_state(cluster) == SecondsByState(on=0, off=150, unknown=600)
     run_power_cycle(cluster)
-    assert seconds_by_state(cluster)[2] == 600
+    assert seconds_by_state(cluster).unknown == 600
 
 
 def _reclaim_machine(cluster):
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
     spec = {"slotRef": {"name": "m"}, "source": "Manual", "reason": "mine"}
     cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": spec}, "lab")
     cluster.run(30)
@@ -173,8 +201,8 @@ def _reclaim_machine(cluster):
 
 def _cancel_boot_that_never_joins(cluster):
     cluster.set_behaviour("m", join_refused=True)
-    cluster.script("off", "m", sends=0, code=1)
-    claim = cluster.claim()
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
+    claim = cluster.create_claim()
     cluster.run(30)
     cluster.delete_claim(claim)
     return claim
@@ -192,10 +220,10 @@ def _abandon_machine(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("story", [_reclaim_machine, _leave_shutdown_unconfirmed, _abandon_machine])
-def test_machine_with_unknown_power_state_counts_as_neither_on_nor_saving(cluster, story):
-    cluster.machine(slot=WATTS)
-    story(cluster)
+@pytest.mark.parametrize("scenario", [_reclaim_machine, _leave_shutdown_unconfirmed, _abandon_machine])
+def test_machine_with_unknown_power_state_counts_as_neither_on_nor_saving(cluster, scenario):
+    cluster.add_machine(slot=WATTS)
+    scenario(cluster)
     on, saved, unknown = seconds_by_state(cluster)
     cluster.run(300)
     assert seconds_by_state(cluster) == (on, saved, unknown + 300)
@@ -204,44 +232,51 @@ def test_machine_with_unknown_power_state_counts_as_neither_on_nor_saving(cluste
 
 
 def test_running_machine_is_counted_from_first_observation(cluster):
-    cluster.group(adoptRunningMachines=True)
-    cluster.machine(on=True, slot=WATTS, declare=False)
+    cluster.apply_group(adoptRunningMachines=True)
+    cluster.add_machine(on=True, slot=WATTS, create_slot=False)
     cluster.run(100)
     cluster.client.create_json(Node, cluster.slot_body("m", **WATTS), "lab")
     cluster.run(300)
-    assert seconds_by_state(cluster) == pytest.approx((300, 0, 0), abs=2)
+    on, off, unknown = seconds_by_state(cluster)
+    assert (on, off, unknown) == pytest.approx((300, 0, 0), abs=2)
     so_far = claim_figures(cluster.claims()[0], cluster.slot(), None, cluster.time.now())
-    assert (so_far.kwh * 3.6e6, so_far.cost) == (pytest.approx(30_000, rel=0.02), None)
+    assert so_far.kwh * JOULES_PER_KWH == pytest.approx(30_000, rel=0.02)
+    assert so_far.cost is None
 
 
-@pytest.mark.parametrize(("away", "group_age", "recorded"), [(119, 0, 0), (120, 0, 1), (200, 119, 0), (200, 120, 1)])
-def test_operator_downtime_is_recorded_if_it_covers_two_minutes_of_pool_lifetime(cluster, away, group_age, recorded):
-    cluster.kill()
+@pytest.mark.parametrize(
+    ("downtime", "group_age", "recorded"), [(119, 0, 0), (120, 0, 1), (200, 119, 0), (200, 120, 1)]
+)
+def test_operator_downtime_is_recorded_if_it_covers_two_minutes_of_pool_lifetime(
+    cluster, downtime, group_age, recorded
+):
+    cluster.kill_operator()
     cluster.run(0.5)
     stopped_at = cluster.time.now()
-    cluster.run(away - group_age)
+    cluster.run(downtime - group_age)
     if group_age:
-        cluster.group("new")
+        cluster.apply_group("new")
         cluster.run(group_age)
     cluster.start(vacant_since=stopped_at)
     cluster.run(1)
     absences = cluster.get(Group, "new" if group_age else "pool").status.manager_away or []
-    assert [(entry.until - entry.start).total_seconds() for entry in absences] == [away] * recorded
+    assert [(entry.until - entry.start).total_seconds() for entry in absences] == [downtime] * recorded
 
 
-@pytest.mark.parametrize("story", [_reclaim_machine, _abandon_machine])
-def test_energy_is_unknown_while_a_machine_is_reclaimed_or_abandoned(cluster, story):
-    cluster.machine(slot=WATTS, boot_seconds=2)
-    story(cluster)
+@pytest.mark.parametrize("scenario", [_reclaim_machine, _abandon_machine])
+def test_energy_is_unknown_while_a_machine_is_reclaimed_or_abandoned(cluster, scenario):
+    cluster.add_machine(slot=WATTS, boot_seconds=2)
+    scenario(cluster)
     on, saved, unknown = seconds_by_state(cluster)
     cluster.run(10)
     assert seconds_by_state(cluster) == (on, saved, unknown + 10)
 
 
 def test_meter_reading_of_an_earlier_boot_is_not_used_for_the_next_one(cluster):
-    cluster.machine(slot=METERED_SLOT, boot_seconds=2)
+    cluster.add_machine(slot=METERED_SLOT, boot_seconds=2)
     for first in (500, 600):
         set_meter_readings(cluster, first, first + 1)
-        cluster.delete_claim(cluster.ready())
+        claim = cluster.claim_and_wait_until_ready()
+        cluster.delete_claim(claim)
         cluster.until("off", lambda: is_off_and_idle(cluster), step=2)
-        assert cluster.slot().status.last_claim.energy.joules == 3600
+        assert cluster.slot().status.last_claim.energy.joules == 3600, "one watt-hour"

@@ -15,15 +15,15 @@ from homelab_autoscaler.runtime.errors import TransportError
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-182", "STATE-38", "STATE-137", "FAULT-46", "FIELD-46")
 def test_machine_is_not_considered_off_when_power_off_is_only_accepted(cluster):
-    cluster.machine(stop_seconds=65)
-    claim = cluster.ready()
+    cluster.add_machine(stop_seconds=65)
+    claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
-    cluster.until("the Job is over", lambda: any(job.succeeded and "shutdown" in job.name for job in cluster.jobs()))
+    cluster.until("the Job finished", lambda: any(job.succeeded and "shutdown" in job.name for job in cluster.jobs()))
     cluster.run(55)
     assert cluster.power() == "stopping"
     assert cluster.slot().status.power_state is PowerState.ON
     assert cluster.phase(claim) == "ready"
-    assert not cluster.increase(), "the slot is not free"
+    assert not cluster.increase_size(), "the slot is not free"
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert cluster.power() == "off"
     assert cluster.commands() == ["on", "off"]
@@ -38,8 +38,8 @@ def test_machine_is_not_considered_off_when_power_off_is_only_accepted(cluster):
         ("on", {}, "late"),
         ("off", {"code": 1}, "obey"),
         ("off", {}, "late"),
-        ("off", {"sends": 2}, "obey"),
-        ("on", {"sends": 3}, "obey"),
+        ("off", {"commands_sent": 2}, "obey"),
+        ("on", {"commands_sent": 3}, "obey"),
     ],
     ids=[
         "on fails after working",
@@ -51,10 +51,11 @@ def test_machine_is_not_considered_off_when_power_off_is_only_accepted(cluster):
     ],
 )
 def test_exit_code_and_observed_power_state_decide_the_result(cluster, command, script, firmware):
-    cluster.machine(**{f"power_{command}": firmware})
-    cluster.script(command, "m", **script)
-    claim = cluster.claim()
-    if command == "on" and script.get("sends", 1) == 1:
+    """A startup Job that exits with an error fails the claim. In every case, the machine ends up off."""
+    cluster.add_machine(**{f"power_{command}": firmware})
+    cluster.set_power_script(command, "m", **script)
+    claim = cluster.create_claim()
+    if command == "on" and script.get("commands_sent", 1) == 1:
         cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=60)
         assert cluster.reason(claim) == "StartupJobFailed"
     else:
@@ -70,7 +71,7 @@ def test_exit_code_and_observed_power_state_decide_the_result(cluster, command, 
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-91", "FAULT-45", "FIELD-49")
 def test_ignored_power_on_is_attempted_three_times(cluster):
-    cluster.machine(power_on="lie")
+    cluster.add_machine(power_on="lie")
     granted = cluster.run_autoscaler(1, 1200)
     assert granted == 3
     assert cluster.commands().count("on") == 3
@@ -82,8 +83,8 @@ def test_ignored_power_on_is_attempted_three_times(cluster):
 @pytest.mark.requirement("FAULT-27", "FIELD-50")
 def test_unreadable_node_is_not_considered_off_or_deleted(cluster):
     """The power state is derived from the API server, so API errors must not change it."""
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.operator.client.transport.before = _fail_writes_and_lease_reads
     cluster.operator.resync()
     cluster.run(600)
@@ -102,9 +103,9 @@ def _fail_writes_and_lease_reads(method, target, _body):
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-55")
 def test_slot_reports_needs_human_when_shutdown_script_keeps_failing(cluster):
-    cluster.machine()
-    cluster.ready()
-    cluster.script("off", "m", sends=0, code=1)
+    cluster.add_machine()
+    cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
     cluster.client.delete(Node, "m", "lab")
     cluster.run(1700)
     slot = cluster.slot()
@@ -117,31 +118,31 @@ def test_slot_reports_needs_human_when_shutdown_script_keeps_failing(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-70", "FIELD-56")
 def test_boots_that_fail_immediately_back_off(cluster):
-    cluster.machine()
-    cluster.script("on", "m", sends=1, code=1)
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", commands_sent=1, code=1)
     cluster.run_autoscaler(1, 3600, every=5)
     entries = cluster.room.ledger.entries("m")
-    on = [datetime.fromisoformat(entry.time) for entry in entries if entry.command == "on"]
-    assert len(on) == 6, "two rounds of attempts per hour"
-    assert on[3] - on[2] >= timedelta(seconds=1700)
+    power_on_times = [datetime.fromisoformat(entry.time) for entry in entries if entry.command == "on"]
+    assert len(power_on_times) == 6, "two rounds of attempts per hour"
+    assert power_on_times[3] - power_on_times[2] >= timedelta(seconds=1700), "about 30 minutes between the rounds"
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-62", "STATE-59", "STATE-159", "FIELD-57")
 def test_claim_created_during_shutdown_waits_without_using_an_attempt(cluster):
-    cluster.machine(stop_seconds=20)
-    first = cluster.ready()
-    cluster.script("off", "m", seconds=30)
+    cluster.add_machine(stop_seconds=20)
+    first = cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", seconds=30)
     cluster.delete_claim(first)
     cluster.until("the shutdown runs", lambda: "off" in cluster.commands())
     second = cluster.create_manual_claim("again")
     cluster.until("ready", lambda: cluster.phase(second) == "ready")
     assert cluster.commands() == ["on", "off", "on"]
     assert cluster.refetch(second).status.attempt == 1
-    assert _jobs_never_overlap(cluster)
+    assert_jobs_never_overlap(cluster)
 
 
-def _jobs_never_overlap(cluster):
+def assert_jobs_never_overlap(cluster):
     unsuspended, ended = {}, set()
     for write in cluster.writes():
         if not write.resource.endswith("jobs"):
@@ -151,22 +152,21 @@ def _jobs_never_overlap(cluster):
             unsuspended[write.name] = True
         if write.subresource == "status" or write.verb == "delete":
             ended.update(job.name for job in cluster.jobs() if job.finished)
-    return True
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-41", "STATE-31", "FAULT-47", "FIELD-60")
 @pytest.mark.parametrize("adopt", [False, True])
 def test_manually_started_machine_is_drained_before_power_off(cluster, adopt):
-    cluster.group(adoptRunningMachines=adopt)
-    cluster.machine()
-    cluster.ready()
+    cluster.apply_group(adoptRunningMachines=adopt)
+    cluster.add_machine()
+    cluster.claim_and_wait_until_ready()
     claim = cluster.claims()[0]
     cluster.delete_claim(claim)
     cluster.until("off", lambda: cluster.phase(claim) == "gone")
-    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("it joins and gets a pod", lambda: cluster.node() is not None)
-    cluster.pod("app")
+    cluster.create_pod("app")
     cluster.until("off again", lambda: cluster.power() == "off", within=600)
     order = [str(write) for write in cluster.writes() if "eviction" in str(write) or "node-m" in str(write)]
     assert any("eviction" in line for line in order), order
@@ -176,11 +176,11 @@ def test_manually_started_machine_is_drained_before_power_off(cluster, adopt):
 
 @pytest.mark.requirement("FIELD-61")
 def test_claim_becomes_ready_when_machine_is_started_manually_during_boot(cluster):
-    cluster.machine()
-    cluster.script("on", "m", sends=0)
-    claim = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", commands_sent=0)
+    claim = cluster.create_claim()
     cluster.run(10)
-    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     senders = [entry.sender for entry in cluster.room.ledger.entries("m")]
     assert senders == ["hand"]
@@ -192,12 +192,12 @@ def test_claim_becomes_ready_when_machine_is_started_manually_during_boot(cluste
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-62")
 def test_repeated_wake_packets_count_as_one_attempt(cluster):
-    cluster.machine(power_on="lie")
-    cluster.script("on", "m", sends=4, seconds=40)
-    claim = cluster.claim()
+    cluster.add_machine(power_on="lie")
+    cluster.set_power_script("on", "m", commands_sent=4, seconds=40)
+    claim = cluster.create_claim()
     cluster.run(20)
     cluster.set_behaviour("m", power_on="obey")
-    cluster.call_in_loop(lambda: cluster.at("m").command("on", "m-startup"))
+    cluster.call_in_loop(lambda: cluster.simulated_machine("m").command("on", "m-startup"))
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     assert cluster.refetch(claim).status.attempt == 1
 
@@ -205,16 +205,16 @@ def test_repeated_wake_packets_count_as_one_attempt(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-63")
 def test_another_slot_is_used_when_machine_does_not_wake(cluster):
-    cluster.machine("a", slot={"pricing": {"hourlyRate": "0.01"}})
-    cluster.machine("b", slot={"pricing": {"hourlyRate": "0.02"}})
-    claim = cluster.ready("a")
+    cluster.add_machine("a", slot={"pricing": {"hourlyRate": "0.01"}})
+    cluster.add_machine("b", slot={"pricing": {"hourlyRate": "0.02"}})
+    claim = cluster.claim_and_wait_until_ready("a")
     cluster.delete_claim(claim)
     cluster.until("off", lambda: cluster.phase(claim) == "gone")
     cluster.set_behaviour("a", power_on="lie")
     cluster.run_autoscaler(1, 500)
     assert cluster.power("b") == "up", "the first failure is enough"
     cluster.run_autoscaler(2, 1600)
-    assert cluster.commands("a").count("on") == 1 + 3
+    assert cluster.commands("a").count("on") == 1 + 3, "the first boot and three failed ones"
     condition = cluster.condition(cluster.slot("a"), SlotCondition.EXHAUSTED)
     assert "3 boots failed in a row" in condition.message
 
@@ -222,11 +222,11 @@ def test_another_slot_is_used_when_machine_does_not_wake(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-83", "CLAIM-148", "FAULT-69", "FIELD-64")
 def test_hanging_bmc_does_not_delay_other_slots(cluster):
-    cluster.machine("a")
-    cluster.machine("b")
-    cluster.script("on", "a", hangs=True)
-    hanging = cluster.claim("a")
-    healthy = cluster.claim("b")
+    cluster.add_machine("a")
+    cluster.add_machine("b")
+    cluster.set_power_script("on", "a", hangs=True)
+    hanging = cluster.create_claim("a")
+    healthy = cluster.create_claim("b")
     assert cluster.until("b is ready", lambda: cluster.phase(healthy) == "ready") < 120
     cluster.until("a failed", lambda: cluster.phase(hanging) == "failed", within=400)
     assert cluster.reason(hanging) == "StartupJobTimeout"

@@ -21,8 +21,8 @@ pytestmark = pytest.mark.faults
 @pytest.fixture
 def suspend_cluster(cluster):
     """A cluster that keeps Node objects, with one machine that suspends when it is shut down."""
-    cluster.group(deleteNodeObjects=False)
-    cluster.machine(boot_seconds=5, stop_seconds=3, suspends=True)
+    cluster.apply_group(deleteNodeObjects=False)
+    cluster.add_machine(boot_seconds=5, stop_seconds=3, suspends=True)
     return cluster
 
 
@@ -62,7 +62,7 @@ def test_resumed_machine_reuses_its_node_object(suspend_cluster):
     cluster = suspend_cluster
     seen = set()
     for cycle in range(1, 4):
-        claim = cluster.claim()
+        claim = cluster.create_claim()
         wait_ready_and_assert_awake(cluster, claim)
         cluster.run(1)
         node = cluster.node()
@@ -72,7 +72,7 @@ def test_resumed_machine_reuses_its_node_object(suspend_cluster):
         assert names.TAINT_DRAINING not in {taint.key for taint in node.spec.taints}
         cluster.run(600)
         assert cluster.phase(claim) == "ready"
-        cluster.pod(f"app-{cycle}")
+        cluster.create_pod(f"app-{cycle}")
         cluster.delete_claim(claim)
         cluster.until("idle", lambda: is_idle(cluster))
         assert not [pod for pod in cluster.pods() if pod.name == f"app-{cycle}"], "drained before it slept"
@@ -86,7 +86,7 @@ def test_resumed_machine_reuses_its_node_object(suspend_cluster):
 @pytest.mark.requirement("STATE-123")
 def test_suspended_machine_is_reported_off_and_causes_no_writes(suspend_cluster):
     cluster = suspend_cluster
-    claim = cluster.ready()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
     cluster.until("idle", lambda: is_idle(cluster))
     observed = next(entry for entry in cluster.slot().status.conditions if entry.type == "Observed")
@@ -102,25 +102,26 @@ def test_suspended_machine_is_reported_off_and_causes_no_writes(suspend_cluster)
 
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-119", "FIELD-53")
-@pytest.mark.parametrize("after", [0, 1, 5, 20, 38, 41, 44, 47, 55, 100, 119, 121, 300])
-@pytest.mark.parametrize("by_hand", [False, True])
+@pytest.mark.parametrize("delay", [0, 1, 5, 20, 38, 41, 44, 47, 55, 100, 119, 121, 300])
+@pytest.mark.parametrize("manual_claim", [False, True])
 @pytest.mark.matrix
-def test_claim_created_during_suspend_is_ready_only_after_resume(suspend_cluster, after, by_hand):
+def test_claim_created_during_suspend_is_ready_only_after_resume(suspend_cluster, delay, manual_claim):
     cluster = suspend_cluster
-    first = cluster.ready()
+    first = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(first)
-    cluster.until("told to sleep", lambda: job_commands(cluster) == ["on", "off"], step=0.2)
-    cluster.run(after)
-    if by_hand:
+    cluster.until("suspend command sent", lambda: job_commands(cluster) == ["on", "off"], step=0.2)
+    cluster.run(delay)
+    if manual_claim:
         second = cluster.create_manual_claim("again")
     else:
-        cluster.until("its slot is offered", cluster.increase, step=5)
+        cluster.until("its slot is offered", cluster.increase_size, step=5)
         second = max(cluster.claims(), key=lambda claim: claim.metadata.creation_timestamp)
     wait_ready_and_assert_awake(cluster, second)
     assert job_commands(cluster) == ["on", "off", "on"]
     assert cluster.refetch(second).status.attempt == 1
     cluster.run(900)
-    assert (cluster.phase(second), cluster.power()) == ("ready", "up")
+    assert cluster.phase(second) == "ready"
+    assert cluster.power() == "up"
 
 
 @pytest.mark.slow
@@ -129,23 +130,23 @@ def test_claim_created_during_suspend_is_ready_only_after_resume(suspend_cluster
 def test_slow_suspend_does_not_trigger_second_shutdown_job(suspend_cluster, stop_seconds):
     cluster = suspend_cluster
     cluster.set_behaviour("m", stop_seconds=stop_seconds)
-    claim = cluster.ready()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
     cluster.until("idle", lambda: is_idle(cluster))
     assert job_commands(cluster) == ["on", "off"]
-    wait_ready_and_assert_awake(cluster, cluster.claim())
+    wait_ready_and_assert_awake(cluster, cluster.create_claim())
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-120")
-@pytest.mark.parametrize("after", [1, 15, 39, 60, 110, 130, 400])
+@pytest.mark.parametrize("delay", [1, 15, 39, 60, 110, 130, 400])
 @pytest.mark.parametrize("restarted", [False, True])
-def test_manually_woken_machine_without_claim_is_suspended_again(suspend_cluster, after, restarted):
+def test_manually_woken_machine_without_claim_is_suspended_again(suspend_cluster, delay, restarted):
     cluster = suspend_cluster
-    claim = cluster.ready()
+    claim = cluster.claim_and_wait_until_ready()
     release_and_wait_for_sleep(cluster, claim)
-    cluster.run(after)
-    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.run(delay)
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     if restarted:
         cluster.restart()
     cluster.until("awake", lambda: cluster.power() == "up", step=0.5)
@@ -158,12 +159,12 @@ def test_manually_woken_machine_without_claim_is_suspended_again(suspend_cluster
 @pytest.mark.requirement("STATE-121")
 def test_manually_suspended_machine_keeps_claim_if_it_resumes_within_grace_period(suspend_cluster):
     cluster = suspend_cluster
-    claim = cluster.ready()
-    cluster.call_in_loop(lambda: cluster.at("m").command("off", "hand"))
-    cluster.until("silent", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.call_in_loop(lambda: cluster.simulated_machine("m").command("off", "hand"))
+    cluster.until("heartbeat missing", lambda: cluster.condition(cluster.refetch(claim), "MachineObservedOff"))
     cluster.run(500)
-    cluster.call_in_loop(cluster.at("m").press_button)
-    cluster.until("serves", lambda: cluster.slot().status.phase == "ready", within=60)
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
+    cluster.until("ready", lambda: cluster.slot().status.phase == "ready", within=60)
     cluster.run(1800)
     assert cluster.phase(claim) == "ready"
     assert cluster.condition(cluster.refetch(claim), "MachineObservedOff") is None
@@ -173,27 +174,27 @@ def test_manually_suspended_machine_keeps_claim_if_it_resumes_within_grace_perio
 @pytest.mark.slow
 def test_claim_for_manually_suspended_machine_ignores_stale_node_status(suspend_cluster):
     cluster = suspend_cluster
-    claim = cluster.ready()
-    cluster.call_in_loop(lambda: cluster.at("m").command("off", "hand"))
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.call_in_loop(lambda: cluster.simulated_machine("m").command("off", "hand"))
     cluster.until("gone", lambda: cluster.reason(claim) == "MachineGone")
     cluster.until("idle", lambda: is_idle(cluster))
-    wait_ready_and_assert_awake(cluster, cluster.claim())
+    wait_ready_and_assert_awake(cluster, cluster.create_claim())
     assert job_commands(cluster) == ["on", "on"]
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-119", "FIELD-53")
-@pytest.mark.parametrize("left", [14, 25, 39])
-def test_running_machine_that_suspends_before_claim_is_ready_is_woken(suspend_cluster, left):
+@pytest.mark.parametrize("seconds_left", [14, 25, 39])
+def test_running_machine_that_suspends_before_claim_is_ready_is_woken(suspend_cluster, seconds_left):
     """A claim for a running machine waits one lock timeout. The machine suspends just before that ends."""
     cluster = suspend_cluster
-    cluster.kill()
-    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.kill_operator()
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("on", lambda: cluster.node() is not None and cluster.node().condition("Ready").status == "True")
     claim = cluster.create_manual_claim("mine")
     cluster.start()
-    cluster.run(cluster.settings.lock_timeout - left)
-    cluster.call_in_loop(lambda: cluster.at("m").command("off", "hand"))
+    cluster.run(cluster.settings.lock_timeout - seconds_left)
+    cluster.call_in_loop(lambda: cluster.simulated_machine("m").command("off", "hand"))
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=1800, step=0.5)
     assert cluster.power() == "up"
     assert job_commands(cluster) == ["on"]
@@ -203,15 +204,15 @@ def test_running_machine_that_suspends_before_claim_is_ready_is_woken(suspend_cl
 @pytest.mark.requirement("STATE-119")
 def test_claim_fails_despite_stale_node_status_if_machine_does_not_resume(suspend_cluster):
     cluster = suspend_cluster
-    first = cluster.ready()
+    first = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(first)
     cluster.until("idle", lambda: is_idle(cluster))
     cluster.set_behaviour("m", power_on="lie")
-    second = cluster.claim()
+    second = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(second) == "failed", within=900)
-    cluster.until("let go", lambda: is_idle(cluster))
+    cluster.until("idle", lambda: is_idle(cluster))
     cluster.set_behaviour("m", power_on="obey")
-    third = cluster.claim()
+    third = cluster.create_claim()
     wait_ready_and_assert_awake(cluster, third)
     assert cluster.refetch(third).status.attempt == 2
 
@@ -220,35 +221,36 @@ def test_claim_fails_despite_stale_node_status_if_machine_does_not_resume(suspen
 @pytest.mark.requirement("STATE-120")
 def test_drain_timeout_ignores_start_time_left_by_previous_drain(suspend_cluster):
     cluster = suspend_cluster
-    claim = cluster.ready()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
     cluster.until("idle", lambda: is_idle(cluster))
     previous_drain_start = drain_taint_time(cluster.node())
     assert previous_drain_start is not None
     cluster.run(3600)
-    cluster.kill()
-    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.kill_operator()
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("awake", lambda: cluster.power() == "up")
-    cluster.pod("app")
-    cluster.until("it runs", lambda: any(pod.status.phase == "Running" and pod.name == "app" for pod in cluster.pods()))
+    cluster.create_pod("app")
+    cluster.until("running", lambda: any(pod.status.phase == "Running" and pod.name == "app" for pod in cluster.pods()))
     cluster.create_pdb("never", {"app": "app"})
     cluster.start()
     woken = cluster.seconds
     cluster.until("asleep again", lambda: is_asleep(cluster), within=900)
-    assert cluster.seconds - woken >= 300
+    assert cluster.seconds - woken >= 300, "the full default drain timeout"
 
 
 @pytest.mark.slow
 def test_machine_that_loses_power_while_suspended_reboots_with_same_node(suspend_cluster):
     cluster = suspend_cluster
-    claim = cluster.ready()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
     cluster.until("idle", lambda: is_idle(cluster))
-    uid, boot = node_identity(cluster)
-    cluster.call_in_loop(cluster.at("m").cut_power)
-    wait_ready_and_assert_awake(cluster, cluster.claim())
-    assert node_identity(cluster)[0] == uid
-    assert node_identity(cluster)[1] != boot
+    uid, boot_id = node_identity(cluster)
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+    wait_ready_and_assert_awake(cluster, cluster.create_claim())
+    new_uid, new_boot_id = node_identity(cluster)
+    assert new_uid == uid
+    assert new_boot_id != boot_id
 
 
 @pytest.mark.slow
@@ -256,11 +258,11 @@ def test_machine_that_loses_power_while_suspended_reboots_with_same_node(suspend
 def test_machine_whose_node_was_deleted_during_sleep_fails_claim_and_is_suspended(suspend_cluster):
     """A resumed kubelet does not register again, so the claim fails. The machine must not stay on."""
     cluster = suspend_cluster
-    claim = cluster.ready()
-    cluster.group(deleteNodeObjects=True)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.apply_group(deleteNodeObjects=True)
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.get(CoreNode, "node-m", None) is None)
-    second = cluster.claim()
+    second = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(second) == "failed")
     cluster.until("asleep", lambda: is_asleep(cluster) and cluster.phase(second) == "failed")
     cluster.run(120)
@@ -274,12 +276,12 @@ def test_machine_whose_node_was_deleted_during_sleep_fails_claim_and_is_suspende
 @pytest.mark.matrix
 def test_operator_crash_at_any_write_of_resume_and_suspend_does_not_change_result(suspend_cluster, nth):
     cluster = suspend_cluster
-    first = cluster.ready()
+    first = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(first)
     cluster.until("idle", lambda: is_idle(cluster))
     uid = cluster.node().uid
     crash = _kill_at_write(cluster, nth)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
 
     def until(what, predicate):
         if not _is_operator_down(cluster, crash):
@@ -291,13 +293,13 @@ def test_operator_crash_at_any_write_of_resume_and_suspend_does_not_change_resul
 
     until("ready", lambda: cluster.phase(claim) == "ready")
     assert cluster.power() == "up"
-    cluster.pod("app")
+    cluster.create_pod("app")
     cluster.delete_claim(claim)
     until("idle", lambda: is_idle(cluster))
     assert cluster.node().uid == uid
     assert not [pod for pod in cluster.pods() if pod.name == "app"]
     assert job_commands(cluster) == ["on", "off", "on", "off"]
-    wait_ready_and_assert_awake(cluster, cluster.claim())
+    wait_ready_and_assert_awake(cluster, cluster.create_claim())
     assert cluster.slot().status.last_claim.attempt == 1
 
 
@@ -315,7 +317,7 @@ def _kill_at_write(cluster, nth):
             targets.append(target)
         return len(targets) == nth
 
-    return RequestHook(cluster, matches, before=nth % 2 == 1, kills=True)
+    return RequestHook(cluster, matches, before=nth % 2 == 1, kills_operator=True)
 
 
 def suspended_status(cluster):
@@ -327,19 +329,21 @@ def suspended_status(cluster):
 def sleep_mode_cluster(cluster, request):
     """A cluster that deletes Node objects, with one Redfish machine whose slot sets `power.sleep`."""
     restarts = request.param == "restart"
-    cluster.machine(
+    cluster.add_machine(
         slot=redfish_slot_spec("m", sleep=request.param),
         boot_seconds=5,
         stop_seconds=3,
         suspends=True,
         restarts_kubelet=restarts,
     )
-    cluster.keeps = not restarts
+    cluster.keeps_node = not restarts
     return cluster
 
 
 def is_suspended(cluster):
-    return is_idle(cluster) and (suspended_status(cluster) == "True" if cluster.keeps else cluster.node() is None)
+    if not is_idle(cluster):
+        return False
+    return suspended_status(cluster) == "True" if cluster.keeps_node else cluster.node() is None
 
 
 @pytest.mark.slow
@@ -348,13 +352,13 @@ def test_sleep_mode_decides_whether_node_object_is_kept(sleep_mode_cluster):
     cluster = sleep_mode_cluster
     nodes = set()
     for _ in range(2):
-        claim = cluster.claim()
+        claim = cluster.create_claim()
         wait_ready_and_assert_awake(cluster, claim)
-        cluster.until("said to be awake", lambda: suspended_status(cluster) != "True", within=30)
+        cluster.until("Suspended is cleared", lambda: suspended_status(cluster) != "True", within=30)
         nodes.add(cluster.node().uid)
         cluster.delete_claim(claim)
         cluster.until("asleep", lambda: is_suspended(cluster))
-    assert len(nodes) == (1 if cluster.keeps else 2)
+    assert len(nodes) == (1 if cluster.keeps_node else 2)
     assert job_commands(cluster) == ["on", "off"] * 2
 
 
@@ -362,14 +366,14 @@ def test_sleep_mode_decides_whether_node_object_is_kept(sleep_mode_cluster):
 @pytest.mark.requirement("STATE-122")
 def test_manual_suspend_and_resume_converge_to_requested_state(sleep_mode_cluster):
     cluster = sleep_mode_cluster
-    claim = cluster.ready()
-    cluster.call_in_loop(lambda: cluster.at("m").command("off", "hand"))
-    cluster.until("given up", lambda: cluster.reason(claim) == "MachineGone")
-    second = cluster.claim()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.call_in_loop(lambda: cluster.simulated_machine("m").command("off", "hand"))
+    cluster.until("claim failed", lambda: cluster.reason(claim) == "MachineGone")
+    second = cluster.create_claim()
     wait_ready_and_assert_awake(cluster, second)
     cluster.delete_claim(second)
     cluster.until("asleep", lambda: is_suspended(cluster))
-    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("awake", lambda: cluster.power() == "up", within=60)
     cluster.until("asleep again", lambda: is_suspended(cluster))
     assert cluster.power() == "off"
@@ -387,16 +391,17 @@ def test_sleep_mode_with_forced_power_off_is_rejected(cluster, place):
     }
     slot = {**redfish_slot_spec("m"), "power": {**power_specs[place], "sleep": "restart"}}
     with pytest.raises(InvalidError, match="would lose what it has in memory"):
-        cluster.machine(slot=slot)
+        cluster.add_machine(slot=slot)
     del slot["power"]["sleep"]
-    cluster.machine("n", slot=slot)
+    cluster.add_machine("n", slot=slot)
 
 
 @pytest.mark.slow
 def test_claim_fails_with_hint_if_kubelet_does_not_restart_on_resume(cluster):
-    cluster.machine(slot=redfish_slot_spec("m", sleep="restart"), boot_seconds=5, suspends=True)
-    cluster.delete_claim(cluster.ready())
+    cluster.add_machine(slot=redfish_slot_spec("m", sleep="restart"), boot_seconds=5, suspends=True)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(claim)
     cluster.until("asleep", lambda: is_idle(cluster) and cluster.node() is None)
-    second = cluster.claim()
+    second = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(second) == "failed", within=900)
     assert "does it restart its kubelet when it wakes?" in cluster.refetch(second).status.message

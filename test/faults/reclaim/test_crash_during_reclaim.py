@@ -22,13 +22,17 @@ class NthWrite:
 
     def __call__(self, method, target, body):
         del target, body
-        self.remaining -= method != "GET"
-        return self.remaining == 0 and method != "GET"
+        if method == "GET":
+            return False
+        self.remaining -= 1
+        return self.remaining == 0
 
 
 def is_in_service(cluster):
     ready = [claim for claim in cluster.claims() if str(claim.phase) == "ready" and claim.active]
-    return bool(ready) and not cluster.node().spec.unschedulable and cluster.sm().status.phase == "Active"
+    return (
+        bool(ready) and not cluster.node().spec.unschedulable and cluster.scheduled_machine().status.phase == "Active"
+    )
 
 
 def request_reclaim(cluster, number):
@@ -42,12 +46,12 @@ def request_reclaim(cluster, number):
 def is_reclaim_complete(cluster, number):
     """Return True if the reclaim is complete, the schedule is disabled and the request is removed."""
     found = cluster.get(NodeReclaim, "m")
-    disabled_by = cluster.sm().metadata.annotations.get(ANNOTATION_RECLAIM_DISABLED, "")
+    disabled_by = cluster.scheduled_machine().metadata.annotations.get(ANNOTATION_RECLAIM_DISABLED, "")
     return (
         found is not None
         and found.status.phase == "Held"
         and disabled_by.endswith(f"T10:{number:02}:00Z")
-        and not cluster.sm().spec.schedule.enabled
+        and not cluster.scheduled_machine().spec.schedule.enabled
         and names.ANNOTATION_RECLAIM_REQUESTED not in cluster.node().metadata.annotations
     )
 
@@ -55,7 +59,7 @@ def is_reclaim_complete(cluster, number):
 def return_machine(cluster):
     """Make the same changes as the `return` command."""
     body = {"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED: None}}, "spec": {"schedule": {"enabled": True}}}
-    cluster.client.patch(type(cluster.sm()), "hours", "lab", MergePatch(body))
+    cluster.client.patch(type(cluster.scheduled_machine()), "hours", "lab", MergePatch(body))
     cluster.client.delete(NodeReclaim, "m", "lab")
 
 
@@ -64,9 +68,10 @@ def crash_at_write(cluster, number, done):
 
     Return False if `done` became true before that write.
     """
-    crash = RequestHook(cluster, NthWrite(number), kills=True)
+    crash = RequestHook(cluster, NthWrite(number), kills_operator=True)
 
     def restart_and_check():
+        # A restarted operator has a new transport without the hook, so this restarts it only once.
         if (
             crash.triggered
             and cluster.operator is not None
@@ -82,29 +87,30 @@ def crash_at_write(cluster, number, done):
 
 
 @pytest.mark.requirement("RECLAIM-25")
-@pytest.mark.parametrize("part", ["taken", "returned"])
+@pytest.mark.parametrize("crash_during", ["taken", "returned"])
 @pytest.mark.matrix
-def test_reclaim_and_return_complete_after_crash_at_any_write(cluster, part):
-    cluster.machine(slot={"killIfCommands": ["steam"]})
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
-    cluster.until("serving", lambda: is_in_service(cluster))
+def test_reclaim_and_return_complete_after_crash_at_any_write(cluster, crash_during):
+    """Each round reclaims ("taken") and returns the machine, and crashes one write later than the previous round."""
+    cluster.add_machine(slot={"killIfCommands": ["steam"]})
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
+    cluster.until("in service", lambda: is_in_service(cluster))
     number = 0
     crashed = True
     while crashed:
         number += 1
-        cluster.pod(f"work-{number}")
-        if part == "taken":
+        cluster.create_pod(f"work-{number}")
+        if crash_during == "taken":
             request_reclaim(cluster, number)
             crashed = crash_at_write(cluster, number, partial(is_reclaim_complete, cluster, number))
             assert is_reclaim_complete(cluster, number)
             return_machine(cluster)
-            cluster.until("serving", lambda: is_in_service(cluster), within=300)
+            cluster.until("in service", lambda: is_in_service(cluster), within=300)
         else:
             request_reclaim(cluster, number)
-            cluster.until("taken", partial(is_reclaim_complete, cluster, number), within=60)
+            cluster.until("reclaimed", partial(is_reclaim_complete, cluster, number), within=60)
             return_machine(cluster)
             crashed = crash_at_write(cluster, number, partial(is_in_service, cluster))
             assert is_in_service(cluster)
         assert cluster.get(NodeReclaim, "m") is None
-    assert number > 8
+    assert number > 8, "the operation is expected to make at least 8 writes"
     assert cluster.commands() == ["on"]

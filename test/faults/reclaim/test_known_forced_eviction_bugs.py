@@ -45,13 +45,13 @@ def record_pod_deletes(cluster, pod):
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-20", "FIELD-182")
 def test_reclaim_does_not_force_detach_volumes_or_taint_node_out_of_service(cluster):
-    cluster.machine(slot={"killIfCommands": ["steam"]})
-    cluster.ready()
-    cluster.pod("database")
+    cluster.add_machine(slot={"killIfCommands": ["steam"]})
+    cluster.claim_and_wait_until_ready()
+    cluster.create_pod("database")
     volume = {"attacher": "csi.example", "nodeName": "node-m", "source": {"persistentVolumeName": "pvc-1"}}
     cluster.client.create_json(VolumeAttachment, {"metadata": {"name": "csi-1"}, "spec": volume}, None)
     request_reclaim(cluster)
-    cluster.until("held", lambda: is_reclaimed(cluster), within=60)
+    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     (condition,) = (entry for entry in cluster.get(NodeReclaim, "m").status.conditions if entry.type == "PodsGone")
     assert (condition.status, condition.message) == ("False", "still there: the VolumeAttachment of pvc-1")
     cluster.run(1800)
@@ -63,44 +63,44 @@ def test_reclaim_does_not_force_detach_volumes_or_taint_node_out_of_service(clus
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-183")
 def test_reclaim_deletes_pod_with_one_second_grace_period(cluster):
-    cluster.machine(slot={"killIfCommands": ["steam"]})
-    cluster.ready()
-    cluster.pod("database")
+    cluster.add_machine(slot={"killIfCommands": ["steam"]})
+    cluster.claim_and_wait_until_ready()
+    cluster.create_pod("database")
     deletes_sent = record_pod_deletes(cluster, "database")
     request_reclaim(cluster)
-    cluster.until("held", lambda: is_reclaimed(cluster), within=60)
+    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     assert cluster.get(Pod, "database") is None
     assert [grace for _, grace in deletes_sent] == [1]
 
 
 @pytest.mark.requirement("FIELD-183")
 def test_pod_is_force_deleted_ten_seconds_after_grace_period_when_kubelet_hangs(cluster):
-    cluster.machine(slot={"killIfCommands": ["steam"]})
-    cluster.ready()
-    cluster.pod("database")
+    cluster.add_machine(slot={"killIfCommands": ["steam"]})
+    cluster.claim_and_wait_until_ready()
+    cluster.create_pod("database")
     deletes_sent = record_pod_deletes(cluster, "database")
-    cluster.call_in_loop(lambda: cluster.at("m").crash())
+    cluster.call_in_loop(cluster.simulated_machine("m").crash)
     request_reclaim(cluster)
-    cluster.until("held", lambda: is_reclaimed(cluster), within=60)
-    (first, second) = deletes_sent
-    assert (first[1], second[1]) == (1, 0)
-    assert second[0] - first[0] >= 11
+    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
+    (deleted_at, grace_period), (forced_at, forced_grace_period) = deletes_sent
+    assert (grace_period, forced_grace_period) == (1, 0)
+    assert forced_at - deleted_at >= grace_period + 10
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-185")
 def test_stale_ready_condition_is_ignored_after_power_loss_during_drain(cluster):
-    cluster.group(deleteNodeObjects=False)
-    cluster.machine()
-    first = cluster.ready()
-    cluster.pod("stale")
+    cluster.apply_group(deleteNodeObjects=False)
+    cluster.add_machine()
+    first = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("stale")
     cluster.create_pdb("never", {"app": "stale"})
     cluster.delete_claim(first)
     cluster.until("cordoned", lambda: cluster.node().spec.unschedulable, step=0.2)
-    cluster.call_in_loop(lambda: cluster.at("m").cut_power())
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     cluster.until("gone", lambda: cluster.phase(first) == "gone")
     assert cluster.get(Pod, "stale") is not None
-    second = cluster.claim()
+    second = cluster.create_claim()
     while cluster.power() != "up":
         assert cluster.phase(second) != "ready", "the Ready condition predates the power loss"
         cluster.run(1)
@@ -113,9 +113,9 @@ def test_stale_ready_condition_is_ignored_after_power_loss_during_drain(cluster)
 def test_force_delete_delay_is_configurable(cluster):
     cluster.settings = cluster.settings.model_copy(update={"eject_force_after": 2.0})
     cluster.restart()
-    cluster.machine(slot={"killIfCommands": ["steam"]})
-    cluster.ready()
-    cluster.pod("database")
-    cluster.call_in_loop(lambda: cluster.at("m").crash())
+    cluster.add_machine(slot={"killIfCommands": ["steam"]})
+    cluster.claim_and_wait_until_ready()
+    cluster.create_pod("database")
+    cluster.call_in_loop(cluster.simulated_machine("m").crash)
     request_reclaim(cluster)
     cluster.until("gone", lambda: cluster.get(Pod, "database") is None, within=6)

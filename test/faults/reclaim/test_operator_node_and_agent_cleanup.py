@@ -17,9 +17,9 @@ pytestmark = pytest.mark.faults
 @pytest.fixture
 def claim(cluster):
     """The ready claim of a machine that has the reclaim agent enabled."""
-    cluster.namespace(names.AGENT_NAMESPACE)
-    cluster.machine(slot={"killIfCommands": ["steam"]}, boot_seconds=2.0)
-    return cluster.ready()
+    cluster.create_namespace(names.AGENT_NAMESPACE)
+    cluster.add_machine(slot={"killIfCommands": ["steam"]}, boot_seconds=2.0)
+    return cluster.claim_and_wait_until_ready()
 
 
 def patch_node(cluster, node, **body):
@@ -34,15 +34,15 @@ def agent_config_map(cluster):
     return cluster.get(ConfigMap, config_map_name("node-m"), names.AGENT_NAMESPACE)
 
 
-def create_pod(cluster, name, stops_in, **spec):
-    metadata = {"name": name, "annotations": {"kube-sandbox/stop-seconds": str(stops_in)}}
+def create_pod(cluster, name, stop_seconds, **spec):
+    metadata = {"name": name, "annotations": {"kube-sandbox/stop-seconds": str(stop_seconds)}}
     spec = {"nodeName": "node-m", "containers": [{"name": "c", "image": "app"}], **spec}
     cluster.client.create_json(Pod, {"metadata": metadata, "spec": spec}, "lab")
     cluster.run(5)
 
 
 def run_operator_on_machine(cluster):
-    create_pod(cluster, "manager", 0, tolerations=[{"operator": "Exists"}])
+    create_pod(cluster, "manager", stop_seconds=0, tolerations=[{"operator": "Exists"}])
     cluster.assembly = replace(cluster.assembly, own_node="node-m", own_pod="lab/manager")
     cluster.restart()
 
@@ -52,8 +52,10 @@ def run_operator_on_machine(cluster):
 @pytest.mark.usefixtures("claim")
 def test_operator_deletes_its_own_pod_last_when_its_node_is_reclaimed(cluster):
     run_operator_on_machine(cluster)
-    create_pod(cluster, "work", 5)
-    RequestHook(cluster, lambda method, target, _: method == "DELETE" and "/pods/manager" in target, kills=True)
+    create_pod(cluster, "work", stop_seconds=5)
+    RequestHook(
+        cluster, lambda method, target, _: method == "DELETE" and "/pods/manager" in target, kills_operator=True
+    )
     request_reclaim(cluster)
     cluster.until("it is gone", lambda: cluster.get(Pod, "manager") is None, within=20)
     assert cluster.get(Pod, "work") is None
@@ -63,16 +65,16 @@ def test_operator_deletes_its_own_pod_last_when_its_node_is_reclaimed(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-12")
 @pytest.mark.parametrize(
-    "unfit",
+    "makes_host_unusable",
     [
         {"spec": {"unschedulable": True}},
         {"spec": {"taints": [{"key": "storage", "effect": "NoSchedule"}]}},
         {"metadata": {"labels": {names.LABEL_GROUP: "other"}}},
     ],
 )
-def test_reclaim_request_is_rejected_on_only_node_that_can_run_operator(cluster, claim, unfit):
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "12:00"}]})
-    patch_node(cluster, "host", **unfit)
+def test_reclaim_request_is_rejected_on_only_node_that_can_run_operator(cluster, claim, makes_host_unusable):
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "12:00"}]})
+    patch_node(cluster, "host", **makes_host_unusable)
     run_operator_on_machine(cluster)
     request_reclaim(cluster)
     cluster.run(5)
@@ -98,7 +100,7 @@ def test_manual_reclaim_of_operator_node_waits_for_another_schedulable_node(clus
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-18")
 def test_reclaim_cuts_short_grace_period_of_already_evicted_pod(cluster, claim):
-    create_pod(cluster, "slow", 600, terminationGracePeriodSeconds=600)
+    create_pod(cluster, "slow", stop_seconds=600, terminationGracePeriodSeconds=600)
     cluster.delete_claim(claim)
     cluster.until("evicted", lambda: cluster.get(Pod, "slow").deleting, within=30)
     request_reclaim(cluster)
@@ -117,11 +119,13 @@ def test_agent_config_is_deleted_with_its_node(cluster, claim):
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-32")
 @pytest.mark.usefixtures("claim")
-@pytest.mark.parametrize("written", ["/nodes/node-m", "/configmaps/"])
-def test_agent_config_and_label_are_removed_despite_operator_crash(cluster, written):
-    crash = RequestHook(cluster, lambda method, target, _: method != "GET" and written in target, kills=True)
+@pytest.mark.parametrize("crash_after_write_to", ["/nodes/node-m", "/configmaps/"])
+def test_agent_config_and_label_are_removed_despite_operator_crash(cluster, crash_after_write_to):
+    crash = RequestHook(
+        cluster, lambda method, target, _: method != "GET" and crash_after_write_to in target, kills_operator=True
+    )
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"killIfCommands": []}}))
-    cluster.until("dead", lambda: crash.triggered, within=5)
+    cluster.until("the operator crashed", lambda: crash.triggered, within=5)
     cluster.restart()
     cluster.run(5)
     assert agent_config_map(cluster) is None

@@ -14,7 +14,6 @@ from homelab_api.core import ConfigMap, CoreNode, Job, Pod
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.cli.commands import reclaim as cli_reclaim
-from homelab_autoscaler.cli.commands import reclaim as cli_return
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.reclaim.config_map import config_map_name
 from homelab_autoscaler.runtime import MergePatch
@@ -31,7 +30,7 @@ REQUEST_ANNOTATIONS = {
 @pytest.fixture
 def workstation(cluster):
     """A cluster with one machine that has the reclaim agent enabled."""
-    cluster.machine(slot={"killIfCommands": ["steam"]})
+    cluster.add_machine(slot={"killIfCommands": ["steam"]})
     return cluster
 
 
@@ -44,6 +43,10 @@ def get_reclaim(cluster):
     return cluster.get(NodeReclaim, "m")
 
 
+def has_ready_claim(cluster):
+    return any(str(claim.phase) == "ready" for claim in cluster.claims())
+
+
 def is_reclaimed(cluster):
     found = get_reclaim(cluster)
     return found is not None and found.status.phase == "Held"
@@ -53,8 +56,8 @@ def is_reclaimed(cluster):
 @pytest.mark.requirement("RECLAIM-17", "RECLAIM-30")
 def test_reclaim_request_empties_node_and_leaves_machine_on(workstation):
     cluster = workstation
-    claim = cluster.ready()
-    cluster.pod("work")
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("work")
     request_reclaim(cluster)
     cluster.run(0.5)
     assert get_reclaim(cluster).spec.source == "Agent"
@@ -71,15 +74,15 @@ def test_reclaim_request_empties_node_and_leaves_machine_on(workstation):
 @pytest.mark.requirement("RECLAIM-29", "RECLAIM-40")
 def test_returned_machine_can_be_claimed_without_power_cycle(workstation):
     cluster = workstation
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
     request_reclaim(cluster)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
-    assert not cluster.increase()
+    assert not cluster.increase_size()
     cluster.client.delete(NodeReclaim, "m", "lab")
     cluster.until("returned", lambda: get_reclaim(cluster) is None, within=10)
     cluster.run(300)  # The machine stays on because its owner may still be using it.
     assert cluster.power() == "up"
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=30)
     assert cluster.commands() == ["on"]
     assert not cluster.node().spec.unschedulable
@@ -89,13 +92,15 @@ def test_returned_machine_can_be_claimed_without_power_cycle(workstation):
 @pytest.mark.requirement("RECLAIM-23")
 def test_reclaim_disables_schedule_once_and_explains_how_to_enable_it(workstation):
     cluster = workstation
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]}, gracefulShutdownTimeout="0s")
-    cluster.until("serving", lambda: cluster.sm().status.phase == "Active" and cluster.power() == "up")
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]}, gracefulShutdownTimeout="0s")
+    cluster.until(
+        "in service", lambda: cluster.scheduled_machine().status.phase == "Active" and cluster.power() == "up"
+    )
     cluster.run(120)
     request_reclaim(cluster)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     cluster.run(5)
-    machine = cluster.sm()
+    machine = cluster.scheduled_machine()
     assert not machine.spec.schedule.enabled
     assert machine.status.phase == "Disabled"
     condition = next(entry for entry in machine.status.conditions if entry.type == "Scheduled")
@@ -104,9 +109,11 @@ def test_reclaim_disables_schedule_once_and_explains_how_to_enable_it(workstatio
     assert "kubectl patch" in condition.message
     cluster.run(3600)
     assert cluster.commands() == ["on"]
-    cluster.schedule(schedule={"enabled": True})
-    cluster.until("back", lambda: cluster.sm().status.phase == "Active" and get_reclaim(cluster) is None, within=60)
-    cluster.until("ready", lambda: any(str(claim.phase) == "ready" for claim in cluster.claims()), within=600)
+    cluster.apply_schedule(schedule={"enabled": True})
+    cluster.until(
+        "back", lambda: cluster.scheduled_machine().status.phase == "Active" and get_reclaim(cluster) is None, within=60
+    )
+    cluster.until("ready", lambda: has_ready_claim(cluster), within=600)
     assert cluster.commands() == ["on"]
     assert cluster.reasons("hours").count("EmergencyReclaimDisabledSchedule") == 1
 
@@ -114,52 +121,64 @@ def test_reclaim_disables_schedule_once_and_explains_how_to_enable_it(workstatio
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-41")
 def test_repeated_reclaims_delay_each_return_longer(workstation):
+    """The first return is immediate, the second waits one minute and the third waits two minutes."""
     cluster = workstation
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
-    cluster.until("serving", lambda: any(str(claim.phase) == "ready" for claim in cluster.claims()))
-    waits = []
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
+    cluster.until("in service", lambda: has_ready_claim(cluster))
+    return_delays = []
     for number in range(3):
-        request_reclaim(cluster, **{names.ANNOTATION_RECLAIM_REQUESTED_AT: f"2026-03-04T10:0{number}:00Z"})
-        cluster.until("reclaimed", lambda: is_reclaimed(cluster) and not cluster.sm().spec.schedule.enabled, within=60)
-        cluster.schedule(schedule={"enabled": True})
-        waits.append(cluster.until("back", lambda: get_reclaim(cluster) is None, within=600))
-    assert waits[0] < 15
-    assert 50 <= waits[1] < 75
-    assert 110 <= waits[2] < 135
+        request_reclaim_again(cluster, number)
+        cluster.until(
+            "reclaimed",
+            lambda: is_reclaimed(cluster) and not cluster.scheduled_machine().spec.schedule.enabled,
+            within=60,
+        )
+        cluster.apply_schedule(schedule={"enabled": True})
+        return_delays.append(cluster.until("back", lambda: get_reclaim(cluster) is None, within=600))
+    assert return_delays[0] < 15
+    assert 50 <= return_delays[1] < 75
+    assert 110 <= return_delays[2] < 135
 
 
 @pytest.mark.requirement("RECLAIM-53")
 def test_return_is_counted_despite_operator_crash(workstation):
     cluster = workstation
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
-    cluster.until("serving", lambda: any(str(claim.phase) == "ready" for claim in cluster.claims()))
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
+    cluster.until("in service", lambda: has_ready_claim(cluster))
     request_reclaim(cluster)
-    cluster.until("reclaimed", lambda: is_reclaimed(cluster) and not cluster.sm().spec.schedule.enabled, within=60)
-    injection = RequestHook(
-        cluster, lambda method, target, _: method == "DELETE" and "/nodereclaims/" in target, kills=True
+    cluster.until(
+        "reclaimed", lambda: is_reclaimed(cluster) and not cluster.scheduled_machine().spec.schedule.enabled, within=60
     )
-    cluster.schedule(schedule={"enabled": True})
-    cluster.until("returned", lambda: injection.triggered, within=60)
+    hook = RequestHook(
+        cluster, lambda method, target, _: method == "DELETE" and "/nodereclaims/" in target, kills_operator=True
+    )
+    cluster.apply_schedule(schedule={"enabled": True})
+    cluster.until("returned", lambda: hook.triggered, within=60)
     cluster.restart()
     cluster.until("back", lambda: get_reclaim(cluster) is None, within=60)
     cluster.run(60)
-    assert cluster.sm().status.reclaim.returns == 1
+    assert cluster.scheduled_machine().status.reclaim.returns == 1
 
 
 @pytest.mark.slow
 def test_manual_return_resets_return_backoff(workstation):
+    """All three returns are immediate, because the second one is manual and resets the backoff."""
     cluster = workstation
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
     for number in range(3):
-        cluster.until("serving", lambda: any(str(claim.phase) == "ready" for claim in cluster.claims()))
+        cluster.until("in service", lambda: has_ready_claim(cluster))
         cluster.run(5)
         request_reclaim_again(cluster, number)
-        cluster.until("reclaimed", lambda: is_reclaimed(cluster) and not cluster.sm().spec.schedule.enabled, within=60)
+        cluster.until(
+            "reclaimed",
+            lambda: is_reclaimed(cluster) and not cluster.scheduled_machine().spec.schedule.enabled,
+            within=60,
+        )
         if number == 1:
             clear_annotation = {"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED: None}}}
             cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch(clear_annotation))
             cluster.client.delete(NodeReclaim, "m", "lab")
-        cluster.schedule(schedule={"enabled": True})
+        cluster.apply_schedule(schedule={"enabled": True})
         assert cluster.until("back", lambda: get_reclaim(cluster) is None, within=600) < 15
 
 
@@ -167,13 +186,13 @@ def test_manual_return_resets_return_backoff(workstation):
 @pytest.mark.requirement("RECLAIM-49")
 def test_reapplying_enabled_schedule_does_not_undo_manual_reclaim(workstation):
     cluster = workstation
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
-    cluster.until("serving", lambda: any(str(claim.phase) == "ready" for claim in cluster.claims()))
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
+    cluster.until("in service", lambda: has_ready_claim(cluster))
     body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "reason": "mine"}}
     cluster.client.create_json(NodeReclaim, body, "lab")
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     for _ in range(5):
-        cluster.schedule(schedule={"enabled": True})
+        cluster.apply_schedule(schedule={"enabled": True})
         cluster.run(60)
     assert is_reclaimed(cluster)
     assert cluster.commands() == ["on"]
@@ -183,11 +202,11 @@ def test_reapplying_enabled_schedule_does_not_undo_manual_reclaim(workstation):
 @pytest.mark.requirement("RECLAIM-54")
 def test_power_button_reclaims_machine(workstation):
     cluster = workstation
-    claim = cluster.ready()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
     cluster.until("off", lambda: cluster.power() == "off")
     cluster.run(300)
-    cluster.call_in_loop(lambda: cluster.at("m").press_button())
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("reclaimed", lambda: get_reclaim(cluster) is not None, within=300)
     assert get_reclaim(cluster).spec.source == "PowerButton"
     cluster.run(1800)
@@ -198,12 +217,13 @@ def test_power_button_reclaims_machine(workstation):
 @pytest.mark.slow
 def test_power_button_reclaims_machine_whose_node_stays_not_ready(workstation, monkeypatch):
     cluster = workstation
-    cluster.delete_claim(cluster.ready())
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(claim)
     cluster.until("off", lambda: cluster.power() == "off" and cluster.node() is None)
     cluster.run(300)
     # The node keeps its initial NotReady status.
     monkeypatch.setattr(NodeAgent, "set_ready", lambda agent, **_: None)
-    cluster.call_in_loop(lambda: cluster.at("m").press_button())
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("reclaimed", lambda: get_reclaim(cluster) is not None, within=600)
     assert cluster.node().condition("Ready").status == "False"
     cluster.run(1800)
@@ -213,13 +233,13 @@ def test_power_button_reclaims_machine_whose_node_stays_not_ready(workstation, m
 
 def test_power_button_reclaims_machine_in_window_whose_claim_was_deleted(workstation):
     cluster = workstation
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
-    cluster.until("serving", lambda: any(str(claim.phase) == "ready" for claim in cluster.claims()))
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
+    cluster.until("in service", lambda: has_ready_claim(cluster))
     cluster.run(5)
     cluster.delete_claim(cluster.claims()[0], reason="DeletedByHand")
     cluster.until("off", lambda: cluster.power() == "off" and not cluster.claims())
     cluster.run(300)
-    cluster.call_in_loop(lambda: cluster.at("m").press_button())
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=300)
     cluster.run(1800)
     assert is_reclaimed(cluster)
@@ -227,78 +247,89 @@ def test_power_button_reclaims_machine_in_window_whose_claim_was_deleted(worksta
     assert cluster.commands() == ["on", "off", "on"]  # The last command is the button press.
 
 
-def pending(cluster):
+def reclaim_while_pending(cluster):
     """Request a reclaim while another operation's lock delays the startup."""
     add_foreign_lock(cluster, "scale-up", 300.0)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(2)
     assert cluster.phase(claim) == "pending"
     request_reclaim(cluster)
 
 
-def startup_job_suspended(cluster):
+def reclaim_while_startup_job_suspended(cluster):
     """Request a reclaim while the startup Job is still suspended."""
-    # Despite its name, the matcher fires on any Job.
-    injection = RequestHook(cluster, is_job_creation, action=lambda: request_reclaim(cluster))
-    cluster.claim()
-    cluster.until("its Job is made", lambda: injection.triggered, step=0.1)
+    hook = RequestHook(cluster, is_job_creation, action=lambda: request_reclaim(cluster))
+    cluster.create_claim()
+    cluster.until("the Job is created", lambda: hook.triggered, step=0.1)
 
 
-def booting(cluster):
-    cluster.claim()
-    cluster.until("asked to start", lambda: cluster.power() != "off", step=0.1)
+def reclaim_while_booting(cluster):
+    cluster.create_claim()
+    cluster.until("power-on sent", lambda: cluster.power() != "off", step=0.1)
     request_reclaim(cluster)
 
 
-def at_readiness_gate(cluster):
+def reclaim_at_readiness_gate(cluster):
     """Request a reclaim while the machine waits at the readiness gate."""
-    cluster.group(nodeReadinessTaints=[{"key": "example.com/starting", "effect": "NoSchedule"}])
-    claim = cluster.claim()
+    cluster.apply_group(nodeReadinessTaints=[{"key": "example.com/starting", "effect": "NoSchedule"}])
+    claim = cluster.create_claim()
     cluster.until("registered", lambda: cluster.node() is not None, step=0.1)
-    cluster.taint({"key": "example.com/starting", "effect": "NoSchedule"})
+    cluster.set_taints({"key": "example.com/starting", "effect": "NoSchedule"})
     cluster.run(5)
     assert cluster.phase(claim) == "booting"
     request_reclaim(cluster)
 
 
-def draining(cluster):
-    claim = cluster.ready()
-    cluster.pod("work")
+def reclaim_while_draining(cluster):
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("work")
     cluster.create_pdb("never", {"app": "work"})
     cluster.delete_claim(claim)
     cluster.until("cordoned", lambda: cluster.node().spec.unschedulable, step=0.2)
     request_reclaim(cluster)
 
 
-def shutdown_job_suspended(cluster):
+def reclaim_while_shutdown_job_suspended(cluster):
     """Request a reclaim while the shutdown Job is still suspended."""
-    claim = cluster.ready()
-    injection = RequestHook(cluster, is_job_creation, action=lambda: request_reclaim(cluster))
+    claim = cluster.claim_and_wait_until_ready()
+    hook = RequestHook(cluster, is_job_creation, action=lambda: request_reclaim(cluster))
     cluster.delete_claim(claim)
-    cluster.until("its Job is made", lambda: injection.triggered)
+    cluster.until("the Job is created", lambda: hook.triggered)
 
 
-def powering_off(cluster):
-    cluster.delete_claim(cluster.ready())
-    cluster.until("asked to go off", lambda: job_commands(cluster)[-1] == "off", step=0.1)
+def reclaim_while_powering_off(cluster):
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(claim)
+    cluster.until("power-off sent", lambda: job_commands(cluster)[-1] == "off", step=0.1)
     request_reclaim(cluster)
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-7", "RECLAIM-36")
 @pytest.mark.parametrize(
-    "reached",
-    [pending, startup_job_suspended, booting, at_readiness_gate, draining, shutdown_job_suspended, powering_off],
-    ids=lambda reached: reached.__name__,
+    "reclaim_in_phase",
+    [
+        reclaim_while_pending,
+        reclaim_while_startup_job_suspended,
+        reclaim_while_booting,
+        reclaim_at_readiness_gate,
+        reclaim_while_draining,
+        reclaim_while_shutdown_job_suspended,
+        reclaim_while_powering_off,
+    ],
+    ids=lambda reclaim_in_phase: reclaim_in_phase.__name__,
 )
-def test_machine_can_be_reclaimed_and_returned_in_every_phase(workstation, reached):
+def test_machine_can_be_reclaimed_and_returned_in_every_phase(workstation, reclaim_in_phase):
     cluster = workstation
-    cluster.group(deleteNodeObjects=False)  # Keep the Node object so that it can be annotated while the machine is off.
-    if reached in {pending, startup_job_suspended, booting}:
-        cluster.delete_claim(cluster.ready())
+    cluster.apply_group(
+        deleteNodeObjects=False
+    )  # Keep the Node object so that it can be annotated while the machine is off.
+    if reclaim_in_phase in {reclaim_while_pending, reclaim_while_startup_job_suspended, reclaim_while_booting}:
+        ready_claim = cluster.claim_and_wait_until_ready()
+        cluster.delete_claim(ready_claim)
         cluster.until("off", lambda: cluster.power() == "off" and not cluster.claims())
         cluster.run(120)
-    reached(cluster)
+    reclaim_in_phase(cluster)
     sent = cluster.commands()
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     cluster.run(900)
@@ -308,17 +339,18 @@ def test_machine_can_be_reclaimed_and_returned_in_every_phase(workstation, reach
         "the interrupted operation released its lock"
     )
     assert not [claim for claim in cluster.claims() if claim.active]
-    assert not cluster.increase()
+    assert not cluster.increase_size()
     cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.group(nodeReadinessTaints=[])
+    cluster.apply_group(nodeReadinessTaints=[])
     cluster.until("returned", lambda: get_reclaim(cluster) is None, within=10)
-    cluster.taint()
-    claim = cluster.claim()
-    cluster.until("serves again", lambda: cluster.phase(claim) == "ready", within=900)
+    cluster.set_taints()
+    claim = cluster.create_claim()
+    cluster.until("ready again", lambda: cluster.phase(claim) == "ready", within=900)
     assert not cluster.node().spec.unschedulable
 
 
 def request_reclaim_again(cluster, number):
+    """Request a reclaim with a timestamp that differs for each `number`, so that it counts as a new request."""
     request_reclaim(cluster, **{names.ANNOTATION_RECLAIM_REQUESTED_AT: f"2026-03-04T10:0{number}:00Z"})
 
 
@@ -330,8 +362,8 @@ def has_reclaim_request(cluster):
 @pytest.mark.requirement("RECLAIM-26")
 def test_repeated_requests_reuse_same_reclaim(workstation):
     cluster = workstation
-    cluster.ready()
-    cluster.pod("work")
+    cluster.claim_and_wait_until_ready()
+    cluster.create_pod("work")
     request_reclaim(cluster)
     cluster.until("ejecting", lambda: get_reclaim(cluster) is not None, step=0.1)
     request_reclaim_again(cluster, 1)
@@ -340,10 +372,8 @@ def test_repeated_requests_reuse_same_reclaim(workstation):
     request_reclaim_again(cluster, 2)
     cluster.until("request processed", lambda: not has_reclaim_request(cluster), within=60)
     assert get_reclaim(cluster).uid == first
-    request_reclaim(
-        cluster, **{names.ANNOTATION_RECLAIM_REQUESTED_AT: "2026-03-04T10:02:00Z"}
-    )  # Repeat the identical request.
-    cluster.until("taken off", lambda: not has_reclaim_request(cluster), within=5)
+    request_reclaim_again(cluster, 2)  # Repeat the identical request.
+    cluster.until("request removed", lambda: not has_reclaim_request(cluster), within=5)
     assert is_reclaimed(cluster)
     cluster.run(900)
     assert cluster.commands() == ["on"]
@@ -353,7 +383,7 @@ def test_repeated_requests_reuse_same_reclaim(workstation):
 @pytest.mark.requirement("RECLAIM-50")
 def test_request_during_return_reclaims_machine_again(workstation):
     cluster = workstation
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
     request_reclaim(cluster)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     first = get_reclaim(cluster).uid
@@ -371,14 +401,14 @@ def test_request_during_return_reclaims_machine_again(workstation):
 @pytest.mark.requirement("RECLAIM-50")
 def test_return_during_ejection_makes_machine_available_again(workstation):
     cluster = workstation
-    cluster.ready()
-    cluster.pod("work")
+    cluster.claim_and_wait_until_ready()
+    cluster.create_pod("work")
     request_reclaim(cluster)
     cluster.until("ejecting", lambda: get_reclaim(cluster) is not None, step=0.1)
     cluster.client.delete(NodeReclaim, "m", "lab")
     cluster.until("returned", lambda: get_reclaim(cluster) is None, within=60)
     assert not has_reclaim_request(cluster)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
     assert cluster.commands() == ["on"]
 
@@ -386,7 +416,7 @@ def test_return_during_ejection_makes_machine_available_again(workstation):
 @pytest.mark.requirement("RECLAIM-9")
 def test_request_with_invalid_time_or_reason_is_still_honored(workstation):
     cluster = workstation
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
     requested_at, reason = names.ANNOTATION_RECLAIM_REQUESTED_AT, names.ANNOTATION_RECLAIM_REASON
     for overrides in (
         {requested_at: None},
@@ -412,8 +442,8 @@ def test_request_with_invalid_time_or_reason_is_still_honored(workstation):
 @pytest.mark.requirement("RECLAIM-27")
 def test_disabling_agent_during_ejection_does_not_cancel_reclaim(workstation):
     cluster = workstation
-    cluster.ready()
-    cluster.pod("work")
+    cluster.claim_and_wait_until_ready()
+    cluster.create_pod("work")
     request_reclaim(cluster)
     cluster.until("ejecting", lambda: get_reclaim(cluster) is not None, step=0.1)
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"killIfCommands": []}}))
@@ -426,7 +456,7 @@ def test_disabling_agent_during_ejection_does_not_cancel_reclaim(workstation):
 @pytest.mark.requirement("RECLAIM-8")
 def test_request_missing_from_cache_still_prevents_power_off(workstation):
     cluster = workstation
-    claim = cluster.ready()
+    claim = cluster.claim_and_wait_until_ready()
     with pause_watch_events(cluster.operator, CoreNode, NodeReclaim):
         request_reclaim(cluster)
         cluster.delete_claim(claim)
@@ -440,11 +470,11 @@ def test_request_missing_from_cache_still_prevents_power_off(workstation):
 @pytest.mark.requirement("RECLAIM-38")
 def test_deleting_slot_during_reclaim_leaves_machine_on_and_node_clean(workstation):
     cluster = workstation
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
     request_reclaim(cluster)
     cluster.client.delete(Node, "m", "lab")
     cluster.until("gone", lambda: cluster.slot() is None, within=300)
-    cluster.until("nothing holds it", lambda: get_reclaim(cluster) is None, within=300)
+    cluster.until("NodeReclaim deleted", lambda: get_reclaim(cluster) is None, within=300)
     cluster.run(900)
     assert not has_reclaim_request(cluster)
     assert cluster.commands() == ["on"]
@@ -456,15 +486,15 @@ def test_deleting_slot_during_reclaim_leaves_machine_on_and_node_clean(workstati
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-27")
 def test_deleting_schedule_during_ejection_keeps_machine_reclaimed(cluster):
-    cluster.machine()
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]}, killIfCommands=["steam"])
-    cluster.until("serving", lambda: any(str(claim.phase) == "ready" for claim in cluster.claims()))
-    cluster.pod("work")
+    cluster.add_machine()
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]}, killIfCommands=["steam"])
+    cluster.until("in service", lambda: has_ready_claim(cluster))
+    cluster.create_pod("work")
     request_reclaim(cluster)
     cluster.until("ejecting", lambda: get_reclaim(cluster) is not None, step=0.1)
     cluster.client.delete(ScheduledMachine, "hours", "lab")
     cluster.until("reclaimed", lambda: is_reclaimed(cluster) and not has_reclaim_request(cluster), within=60)
-    cluster.until("gone", lambda: cluster.sm() is None, within=60)
+    cluster.until("gone", lambda: cluster.scheduled_machine() is None, within=60)
     cluster.run(900)
     assert is_reclaimed(cluster)
     assert cluster.commands() == ["on"]
@@ -474,13 +504,13 @@ def test_deleting_schedule_during_ejection_keeps_machine_reclaimed(cluster):
 @pytest.mark.requirement("RECLAIM-29")
 def test_recreated_node_of_reclaimed_machine_is_cordoned_and_tainted(workstation):
     cluster = workstation
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
     request_reclaim(cluster)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     cluster.client.delete(CoreNode, "node-m")
-    cluster.call_in_loop(lambda: cluster.at("m").reboot())
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
     cluster.until("registered again", lambda: cluster.power() == "up" and cluster.node() is not None)
-    cluster.pod("stray")
+    cluster.create_pod("stray")
     cluster.until("cleared", lambda: cluster.get(Pod, "stray") is None, within=60)
     node = cluster.node()
     assert node.spec.unschedulable
@@ -491,7 +521,7 @@ def test_recreated_node_of_reclaimed_machine_is_cordoned_and_tainted(workstation
 @pytest.mark.slow
 def test_power_job_created_after_reclaim_is_deleted(workstation):
     cluster = workstation
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
     (job,) = cluster.jobs()
     raw = cluster.raw("batch", "jobs", job.name)
     request_reclaim(cluster)
@@ -508,24 +538,24 @@ def test_power_job_created_after_reclaim_is_deleted(workstation):
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-39")
 def test_reclaim_created_before_its_slot_applies_immediately(cluster):
-    cluster.machine(on=True, declare=False)
+    cluster.add_machine(on=True, create_slot=False)
     cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, "lab")
     cluster.run(5)
     cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     cluster.run(1800)
-    assert not cluster.increase()
+    assert not cluster.increase_size()
     assert cluster.commands() == []
 
 
 @pytest.mark.requirement("RECLAIM-11")
 def test_request_on_control_plane_node_is_rejected_and_removed(workstation):
     cluster = workstation
-    claim = cluster.ready()
+    claim = cluster.claim_and_wait_until_ready()
     role = {"metadata": {"labels": {"node-role.kubernetes.io/control-plane": ""}}}
     cluster.client.patch(CoreNode, "node-m", None, MergePatch(role))
     request_reclaim(cluster, **{names.ANNOTATION_RECLAIM_REQUESTED_AT: None})
-    cluster.until("taken off", lambda: not has_reclaim_request(cluster), within=5)
+    cluster.until("request removed", lambda: not has_reclaim_request(cluster), within=5)
     cluster.run(60)
     assert get_reclaim(cluster) is None
     assert cluster.phase(claim) == "ready"
@@ -536,8 +566,8 @@ def test_request_on_control_plane_node_is_rejected_and_removed(workstation):
 @pytest.mark.requirement("RECLAIM-31")
 def test_agent_is_enabled_only_while_machine_can_be_reclaimed(workstation):
     cluster = workstation
-    cluster.namespace(names.AGENT_NAMESPACE)
-    cluster.ready()
+    cluster.create_namespace(names.AGENT_NAMESPACE)
+    cluster.claim_and_wait_until_ready()
 
     def is_agent_enabled():
         config = cluster.get(ConfigMap, config_map_name("node-m"), names.AGENT_NAMESPACE)
@@ -562,37 +592,38 @@ def test_agent_is_enabled_only_while_machine_can_be_reclaimed(workstation):
 @pytest.mark.parametrize("keep_disabled", [False, True])
 def test_cli_reclaims_and_returns_machine_with_its_schedule(workstation, monkeypatch, capsys, keep_disabled):
     cluster = workstation
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
-    cluster.until("serving", lambda: any(str(claim.phase) == "ready" for claim in cluster.claims()))
-    for command in (cli_reclaim, cli_return):
-        monkeypatch.setattr(command, "connected", lambda *_: nullcontext((cluster.client, "lab", None)))
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
+    cluster.until("in service", lambda: has_ready_claim(cluster))
+    monkeypatch.setattr(cli_reclaim, "connected", lambda *_: nullcontext((cluster.client, "lab", None)))
     cli_reclaim.reclaim("m", reason="a game")
     with pytest.raises(CommandError, match=r"with its owner already \(a game\)"):
         cli_reclaim.reclaim("m")
-    cluster.until("reclaimed", lambda: is_reclaimed(cluster) and not cluster.sm().spec.schedule.enabled, within=60)
-    cli_return.return_machine("m", keep_disabled=keep_disabled)
+    cluster.until(
+        "reclaimed", lambda: is_reclaimed(cluster) and not cluster.scheduled_machine().spec.schedule.enabled, within=60
+    )
+    cli_reclaim.return_machine("m", keep_disabled=keep_disabled)
     assert ('schedule "hours" is followed again' in capsys.readouterr().out) is not keep_disabled
     cluster.until("returned", lambda: get_reclaim(cluster) is None, within=10)
     cluster.run(120)
-    assert cluster.sm().spec.schedule.enabled is not keep_disabled
-    assert any(str(claim.phase) == "ready" for claim in cluster.claims()) is not keep_disabled
+    assert cluster.scheduled_machine().spec.schedule.enabled is not keep_disabled
+    assert has_ready_claim(cluster) is not keep_disabled
     assert cluster.power() == "up"
     assert cluster.commands() == ["on"]
     with pytest.raises(CommandError, match="nothing is to be returned"):
-        cli_return.return_machine("m")
+        cli_reclaim.return_machine("m")
 
 
 @pytest.mark.requirement("RECLAIM-28")
 @pytest.mark.parametrize(("code", "runs", "status"), [(0, 1, "True"), (1, 3, "False")])
 def test_leave_job_runs_on_reclaim_and_is_tried_up_to_three_times(cluster, code, runs, status):
-    cluster.script("leave", "m", sends=0, code=code)
+    cluster.set_power_script("leave", "m", commands_sent=0, code=code)
     leave = {"image": "power", "command": ["leave", "m"]}
-    cluster.machine(slot={"killIfCommands": ["steam"], "reclaimPodSpec": leave})
-    cluster.ready()
+    cluster.add_machine(slot={"killIfCommands": ["steam"], "reclaimPodSpec": leave})
+    cluster.claim_and_wait_until_ready()
     request_reclaim(cluster)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     cluster.run(900)
-    assert [run[0] for run in cluster.scripts.runs].count("leave") == runs
+    assert [command for command, _, _ in cluster.scripts.runs].count("leave") == runs
     assert (
         next(entry.status for entry in get_reclaim(cluster).status.conditions if entry.type == "LeftCluster") == status
     )
@@ -604,12 +635,12 @@ def test_manual_power_off_ends_power_button_reclaim(workstation):
     cluster = workstation
     cluster.run(5)
     for _ in range(2):
-        cluster.call_in_loop(lambda: cluster.at("m").press_button())
+        cluster.call_in_loop(cluster.simulated_machine("m").press_button)
         cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=600)
         cluster.run(900)
         assert cluster.power() == "up"
-        cluster.call_in_loop(lambda: cluster.at("m").press_button())
-        cluster.until("over", lambda: get_reclaim(cluster) is None, within=300)
+        cluster.call_in_loop(cluster.simulated_machine("m").press_button)
+        cluster.until("ended", lambda: get_reclaim(cluster) is None, within=300)
         assert cluster.power() == "off"
     assert job_commands(cluster) == []
 
@@ -618,14 +649,14 @@ def test_manual_power_off_ends_power_button_reclaim(workstation):
 @pytest.mark.requirement("RECLAIM-57")
 def test_agent_request_upgrades_power_button_reclaim_and_disables_schedule(workstation):
     cluster = workstation
-    cluster.schedule(schedule={"windows": [{"from": "12:00", "to": "18:00"}]})
-    cluster.call_in_loop(lambda: cluster.at("m").press_button())
+    cluster.apply_schedule(schedule={"windows": [{"from": "12:00", "to": "18:00"}]})
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=600)
-    assert cluster.sm().spec.schedule.enabled
+    assert cluster.scheduled_machine().spec.schedule.enabled
     request_reclaim(cluster)
     cluster.until("request processed", lambda: not has_reclaim_request(cluster) and is_reclaimed(cluster), within=60)
     assert get_reclaim(cluster).spec.source == "Agent"
-    assert not cluster.sm().spec.schedule.enabled
+    assert not cluster.scheduled_machine().spec.schedule.enabled
     cluster.advance_to("12:30")
     assert is_reclaimed(cluster)
     assert job_commands(cluster) == []
@@ -636,14 +667,14 @@ def test_agent_request_upgrades_power_button_reclaim_and_disables_schedule(works
 def test_machine_powered_on_manually_before_window_stays_on_after_it(workstation, ready):
     """This also holds for a NotReady node: its kubelet is alive, so the owner may be using the machine."""
     cluster = workstation
-    cluster.call_in_loop(lambda: cluster.at("m").press_button())
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=600)
-    cluster.schedule(schedule={"windows": [{"from": "10:00", "to": "11:00"}]}, gracefulShutdownTimeout="1m")
+    cluster.apply_schedule(schedule={"windows": [{"from": "10:00", "to": "11:00"}]}, gracefulShutdownTimeout="1m")
     cluster.advance_to("10:30")
-    assert cluster.sm().status.phase == "Active"
+    assert cluster.scheduled_machine().status.phase == "Active"
     assert not cluster.node().spec.unschedulable
     cluster.advance_to("10:59")
-    cluster.call_in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=ready))
+    cluster.call_in_loop(lambda: cluster.simulated_machine("m").kubelet.agent.set_ready(ready=ready))
     cluster.advance_to("11:30")
     assert is_reclaimed(cluster)
     assert cluster.power() == "up"
@@ -653,13 +684,15 @@ def test_machine_powered_on_manually_before_window_stays_on_after_it(workstation
 @pytest.mark.slow
 def test_machine_is_reclaimed_again_after_window_that_could_not_create_claim(workstation):
     cluster = workstation
-    cluster.call_in_loop(lambda: cluster.at("m").press_button())
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=600)
-    answer = json.dumps({"kind": "Status", "code": 403, "reason": "Forbidden", "message": "no claims today"}).encode()
+    forbidden = json.dumps(
+        {"kind": "Status", "code": 403, "reason": "Forbidden", "message": "no claims today"}
+    ).encode()
     cluster.intercept_requests(
-        lambda method, target: (403, answer) if method == "POST" and "/nodeclaims" in target else None
+        lambda method, target: (403, forbidden) if method == "POST" and "/nodeclaims" in target else None
     )
-    cluster.schedule(schedule={"windows": [{"from": "10:00", "to": "10:05"}]})
+    cluster.apply_schedule(schedule={"windows": [{"from": "10:00", "to": "10:05"}]})
     cluster.advance_to("10:04")
     assert not is_reclaimed(cluster)
     cluster.advance_to("11:30")

@@ -14,8 +14,6 @@ from homelab_api.v2alpha1 import NodeReclaim
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(300), pytest.mark.slow]
 
-TTL = 3600.0
-
 
 def create_reclaim(cluster):
     body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "source": "Manual"}}
@@ -23,25 +21,26 @@ def create_reclaim(cluster):
 
 
 def boot(cluster):
-    return cluster.claim
+    return cluster.create_claim
 
 
 def shutdown(cluster):
-    claim = cluster.ready()
-    cluster.pod("workload")
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("workload")
     return lambda: cluster.delete_claim(claim)
 
 
 def cancelled_boot(cluster):
-    claim = cluster.claim()
-    cluster.until("asked", lambda: cluster.commands() == ["on"], step=0.2)
+    claim = cluster.create_claim()
+    cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
     return lambda: cluster.delete_claim(claim)
 
 
 def manual_power_on(cluster):
-    cluster.delete_claim(cluster.ready())
-    cluster.until("free", lambda: is_off_and_idle(cluster))
-    return lambda: cluster.call_in_loop(lambda: cluster.at("m").press_button() and None)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(claim)
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
+    return lambda: cluster.call_in_loop(cluster.simulated_machine("m").press_button)
 
 
 SCENARIOS = [boot, shutdown, cancelled_boot, manual_power_on]
@@ -49,7 +48,12 @@ SCENARIOS = [boot, shutdown, cancelled_boot, manual_power_on]
 
 
 class ReclaimInjector:
-    """Creates a NodeReclaim just before or after the operator's write number `at`."""
+    """Creates a NodeReclaim just before or after the operator's write number `at`.
+
+    Attributes:
+        commands: The power commands that were sent before the reclaim, or None if there was no reclaim yet.
+        job_was_unsuspended: Whether a Job could still send its command at the time of the reclaim.
+    """
 
     def __init__(self, cluster, at, *, after):
         self.cluster = cluster
@@ -59,10 +63,12 @@ class ReclaimInjector:
         self.job_was_unsuspended = False
         transport = cluster.operator.client.transport
         transport.before = lambda *request: self._record_write(request, inject=not after)
-        transport.after = lambda *request: after and self._reclaim_if_due(request)
+        if after:
+            transport.after = lambda *request: self._reclaim_if_due(request)
 
     def _is_write(self, request):
-        return request[0] != "GET"
+        method, _target, _body = request
+        return method != "GET"
 
     def _record_write(self, request, *, inject):
         if self._is_write(request):
@@ -81,9 +87,9 @@ class ReclaimInjector:
 def run_with_reclaim(scenario, at=0, *, after=False):
     """Run the scenario with a reclaim at write `at` (0 for none) and return the injector."""
     with VirtualCluster() as cluster:
-        cluster.machine()
+        cluster.add_machine()
         cluster.start()
-        cluster.until("seen", lambda: cluster.slot().status.phase == "off")
+        cluster.until("observed", lambda: cluster.slot().status.phase == "off")
         begin = scenario(cluster)
         injector = ReclaimInjector(cluster, at, after=after)
         begin()
@@ -102,25 +108,27 @@ def verify_reclaim_and_return(cluster, injector):
     assert cluster.slot().status.phase == "reclaimed"
     assert not [claim for claim in cluster.claims() if claim.active], "a reclaim ends all active claims"
     before = cluster.commands()
-    on = cluster.power() != "off"
+    was_on = cluster.power() != "off"
     cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.until("returned", lambda: is_off_and_idle(cluster), within=4 * TTL)
-    assert set(cluster.commands()[len(before) :]) <= {"off"}
-    assert not on or cluster.commands()[len(before) :] or cluster.node() is None
+    cluster.until("returned", lambda: is_off_and_idle(cluster), within=4 * 3600)
+    sent_after_return = cluster.commands()[len(before) :]
+    assert set(sent_after_return) <= {"off"}
+    if was_on:
+        assert sent_after_return or cluster.node() is None
 
 
 @pytest.mark.requirement("CLAIM-89", "CLAIM-144", "RECLAIM-7", "SCHEDULE-35", "FAULT-68")
-@pytest.mark.parametrize("story", SCENARIOS, ids=lambda story: story.__name__)
+@pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.__name__)
 @pytest.mark.matrix
-def test_reclaim_at_any_write_stops_further_power_commands(story):
-    writes = run_with_reclaim(story).writes
+def test_reclaim_at_any_write_stops_further_power_commands(scenario):
+    writes = run_with_reclaim(scenario).writes
     assert len(writes) >= 5
     for at, write in enumerate(writes, start=1):
         if write.subresource == "status" and write.kind in {"slots", "groups"}:
             continue  # No decision depends on these status writes.
         for after in (False, True) if write.kind == "jobs" else (True,):
             try:
-                run_with_reclaim(story, at, after=after)
+                run_with_reclaim(scenario, at, after=after)
             except AssertionError as error:
                 place = f"{'after' if after else 'before'} write {at}: {write.method} {write.target}"
                 raise AssertionError(f"{place}: {error}") from error

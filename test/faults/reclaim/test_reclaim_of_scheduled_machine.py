@@ -16,8 +16,8 @@ ALWAYS_OPEN = {"windows": [{"from": "00:00", "to": "24:00"}]}
 @pytest.fixture
 def workstation(cluster):
     """A cluster that keeps Node objects, with one machine that has the reclaim agent enabled."""
-    cluster.group(deleteNodeObjects=False)
-    cluster.machine(slot={"killIfCommands": ["steam"]})
+    cluster.apply_group(deleteNodeObjects=False)
+    cluster.add_machine(slot={"killIfCommands": ["steam"]})
     return cluster
 
 
@@ -36,45 +36,54 @@ def is_reclaimed(cluster):
 
 
 def is_in_service(cluster):
-    return cluster.sm() is not None and cluster.sm().status.phase == "Active" and cluster.power() == "up"
+    return (
+        cluster.scheduled_machine() is not None
+        and cluster.scheduled_machine().status.phase == "Active"
+        and cluster.power() == "up"
+    )
 
 
 def create_schedule_and_wait(cluster, schedule=ALWAYS_OPEN, **spec):
-    cluster.schedule(schedule=schedule, gracefulShutdownTimeout="1h", nodeDrainTimeout="1h", **spec)
-    cluster.until("serving", lambda: is_in_service(cluster) and any(str(c.phase) == "ready" for c in cluster.claims()))
+    cluster.apply_schedule(schedule=schedule, gracefulShutdownTimeout="1h", nodeDrainTimeout="1h", **spec)
+    cluster.until(
+        "in service", lambda: is_in_service(cluster) and any(str(c.phase) == "ready" for c in cluster.claims())
+    )
 
 
-def waiting(cluster):
-    cluster.delete_claim(cluster.ready())
+def enter_waiting(cluster):
+    ready_claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(ready_claim)
     cluster.until("off", lambda: cluster.power() == "off" and not cluster.claims())
     cluster.run(120)
     add_foreign_lock(cluster, "scale-down", 600)
-    cluster.schedule(schedule=ALWAYS_OPEN)
-    cluster.until("asked for", lambda: any(claim.status.attempt for claim in cluster.claims()))
+    cluster.apply_schedule(schedule=ALWAYS_OPEN)
+    cluster.until("claim created", lambda: any(claim.status.attempt for claim in cluster.claims()))
 
 
-def active(cluster):
+def enter_active(cluster):
     create_schedule_and_wait(cluster)
 
 
-def shutting_down(cluster):
+def enter_shutting_down(cluster):
     create_schedule_and_wait(cluster, {"windows": [{"from": "09:00", "to": "09:10"}]})
-    cluster.until("in its grace", lambda: cluster.sm().status.phase == "ShuttingDown")
+    cluster.until("grace period started", lambda: cluster.scheduled_machine().status.phase == "ShuttingDown")
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-22")
-@pytest.mark.parametrize("reached", [waiting, active, shutting_down], ids=lambda reached: reached.__name__)
-def test_reclaim_disables_schedule_immediately_in_every_phase(workstation, reached):
+@pytest.mark.parametrize(
+    "enter_phase", [enter_waiting, enter_active, enter_shutting_down], ids=lambda enter_phase: enter_phase.__name__
+)
+def test_reclaim_disables_schedule_immediately_in_every_phase(workstation, enter_phase):
     cluster = workstation
-    reached(cluster)
-    cluster.pod("work")
+    enter_phase(cluster)
+    cluster.create_pod("work")
     cluster.create_pdb("never", {"app": "work"})
     request_reclaim(cluster)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     cluster.run(1)
-    assert cluster.sm().status.phase == "Disabled"
-    assert not cluster.sm().spec.schedule.enabled
+    assert cluster.scheduled_machine().status.phase == "Disabled"
+    assert not cluster.scheduled_machine().spec.schedule.enabled
     reclaim_events = [
         entry for entry in cluster.reported if entry.name == "hours" and entry.reason.startswith("EmergencyReclaim")
     ]
@@ -102,21 +111,21 @@ def test_schedule_enabled_outside_window_waits_for_next_window(workstation):
     request_reclaim(cluster)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     cluster.advance_to("09:20")
-    cluster.schedule(schedule={"enabled": True})
+    cluster.apply_schedule(schedule={"enabled": True})
     cluster.until("returned", lambda: cluster.get(NodeReclaim, "m") is None, within=60)
     cluster.run(1)
-    assert cluster.sm().status.phase == "Inactive"
+    assert cluster.scheduled_machine().status.phase == "Inactive"
     cluster.advance_to("10:10")
     assert is_in_service(cluster)
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-6")
-@pytest.mark.parametrize("said", ["false", "True", "1", ""])
-def test_request_annotation_other_than_true_is_ignored(workstation, said):
+@pytest.mark.parametrize("value", ["false", "True", "1", ""])
+def test_request_annotation_other_than_true_is_ignored(workstation, value):
     cluster = workstation
-    claim = cluster.ready()
-    request_reclaim(cluster, said)
+    claim = cluster.claim_and_wait_until_ready()
+    request_reclaim(cluster, value)
     cluster.run(30)
     assert cluster.get(NodeReclaim, "m") is None
     assert cluster.phase(claim) == "ready"
@@ -126,9 +135,9 @@ def test_request_annotation_other_than_true_is_ignored(workstation, said):
 @pytest.mark.requirement("RECLAIM-16")
 def test_request_does_not_affect_other_machines(workstation):
     cluster = workstation
-    cluster.machine("other", slot={"killIfCommands": ["steam"]})
-    other_claim = cluster.ready("other")
-    cluster.ready()
+    cluster.add_machine("other", slot={"killIfCommands": ["steam"]})
+    other_claim = cluster.claim_and_wait_until_ready("other")
+    cluster.claim_and_wait_until_ready()
     request_reclaim(cluster)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     assert cluster.get(NodeReclaim, "other") is None
@@ -140,25 +149,28 @@ def test_request_does_not_affect_other_machines(workstation):
 def test_delayed_return_is_reported_in_scheduled_condition(workstation):
     cluster = workstation
     create_schedule_and_wait(cluster)
-    asked = MergePatch({"metadata": {"annotations": {names.ANNOTATION_RECLAIM_REQUESTED: "true"}}})
+    reclaim_request = MergePatch({"metadata": {"annotations": {names.ANNOTATION_RECLAIM_REQUESTED: "true"}}})
     for _ in range(2):
-        cluster.client.patch(CoreNode, "node-m", None, asked)
+        cluster.client.patch(CoreNode, "node-m", None, reclaim_request)
         cluster.run(10)
-        assert cluster.sm().status.reclaim.disabled_generation == cluster.sm().metadata.generation
-        cluster.schedule(schedule={"enabled": True})
+        assert (
+            cluster.scheduled_machine().status.reclaim.disabled_generation
+            == cluster.scheduled_machine().metadata.generation
+        )
+        cluster.apply_schedule(schedule={"enabled": True})
         cluster.run(20)
-    assert [condition.reason for condition in cluster.sm().status.conditions if condition.type == "Scheduled"] == [
-        "ReturnSpaced"
-    ]
+    assert [
+        condition.reason for condition in cluster.scheduled_machine().status.conditions if condition.type == "Scheduled"
+    ] == ["ReturnSpaced"]
 
 
 @pytest.mark.requirement("SCHEDULE-26")
 def test_window_of_schedule_that_does_not_own_slot_does_not_end_reclaim(workstation):
     cluster = workstation
-    cluster.schedule(schedule={"windows": [{"from": "17:00", "to": "18:00"}]})
-    cluster.call_in_loop(lambda: cluster.at("m").press_button())
+    cluster.apply_schedule(schedule={"windows": [{"from": "17:00", "to": "18:00"}]})
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=300)
-    cluster.schedule("younger", schedule=ALWAYS_OPEN)
+    cluster.apply_schedule("younger", schedule=ALWAYS_OPEN)
     cluster.run(30)
     assert is_reclaimed(cluster)
     assert "MachineReturned" not in cluster.reasons()
@@ -166,9 +178,9 @@ def test_window_of_schedule_that_does_not_own_slot_does_not_end_reclaim(workstat
 
 @pytest.mark.requirement("RECLAIM-3")
 def test_invalid_stored_pattern_is_left_out_of_agent_config(cluster):
-    cluster.namespace(names.AGENT_NAMESPACE)
-    cluster.machine(slot={"killIfCommands": ["argv: ", "steam"]})
-    cluster.ready()
+    cluster.create_namespace(names.AGENT_NAMESPACE)
+    cluster.add_machine(slot={"killIfCommands": ["argv: ", "steam"]})
+    cluster.claim_and_wait_until_ready()
     config_map = cluster.get(ConfigMap, "reclaim-agent-node-m", names.AGENT_NAMESPACE)
     assert 'match_argv_substrings = ["steam"]' in config_map.data["reclaim.toml"]
     assert "InvalidSpec" in cluster.reasons("m")

@@ -14,8 +14,8 @@ LEAVE_POD_SPEC = {"image": "power", "command": ["leave", "m"]}
 
 def boot_and_reclaim(cluster, **slot):
     """Boot a machine and reclaim it manually. Return its claim."""
-    cluster.machine(slot=slot)
-    claim = cluster.ready()
+    cluster.add_machine(slot=slot)
+    claim = cluster.claim_and_wait_until_ready()
     body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "reason": "mine"}}
     cluster.client.create_json(NodeReclaim, body, "lab")
     return claim
@@ -49,7 +49,7 @@ def test_force_deleting_reclaim_returns_machine_normally(cluster, slot):
     cluster.run(300)
     assert cluster.commands() == ["on"]  # The machine stays on because the owner may still be using it.
     assert not has_reclaimed_taint(cluster)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
     assert not [taint for taint in cluster.node().spec.taints if taint.key.startswith(names.GROUP)]
     assert cluster.commands() == ["on"]
@@ -79,15 +79,15 @@ def test_machine_stays_reclaimed_when_node_object_is_deleted(cluster):
 @pytest.mark.requirement("RECLAIM-52")
 def test_suspended_leave_job_does_not_block_return_of_machine(cluster):
     """The operator crashes before it unsuspends the leave Job, and the owner returns the machine."""
-    cluster.script("leave", "m", sends=0, code=0)
+    cluster.set_power_script("leave", "m", commands_sent=0, code=0)
     boot_and_reclaim(cluster, reclaimPodSpec=LEAVE_POD_SPEC)
-    injection = RequestHook(
-        cluster, is_job_creation, action=lambda: cluster.client.delete(NodeReclaim, "m", "lab"), kills=True
+    hook = RequestHook(
+        cluster, is_job_creation, action=lambda: cluster.client.delete(NodeReclaim, "m", "lab"), kills_operator=True
     )
-    cluster.until("the leave Job is created", lambda: injection.triggered, within=60)
+    cluster.until("the leave Job is created", lambda: hook.triggered, within=60)
     cluster.restart()
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=900)
-    assert "leave" not in [run[0] for run in cluster.scripts.runs]
+    assert "leave" not in [command for command, _, _ in cluster.scripts.runs]
     assert not [job.name for job in cluster.jobs() if not job.finished]
     assert cluster.commands() == ["on"]

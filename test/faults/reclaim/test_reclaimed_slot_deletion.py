@@ -26,17 +26,18 @@ def delete_slot(cluster):
 
 
 def never_used(cluster):
-    cluster.until("seen", lambda: cluster.slot().status.phase == "off")
+    cluster.until("observed", lambda: cluster.slot().status.phase == "off")
 
 
 def running(cluster):
     never_used(cluster)
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
 
 
 def powered_off_after_use(cluster):
     never_used(cluster)
-    cluster.delete_claim(cluster.ready())
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(claim)
     cluster.until("no pending shutdown", lambda: is_off_and_idle(cluster))
 
 
@@ -49,16 +50,16 @@ def is_everything_deleted(cluster):
 
 
 @pytest.mark.requirement("CLAIM-103", "FIELD-131")
-@pytest.mark.parametrize("apart", [0, 0.5, 5, 300])
+@pytest.mark.parametrize("gap_seconds", [0, 0.5, 5, 300])
 @pytest.mark.parametrize("first", [create_reclaim, delete_slot], ids=["reclaimed first", "deleted first"])
-@pytest.mark.parametrize("was", [never_used, running, powered_off_after_use])
+@pytest.mark.parametrize("prepare_machine", [never_used, running, powered_off_after_use])
 @pytest.mark.matrix
-def test_slot_and_reclaim_are_both_removed_in_any_order_and_machine_state(cluster, was, first, apart):
-    cluster.machine()
-    was(cluster)
+def test_slot_and_reclaim_are_both_removed_in_any_order_and_machine_state(cluster, prepare_machine, first, gap_seconds):
+    cluster.add_machine()
+    prepare_machine(cluster)
     second = delete_slot if first is create_reclaim else create_reclaim
     first(cluster)
-    cluster.run(apart)
+    cluster.run(gap_seconds)
     if second is create_reclaim or cluster.slot() is not None:
         second(cluster)
     sent = cluster.commands()
@@ -70,15 +71,18 @@ def test_slot_and_reclaim_are_both_removed_in_any_order_and_machine_state(cluste
 
 @pytest.mark.requirement("CLAIM-103")
 def test_reclaim_orphaned_by_crash_is_deleted_after_restart(cluster):
-    cluster.machine()
+    cluster.add_machine()
     running(cluster)
     create_reclaim(cluster)
     cluster.run(60)
-    injection = RequestHook(
-        cluster, lambda method, target, _: method == "DELETE" and "nodereclaims" in target, before=True, kills=True
+    hook = RequestHook(
+        cluster,
+        lambda method, target, _: method == "DELETE" and "nodereclaims" in target,
+        before=True,
+        kills_operator=True,
     )
     delete_slot(cluster)
-    cluster.until("the operator crashed before deleting the NodeReclaim", lambda: injection.triggered)
+    cluster.until("the operator crashed before deleting the NodeReclaim", lambda: hook.triggered)
     assert cluster.slot() is None
     cluster.restart()
     cluster.until("nothing is left", lambda: is_everything_deleted(cluster), within=60)
@@ -89,7 +93,7 @@ def test_reclaim_orphaned_by_crash_is_deleted_after_restart(cluster):
 def test_reclaim_created_before_its_slot_waits_for_slot(cluster):
     create_reclaim(cluster)
     cluster.run(20)
-    cluster.machine(on=True)
+    cluster.add_machine(on=True)
     cluster.run(900)
     assert cluster.get(NodeReclaim, "m") is not None
     assert cluster.slot().status.phase == "reclaimed"
@@ -99,13 +103,14 @@ def test_reclaim_created_before_its_slot_waits_for_slot(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-102")
 def test_machine_reclaimed_after_claim_failed_stays_on_for_return_grace_period(cluster):
-    cluster.machine(taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))
-    claim = cluster.claim()
+    cluster.add_machine(taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))
+    claim = cluster.create_claim()
     cluster.until("power-on sent", lambda: cluster.commands() == ["on"])
     RequestHook(cluster, sets_phase_failed, action=lambda: create_reclaim(cluster))
     cluster.until("failed at the readiness gate", lambda: cluster.phase(claim) == "failed")
     cluster.run(60)
-    assert (cluster.reason(claim), cluster.power()) == ("ReadinessGateTimeout", "up")
+    assert cluster.reason(claim) == "ReadinessGateTimeout"
+    assert cluster.power() == "up"
     until = cluster.clock.now() + timedelta(seconds=600)
     annotations = {"infra.homecluster.dev/return-until": until.isoformat()}
     cluster.client.patch(Node, "m", NAMESPACE, MergePatch({"metadata": {"annotations": annotations}}))

@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.faults, pytest.mark.timeout(400), pytest.mark.requirem
 
 
 def restore_after_an_hour(cluster, backup):
-    cluster.kill()
+    cluster.kill_operator()
     cluster.run(3600)
     backup.restore()
 
@@ -37,35 +37,45 @@ def freeze(cluster, until):
 
 @pytest.mark.slow
 def test_operator_recovers_machines_that_changed_power_state_since_backup(cluster):
-    stayed, went = (cluster.claim(cluster.machine(name)) for name in ("stayed", "went"))
-    for name in ("came", "unseen"):
-        cluster.machine(name)
+    """All machines are usable again after a restore, although three of them changed their power state.
+
+    After the backup, "goes-off" is powered off, and "reboots" and "unregistered" are powered on. The restore removes
+    the Nodes of those two, and only "reboots" registers again.
+    """
+    cluster.add_machine("stays-on")
+    stays_on_claim = cluster.create_claim("stays-on")
+    cluster.add_machine("goes-off")
+    goes_off_claim = cluster.create_claim("goes-off")
+    for name in ("reboots", "unregistered"):
+        cluster.add_machine(name)
     cluster.run(120)
     backup = Backup(cluster)
-    cluster.delete_claim(went)
-    for name in ("came", "unseen"):
-        cluster.claim(name)
+    cluster.delete_claim(goes_off_claim)
+    for name in ("reboots", "unregistered"):
+        cluster.create_claim(name)
     cluster.run(300)
     restore_after_an_hour(cluster, backup)
     cluster.start()
-    cluster.call_in_loop(cluster.at("came").reboot)
+    cluster.call_in_loop(cluster.simulated_machine("reboots").reboot)
 
-    cluster.until("it is given up", lambda: cluster.reason(went) == "MachineGone", step=10)
-    assert cluster.commands("went") == job_commands(cluster, "came") == ["on", "off"]
-    assert (cluster.slot("unseen").status.phase, cluster.power("unseen")) == ("off", "up")
+    cluster.until("the claim failed", lambda: cluster.reason(goes_off_claim) == "MachineGone", step=10)
+    assert cluster.commands("goes-off") == job_commands(cluster, "reboots") == ["on", "off"]
+    assert cluster.slot("unregistered").status.phase == "off"
+    assert cluster.power("unregistered") == "up"
 
-    failing_claim = cluster.claim("unseen")
+    failing_claim = cluster.create_claim("unregistered")
     cluster.until(
-        "off", lambda: cluster.phase(failing_claim) == "failed" and is_off_and_idle(cluster, "unseen"), step=10
+        "off", lambda: cluster.phase(failing_claim) == "failed" and is_off_and_idle(cluster, "unregistered"), step=10
     )
-    for name in ("went", "came", "unseen"):
-        cluster.ready(name)
-    assert (cluster.phase(stayed), cluster.commands("stayed")) == ("ready", ["on"])
+    for name in ("goes-off", "reboots", "unregistered"):
+        cluster.claim_and_wait_until_ready(name)
+    assert cluster.phase(stays_on_claim) == "ready"
+    assert cluster.commands("stays-on") == ["on"]
 
 
 def test_machine_started_by_restored_startup_job_is_powered_off(cluster):
-    cluster.machine()
-    backup = backup_at_unsuspend(cluster, cluster.claim)
+    cluster.add_machine()
+    backup = backup_at_unsuspend(cluster, cluster.create_claim)
     (claim,) = cluster.claims()
     cluster.delete_claim(claim)
     cluster.run(300)
@@ -82,22 +92,23 @@ def test_machine_started_by_restored_startup_job_is_powered_off(cluster):
 def restored_mid_shutdown(cluster):
     """Restore an outdated backup of two machines.
 
-    In the backup, `m` is shutting down and `desk` is off. Since then, `m` has booted again and `desk` has been
-    reclaimed.
+    In the backup, `m` is shutting down and `workstation` is off. Since then, `m` has booted again and `workstation` has
+    been reclaimed.
     """
-    claim = cluster.ready(cluster.machine())
-    cluster.machine("desk")
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.add_machine("workstation")
     backup = backup_at_unsuspend(cluster, lambda: cluster.delete_claim(claim))
-    for name in ("m", "desk"):
-        cluster.ready(name)
-    reclaim_desk(cluster)
+    for name in ("m", "workstation"):
+        cluster.claim_and_wait_until_ready(name)
+    reclaim_workstation(cluster)
     restore_after_an_hour(cluster, backup)
     return cluster
 
 
-def reclaim_desk(cluster):
+def reclaim_workstation(cluster):
     cluster.client.create_json(
-        NodeReclaim, {"metadata": {"name": "desk"}, "spec": {"slotRef": {"name": "desk"}}}, "lab"
+        NodeReclaim, {"metadata": {"name": "workstation"}, "spec": {"slotRef": {"name": "workstation"}}}, "lab"
     )
 
 
@@ -108,7 +119,7 @@ def test_restored_shutdown_job_runs_again_and_slot_is_usable_afterwards(restored
     assert cluster.commands() == ["on", "off", "on", "off"]
     cluster.start()
     cluster.until("idle", lambda: is_off_and_idle(cluster), step=10)
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
 
 
 @pytest.mark.slow
@@ -119,15 +130,16 @@ def test_documented_restore_procedure_sends_no_power_command(restored_mid_shutdo
         for found in cluster.client.list(kind, "lab").items:
             cluster.client.delete(kind, found.name, "lab", grace_period=0, propagation="Background")
     cluster.start()
-    cluster.call_in_loop(cluster.at("desk").reboot)
+    cluster.call_in_loop(cluster.simulated_machine("workstation").reboot)
     cluster.run(600)
-    reclaim_desk(cluster)
+    reclaim_workstation(cluster)
     (old,) = cluster.claims()
     cluster.annotate(old, {names.ANNOTATION_ABANDON: old.uid})
     cluster.run(10)
-    claim = cluster.claim(call=Call.MANUAL)
+    claim = cluster.create_claim(call=Call.MANUAL)
     freeze(cluster, None)
     cluster.run(900)
-    assert (cluster.commands(), job_commands(cluster, "desk")) == (["on", "off", "on"], ["on"])
+    assert cluster.commands() == ["on", "off", "on"]
+    assert job_commands(cluster, "workstation") == ["on"]
     assert cluster.phase(claim) == "ready"
     assert not cluster.node().spec.unschedulable

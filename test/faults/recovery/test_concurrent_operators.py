@@ -9,17 +9,17 @@ from homelab_api.core import Lease
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(180), pytest.mark.requirement("OPS-3")]
 
 
-def force_leader_change(scene, first):
+def force_leader_change(harness, first):
     """Make a second operator the leader while the first cannot renew its Lease and still acts as leader."""
     leases = first.hold(matchers.is_lease_request, count=None)
-    scene.pool.until("its renewal is held", lambda: leases.reached)
-    scene.pool.release_lease(LEASE_NAME)
-    before = scene.pool.client.get(Lease, LEASE_NAME, scene.pool.namespace).spec
-    second = scene.start_proxied_manager()
-    scene.pool.until(
-        "the second leads",
+    harness.pool.until("its renewal is held", lambda: leases.reached)
+    harness.pool.release_lease(LEASE_NAME)
+    before = harness.pool.client.get(Lease, LEASE_NAME, harness.pool.namespace).spec
+    second = harness.start_proxied_manager()
+    harness.pool.until(
+        "the second operator is the leader",
         lambda: (
-            scene.pool.client.get(Lease, LEASE_NAME, scene.pool.namespace).spec.lease_transitions
+            harness.pool.client.get(Lease, LEASE_NAME, harness.pool.namespace).spec.lease_transitions
             > before.lease_transitions
         ),
     )
@@ -45,8 +45,8 @@ STARTUP_STEPS = {
 def test_leader_change_during_startup_causes_one_power_on(machine_harness, step, answered):
     """The old leader's request ("before") or its response ("after") is delayed, so both operators act."""
     first = machine_harness.start_proxied_manager()
-    held = first.hold(STARTUP_STEPS[step], answered=answered)
-    claim = machine_harness.pool.claim(machine_harness.machine)
+    held = first.hold(STARTUP_STEPS[step], after_response=answered)
+    claim = machine_harness.pool.create_claim(machine_harness.machine)
     held.wait()
     _, leases = force_leader_change(machine_harness, first)
     machine_harness.pool.until("it has taken over", lambda: machine_harness.pool.phase(claim) in {"booting", "ready"})
@@ -76,9 +76,9 @@ SHUTDOWN_STEPS = {
 @pytest.mark.matrix
 def test_leader_change_during_shutdown_causes_one_power_off(machine_harness, step, answered):
     first = machine_harness.start_proxied_manager()
-    claim = machine_harness.ready()
+    claim = machine_harness.claim_and_wait_until_ready()
     machine_harness.pool.until("unlocked", lambda: "lock" not in str(machine_harness.slot.metadata.annotations))
-    held = first.hold(SHUTDOWN_STEPS[step], answered=answered)
+    held = first.hold(SHUTDOWN_STEPS[step], after_response=answered)
     machine_harness.pool.delete_claim(claim)
     held.wait()
     _, leases = force_leader_change(machine_harness, first)
@@ -93,11 +93,11 @@ def test_leader_change_during_shutdown_causes_one_power_off(machine_harness, ste
 @pytest.mark.requirement("STATE-108", "FAULT-34", "FIELD-85")
 def test_operators_with_separate_leases_send_no_duplicate_commands(make_machine_harness, settings_with):
     """With two installations, only locks, deterministic names and uncached checks prevent duplicates."""
-    scene = make_machine_harness(settings=settings_with(lock_timeout=3, off_settle=5))
+    harness = make_machine_harness(settings=settings_with(lock_timeout=3, off_settle=5))
     for lease in ("one", "two"):
-        scene.manager(scene.proxy(), lease=lease)
+        harness.manager(harness.proxy(), lease=lease)
     for _ in range(2):
-        claim = scene.ready()
-        scene.pool.delete_claim(claim, "DeletedByHand")
-        scene.until_off_and_idle()
-    assert scene.commands == ["on", "off"] * 2
+        claim = harness.claim_and_wait_until_ready()
+        harness.pool.delete_claim(claim, "DeletedByHand")
+        harness.until_off_and_idle()
+    assert harness.commands == ["on", "off"] * 2

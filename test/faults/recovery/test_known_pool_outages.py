@@ -16,12 +16,12 @@ from kube_sandbox.apiserver import Fault
 def add_machines(cluster, count, **behaviour):
     names = [f"m{number}" for number in range(count)]
     for name in names:
-        cluster.machine(name, **behaviour)
+        cluster.add_machine(name, **behaviour)
     return names
 
 
 def claim_all_and_wait(cluster, names):
-    claims = [cluster.claim(name) for name in names]
+    claims = [cluster.create_claim(name) for name in names]
     cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in claims), step=5)
     return claims
 
@@ -31,10 +31,10 @@ def claim_all_and_wait(cluster, names):
 def test_api_throttling_causes_no_duplicate_jobs_or_commands(cluster):
     names = add_machines(cluster, 8)
     fault = Fault(kind="too-many-requests", user="*manager*", probability=0.5)
-    number = cluster.plane.server.faults.add(fault)
-    claims = [cluster.claim(name) for name in names[:4]]
+    rule = cluster.plane.server.faults.add(fault)
+    claims = [cluster.create_claim(name) for name in names[:4]]
     cluster.run(300)
-    cluster.plane.server.faults.remove(number)
+    cluster.plane.server.faults.remove(rule)
     cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in claims), step=5)
     created = [w.name for w in cluster.writes() if w.verb == "create" and w.resource.endswith("jobs")]
     assert len(created) == len(set(created)) == 4
@@ -45,26 +45,26 @@ def test_api_throttling_causes_no_duplicate_jobs_or_commands(cluster):
 @pytest.mark.requirement("STATE-135", "FAULT-7", "FIELD-142")
 @pytest.mark.parametrize("failure", ["429", "409", "500", "no answer", "reply lost"])
 def test_failed_status_write_is_retried(cluster, failure):
-    cluster.machine()
+    cluster.add_machine()
     failed_requests = set()
-    kinds = {"429": "too-many-requests", "409": "conflict", "500": "error"}
+    fault_kinds = {"429": "too-many-requests", "409": "conflict", "500": "error"}
 
     def inject_fault(method, target, body):
-        request = (
-            target.partition("?")[0],
-            body.split(b'"phase":"')[1].split(b'"')[0] if b'"phase":"' in body else b"",
-        )
+        new_phase = body.partition(b'"phase":"')[2].partition(b'"')[0]
+        request = (target.partition("?")[0], new_phase)
         if method != "PATCH" or "/status" not in target or request in failed_requests:
             return
         failed_requests.add(request)
-        if failure in kinds:
-            cluster.plane.server.faults.add(Fault(kind=kinds[failure], verb="patch", subresource="status", count=1))
+        if failure in fault_kinds:
+            cluster.plane.server.faults.add(
+                Fault(kind=fault_kinds[failure], verb="patch", subresource="status", count=1)
+            )
         else:
             raise TransportError(f"{target}: {failure}", sent=failure == "reply lost")
 
     transport = cluster.operator.client.transport
     setattr(transport, "after" if failure == "reply lost" else "before", inject_fault)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
@@ -94,8 +94,8 @@ def test_claims_survive_twenty_minutes_without_heartbeats_from_whole_pool(cluste
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-184", "FAULT-56")
 def test_machine_that_reconnects_after_claim_failed_is_powered_off(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.set_behaviour("m", kubelet_hung=True)
     cluster.run(1320)
     assert cluster.phase(claim) == "failed"
@@ -112,8 +112,8 @@ def test_machine_that_reconnects_after_claim_failed_is_powered_off(cluster):
 @pytest.mark.requirement("FAULT-57")
 def test_hung_machine_is_powered_off_when_claim_is_deleted(cluster):
     """Off, hung and disconnected machines look the same. A power-off is harmless if already off."""
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.set_behaviour("m", kubelet_hung=True)
     cluster.run(120)
     cluster.delete_claim(claim)
@@ -124,24 +124,24 @@ def test_hung_machine_is_powered_off_when_claim_is_deleted(cluster):
 
 @pytest.mark.requirement("FAULT-57")
 def test_unreachable_machine_gets_one_shutdown_job_before_claim_is_removed(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.call_in_loop(cluster.at("m").cut_power)
-    cluster.script("off", "m", code=1, sends=0)
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+    cluster.set_power_script("off", "m", code=1, commands_sent=0)
     cluster.run(120)
     cluster.delete_claim(claim)
     took = cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert took <= cluster.settings.job_timeout + 60
     assert len([name for name in created_jobs(cluster) if "shutdown" in name]) == 1
-    assert cluster.increase(), "the slot is free"
+    assert cluster.increase_size(), "the slot is free"
 
 
 @pytest.mark.slow
 def test_unresponsive_machine_uses_all_attempts_when_shutdown_jobs_never_start(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.call_in_loop(cluster.at("m").cut_power)
-    cluster.script("off", "m", image_missing=True)
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+    cluster.set_power_script("off", "m", image_missing=True)
     cluster.run(120)
     cluster.delete_claim(claim)
     took = cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=3600)
@@ -151,7 +151,7 @@ def test_unresponsive_machine_uses_all_attempts_when_shutdown_jobs_never_start(c
     messages = [entry.message for entry in cluster.reported if entry.reason == "ShutdownJobTimeout"]
     assert len(messages) == attempts
     assert all(message.endswith("no container of it ever ran") for message in messages)
-    assert cluster.increase(), "the slot is free"
+    assert cluster.increase_size(), "the slot is free"
 
 
 def created_jobs(cluster):
@@ -160,10 +160,10 @@ def created_jobs(cluster):
 
 @pytest.mark.slow
 def test_hung_machine_is_power_cycled_when_requested_again(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.set_behaviour("m", kubelet_hung=True)
-    cluster.until("given up", lambda: cluster.reason(claim) == "MachineGone", within=1200, step=10)
+    cluster.until("claim failed", lambda: cluster.reason(claim) == "MachineGone", within=1200, step=10)
     cluster.run_autoscaler(1, 500)
     assert cluster.commands()[:3] == ["on", "on", "off"]
     cluster.set_behaviour("m", kubelet_hung=False)
@@ -178,11 +178,11 @@ def test_no_commands_are_sent_after_site_wide_power_outage(cluster, return_after
     names = add_machines(cluster, 4)
     claims = claim_all_and_wait(cluster, names)
     for name in names:
-        cluster.call_in_loop(cluster.at(name).cut_power)
-    cluster.kill()
+        cluster.call_in_loop(cluster.simulated_machine(name).cut_power)
+    cluster.kill_operator()
     cluster.run(return_after)
     for name in names:
-        cluster.call_in_loop(cluster.at(name).press_button)
+        cluster.call_in_loop(cluster.simulated_machine(name).press_button)
     cluster.run(30)
     cluster.start()
     cluster.run(1200)
@@ -195,11 +195,11 @@ def test_no_commands_are_sent_after_site_wide_power_outage(cluster, return_after
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-147")
 def test_rebooting_machine_keeps_its_claim_and_gets_no_command(cluster):
-    cluster.machine("a")
-    cluster.machine("b")
-    claim = cluster.ready("a")
+    cluster.add_machine("a")
+    cluster.add_machine("b")
+    claim = cluster.claim_and_wait_until_ready("a")
     cluster.set_behaviour("a", boot_seconds=240)
-    cluster.call_in_loop(cluster.at("a").reboot)
+    cluster.call_in_loop(cluster.simulated_machine("a").reboot)
     granted = cluster.run_autoscaler(1, 600)
     assert granted == 0, "the target already counts the rebooting machine"
     assert cluster.phase(claim) == "ready"
@@ -211,9 +211,9 @@ def test_rebooting_machine_keeps_its_claim_and_gets_no_command(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-222", "FIELD-178")
 def test_node_running_the_operator_is_powered_off_only_after_operator_moves(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.kill()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.kill_operator()
     cluster.assembly = replace(cluster.assembly, own_node="node-m")
     cluster.start()
     cluster.delete_claim(claim)
@@ -221,7 +221,7 @@ def test_node_running_the_operator_is_powered_off_only_after_operator_moves(clus
     assert cluster.commands() == ["on"]
     assert not cluster.node().spec.unschedulable
     assert "runs this manager" in cluster.condition(cluster.slot(), SlotCondition.PROTECTED).message
-    cluster.kill()
+    cluster.kill_operator()
     cluster.assembly = replace(cluster.assembly, own_node="host")
     cluster.start()
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")

@@ -38,15 +38,15 @@ def created_jobs(cluster, name_part):
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("leader_change", [False, True])
 def test_stale_cache_during_startup_causes_one_power_on(cluster, kind, leader_change):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
-    assert cluster.increase()
+    assert cluster.increase_size()
     cluster.run(0.2)
     (claim,) = cluster.claims()
     with pause_watch_events(cluster.operator, kind):
         resync_repeatedly(cluster, 10)
         if leader_change:
-            cluster.kill()
+            cluster.kill_operator()
     if leader_change:
         cluster.start()
         with pause_watch_events(cluster.operator, kind):
@@ -54,12 +54,12 @@ def test_stale_cache_during_startup_causes_one_power_on(cluster, kind, leader_ch
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=900)
     assert cluster.commands() == ["on"]
     assert len(created_jobs(cluster, "startup")) == 1
-    assert cluster.target() == 1
+    assert cluster.target_size() == 1
 
 
 def test_running_startup_job_that_is_cached_as_suspended_is_not_deleted(cluster):
-    cluster.machine(boot_seconds=15)
-    cluster.script("on", "m", seconds=10)
+    cluster.add_machine(boot_seconds=15)
+    cluster.set_power_script("on", "m", seconds=10)
     operator = cluster.operator
 
     def freeze_job_cache():
@@ -67,7 +67,7 @@ def test_running_startup_job_that_is_cached_as_suspended_is_not_deleted(cluster)
         operator.paused_kinds.add(Job)
 
     RequestHook(cluster, is_job_creation, action=freeze_job_cache)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     resync_repeatedly(cluster, 5)
     (cached_job,) = operator.cache.of[Job].list()
     assert cached_job.suspended
@@ -82,8 +82,8 @@ def test_running_startup_job_that_is_cached_as_suspended_is_not_deleted(cluster)
 @pytest.mark.requirement("FAULT-18", "FIELD-74")
 @pytest.mark.parametrize("kind", KINDS)
 def test_stale_cache_during_shutdown_causes_one_power_off(cluster, kind):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
     cluster.run(0.2)
     with pause_watch_events(cluster.operator, kind):
@@ -97,11 +97,11 @@ def test_stale_cache_during_shutdown_causes_one_power_off(cluster, kind):
 @pytest.mark.requirement("FAULT-11", "FIELD-75")
 @pytest.mark.parametrize("seconds", [10, 60])
 def test_cached_deleted_claim_does_not_affect_its_replacement(cluster, seconds):
-    cluster.machine()
+    cluster.add_machine()
     first = cluster.create_manual_claim("mine")
     cluster.until("ready", lambda: cluster.phase(first) == "ready")
-    cluster.pod("app")
-    cluster.kill()
+    cluster.create_pod("app")
+    cluster.kill_operator()
     cluster.client.delete(NodeClaim, "mine", "lab")
     operator = cluster.start()
     operator.sync_caches()
@@ -125,16 +125,16 @@ def remove_finalizers(cluster, claim):
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-19", "FIELD-70")
-@pytest.mark.parametrize("what", ["a claim that came and went", "a node that flickered", "a Job that ended"])
-def test_missed_watch_events_do_not_change_the_result(cluster, what):
-    cluster.machine()
-    claim = cluster.ready()
+@pytest.mark.parametrize("missed_change", ["a claim that came and went", "a node that flickered", "a Job that ended"])
+def test_missed_watch_events_do_not_change_the_result(cluster, missed_change):
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     with pause_watch_events(cluster.operator, NodeClaim, CoreNode, Job):
-        if what == "a claim that came and went":
+        if missed_change == "a claim that came and went":
             brief = cluster.create_manual_claim("brief")
             cluster.run(5)
             cluster.client.delete(NodeClaim, brief.name, "lab")
-        elif what == "a node that flickered":
+        elif missed_change == "a node that flickered":
             cluster.set_behaviour("m", kubelet_hung=True)
             cluster.run(90)
             assert cluster.node().condition("Ready").status == "Unknown"
@@ -144,7 +144,7 @@ def test_missed_watch_events_do_not_change_the_result(cluster, what):
             cluster.delete_claim(claim)
             cluster.run(120)
     cluster.run(1800)
-    if what == "a Job that ended":
+    if missed_change == "a Job that ended":
         assert cluster.phase(claim) == "gone"
         assert cluster.commands() == ["on", "off"]
     else:
@@ -155,11 +155,11 @@ def test_missed_watch_events_do_not_change_the_result(cluster, what):
 
 def test_group_created_after_slot_and_claim_only_delays_startup(cluster):
     cluster.operator.paused_kinds.add(Group)
-    cluster.machine(group="late")
-    claim = cluster.claim()
+    cluster.add_machine(group="late")
+    claim = cluster.create_claim()
     cluster.run(60)
     assert cluster.commands() == []
-    cluster.group("late")
+    cluster.apply_group("late")
     cluster.operator.paused_kinds.clear()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     assert cluster.commands() == ["on"]
@@ -192,11 +192,11 @@ class CrashInjector:
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-65", "STATE-11", "FAULT-2", "FIELD-78")
 def test_operator_recovers_from_crash_after_any_write(cluster):
-    crashes, at = 0, 0
-    while crashes == at:
+    crashes = at = 0
+    while crashes == at:  # Stop after the first power cycle that has fewer than `at` writes.
         at += 1
         name = f"m{at}"
-        cluster.machine(name)
+        cluster.add_machine(name)
         cluster.run(1)
         injector = CrashInjector(cluster, at)
         _run_power_cycle(cluster, name, injector.restart_if_crashed)
@@ -210,19 +210,19 @@ def test_operator_recovers_from_crash_after_any_write(cluster):
 
 def _run_power_cycle(cluster, name, restart_if_crashed):
     """Run one startup and shutdown, restarting the operator if it crashes."""
-    claim = cluster.claim(name)
+    claim = cluster.create_claim(name)
 
-    def reached(phase):
-        def holds():
+    def until(what, predicate, **limits):
+        def restart_and_check():
             restart_if_crashed()
-            return cluster.phase(claim) == phase
+            return predicate()
 
-        return holds
+        cluster.until(what, restart_and_check, **limits)
 
-    cluster.until("ready", reached("ready"), within=1800, step=2)
+    until("ready", lambda: cluster.phase(claim) == "ready", within=1800, step=2)
     cluster.delete_claim(claim)
-    cluster.until("gone", reached("gone"), within=1800, step=2)
-    cluster.until("off", lambda: restart_if_crashed() or cluster.slot(name).status.phase == "off", within=900)
+    until("gone", lambda: cluster.phase(claim) == "gone", within=1800, step=2)
+    until("off", lambda: cluster.slot(name).status.phase == "off", within=900)
     cluster.run(60)
     restart_if_crashed()
     cluster.run(60)
@@ -231,8 +231,8 @@ def _run_power_cycle(cluster, name, restart_if_crashed):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-20", "STATE-85", "FAULT-3", "FIELD-80")
 def test_deadline_left_by_crash_does_not_fail_ready_claim(cluster):
-    cluster.machine()
-    claim = cluster.claim()
+    cluster.add_machine()
+    claim = cluster.create_claim()
     transport = cluster.operator.client.transport
 
     def crash_on_deadline_removal(method, target, body):

@@ -10,17 +10,20 @@ pytestmark = pytest.mark.faults
 
 
 def restart(cluster):
-    cluster.kill()
+    cluster.kill_operator()
     cluster.run(2)
     cluster.start()
 
 
 def test_new_operator_unsuspends_the_existing_job_and_sends_each_command_once(cluster):
-    def restart_before_unsuspend(request, commands):
+    def restart_before_unsuspend(trigger, commands):
         crash = RequestHook(
-            cluster, lambda method, target, _: method == "PATCH" and "/jobs/" in target, before=True, kills=True
+            cluster,
+            lambda method, target, _: method == "PATCH" and "/jobs/" in target,
+            before=True,
+            kills_operator=True,
         )
-        request()
+        trigger()
         cluster.until("the operator is killed", lambda: crash.triggered)
         (suspended,) = (job for job in cluster.jobs() if job.suspended)
         restart(cluster)
@@ -30,19 +33,21 @@ def test_new_operator_unsuspends_the_existing_job_and_sends_each_command_once(cl
         cluster.run(200)
         assert cluster.commands() == commands
 
-    cluster.machine()
-    restart_before_unsuspend(cluster.claim, ["on"])
+    cluster.add_machine()
+    restart_before_unsuspend(cluster.create_claim, ["on"])
     restart_before_unsuspend(lambda: cluster.delete_claim(cluster.claims()[0]), ["on", "off"])
     assert is_off_and_idle(cluster)
 
 
 @pytest.mark.slow
 def test_restart_does_not_change_ready_off_reclaimed_or_scheduled_machines(cluster):
-    slots = [cluster.machine(name) for name in ("claimed", "released", "reclaimed", "scheduled")]
-    claims = [cluster.claim(name) for name in slots[:3]]
-    cluster.schedule(slot="scheduled", schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
+    slots = ("claimed", "released", "reclaimed", "scheduled")
+    for name in slots:
+        cluster.add_machine(name)
+    claims = {name: cluster.create_claim(name) for name in ("claimed", "released", "reclaimed")}
+    cluster.apply_schedule(slot="scheduled", schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
     cluster.run(120)
-    cluster.delete_claim(claims[1])
+    cluster.delete_claim(claims["released"])
     reclaim = {"metadata": {"name": "reclaimed"}, "spec": {"slotRef": {"name": "reclaimed"}}}
     cluster.client.create_json(NodeReclaim, reclaim, "lab")
     cluster.run(300)

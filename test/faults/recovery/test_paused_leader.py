@@ -69,25 +69,25 @@ TIMING_SETTINGS = (
 )
 
 
-def lease_transitions(scene):
-    return scene.pool.client.get(Lease, LEASE_NAME, scene.pool.namespace).spec.lease_transitions or 0
+def lease_transitions(harness):
+    return harness.pool.client.get(Lease, LEASE_NAME, harness.pool.namespace).spec.lease_transitions or 0
 
 
 @pytest.mark.requirement("SCHEDULE-37", "FAULT-32")
 @pytest.mark.parametrize(
-    "reply",
+    "last_request",
     [
         pytest.param(matchers.adds_finalizer, id="of the finalizer"),
         pytest.param(matchers.creates_job("startup"), id="of the Job"),
     ],
 )
-def test_paused_leader_writes_nothing_after_losing_leadership(machine_harness, start_manager_process, reply):
+def test_paused_leader_writes_nothing_after_losing_leadership(machine_harness, start_manager_process, last_request):
     """The leader is paused before it reads the response, so it resumes exactly between two writes."""
     first = machine_harness.proxy()
     stopped = start_manager_process(first, lease=6)
-    held = first.hold(reply, answered=True)
+    held = first.hold(last_request, after_response=True)
     held.on_reach = lambda: stopped.send_signal(signal.SIGSTOP)
-    claim = machine_harness.pool.claim(machine_harness.machine)
+    claim = machine_harness.pool.create_claim(machine_harness.machine)
     held.wait()
     os.waitpid(stopped.pid, os.WUNTRACED)  # On a busy machine, threads run on for a moment after the signal is sent.
     held.release()
@@ -96,16 +96,18 @@ def test_paused_leader_writes_nothing_after_losing_leadership(machine_harness, s
     machine_harness.pool.until("new leader elected", lambda: lease_transitions(machine_harness) > before)
     machine_harness.until_phase(claim, "ready")
     assert machine_harness.commands == ["on"]
-    asked = len(first.requests)
+    requests_before_resume = len(first.requests)
 
     stopped.send_signal(signal.SIGCONT)
 
     machine_harness.pool.until("it has ended", lambda: stopped.poll() is not None)
     assert stopped.returncode != 0, "losing leadership must exit with an error"
-    late = [
-        entry for entry in first.requests[asked:] if entry.method != "GET" and entry.plural not in {"leases", "events"}
+    late_writes = [
+        entry
+        for entry in first.requests[requests_before_resume:]
+        if entry.method != "GET" and entry.plural not in {"leases", "events"}
     ]
-    assert [f"{entry.method} {entry.target}" for entry in late] == []
+    assert [f"{entry.method} {entry.target}" for entry in late_writes] == []
     machine_harness.pool.delete_claim(claim)
     machine_harness.until_off_and_idle()
     assert machine_harness.commands == ["on", "off"]

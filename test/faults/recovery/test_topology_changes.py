@@ -24,7 +24,8 @@ def move_operator(cluster, node):
 
 
 def test_machine_is_protected_only_while_operator_runs_on_it(cluster):
-    claim = cluster.claim(cluster.machine())
+    cluster.add_machine()
+    claim = cluster.create_claim()
     cluster.run(30)
     move_operator(cluster, "node-m")
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
@@ -38,11 +39,13 @@ def test_machine_is_protected_only_while_operator_runs_on_it(cluster):
 
 @pytest.mark.slow
 def test_operator_with_different_lease_finishes_operations_in_progress(cluster):
-    claim = cluster.ready(cluster.machine())
-    cluster.pod("slow")
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("slow")
     cluster.create_pdb("slow", {"app": "slow"})
     cluster.delete_claim(claim)
-    booting = cluster.claim(cluster.machine("next"))
+    cluster.add_machine("next")
+    booting = cluster.create_claim("next")
     cluster.run(30)
     cluster.restart().leadership.lease_uid = "of-another-namespace"
     cluster.run(30)
@@ -53,11 +56,13 @@ def test_operator_with_different_lease_finishes_operations_in_progress(cluster):
         within=600,
         step=5,
     )
-    assert (cluster.commands(), cluster.commands("next")) == (["on", "off"], ["on"])
+    assert cluster.commands() == ["on", "off"]
+    assert cluster.commands("next") == ["on"]
 
 
 def start_second_installation(cluster, *machines, **pool):
-    cluster.namespace("attic")
+    """Start an operator for the namespace "attic", with a pool that has slots for these machines."""
+    cluster.create_namespace("attic")
     cluster.client.create_json(Group, {"metadata": {"name": "pool"}, "spec": pool}, "attic")
     for name in machines:
         body = cluster.slot_body(name)
@@ -69,26 +74,29 @@ def start_second_installation(cluster, *machines, **pool):
 @pytest.mark.slow
 @pytest.mark.parametrize("adopts", [False, True])
 def test_second_installation_ignores_machine_of_first_installation(cluster, adopts):
-    other = start_second_installation(
-        cluster, cluster.machine(), cluster.machine("theirs", on=True, declare=False), adoptRunningMachines=adopts
-    )
+    cluster.add_machine()
+    cluster.add_machine("second", on=True, create_slot=False)
+    other = start_second_installation(cluster, "m", "second", adoptRunningMachines=adopts)
     cluster.run(90)
-    claim = cluster.ready()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.run(380)
     cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, "attic")
     cluster.run(20)
-    assert (cluster.commands(), cluster.commands("theirs")) == (["on"], [] if adopts else ["off"])
+    assert cluster.commands() == ["on"]
+    assert cluster.commands("second") == ([] if adopts else ["off"])
     assert not cluster.node().spec.unschedulable
     assert 'in namespace "lab"' in cluster.condition(cluster.get(Node, "m", "attic"), "InvalidSlot").message
 
     cluster.delete_claim(claim)
     cluster.until("idle", lambda: is_off_and_idle(cluster), step=5)
-    assert (cluster.commands(), other.bugs) == (["on", "off"], [])
+    assert cluster.commands() == ["on", "off"]
+    assert other.bugs == []
 
 
 @pytest.mark.slow
 def test_machine_claimed_by_two_installations_goes_to_one_and_then_powers_off(cluster):
-    start_second_installation(cluster, cluster.machine())
+    cluster.add_machine()
+    start_second_installation(cluster, "m")
     cluster.run(90)
     for namespace in ("lab", "attic"):
         body = {"metadata": {"name": "mine"}, "spec": {"slotRef": {"name": "m"}, "call": "Manual", "group": "pool"}}
@@ -110,13 +118,15 @@ def test_machine_claimed_by_two_installations_goes_to_one_and_then_powers_off(cl
 
 
 def test_running_machine_moves_to_other_installation_when_label_is_removed(cluster):
-    cluster.ready(cluster.machine())
-    cluster.kill()
+    cluster.add_machine()
+    cluster.claim_and_wait_until_ready()
+    cluster.kill_operator()
     start_second_installation(cluster, "m", adoptRunningMachines=True)
     cluster.run(30)
     cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"labels": {names.LABEL_NAMESPACE: None}}}))
     cluster.until("adopted", lambda: cluster.get(Node, "m", "attic").status.phase == "ready", within=400)
-    assert (cluster.node().metadata.labels[names.LABEL_NAMESPACE], cluster.commands()) == ("attic", ["on"])
+    assert cluster.node().metadata.labels[names.LABEL_NAMESPACE] == "attic"
+    assert cluster.commands() == ["on"]
 
 
 def update_slot_node_name(cluster):
@@ -125,36 +135,40 @@ def update_slot_node_name(cluster):
 
 @pytest.mark.slow
 def test_machine_that_boots_under_new_name_is_powered_off_until_slot_is_updated(cluster):
-    cluster.rename_node(cluster.machine(), "node-new")
-    claim = cluster.claim()
+    cluster.add_machine()
+    cluster.rename_node("m", "node-new")
+    claim = cluster.create_claim()
     cluster.until("off", lambda: cluster.phase(claim) == "failed" and is_off_and_idle(cluster), step=10)
     update_slot_node_name(cluster)
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
     assert cluster.commands() == ["on", "off", "on"]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("wanted", [False, True])
-def test_node_renamed_while_ready_is_detected_and_needs_human(cluster, wanted):
-    claim = cluster.ready(cluster.machine(says=MACHINE_IDS))
+@pytest.mark.parametrize("claimed_again", [False, True])
+def test_node_renamed_while_ready_is_detected_and_needs_human(cluster, claimed_again):
+    cluster.add_machine(hardware_ids=MACHINE_IDS)
+    claim = cluster.claim_and_wait_until_ready()
     cluster.rename_node("m", "node-new")
-    cluster.call_in_loop(cluster.at("m").reboot)
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
     cluster.until("NeedsHuman", lambda: "NeedsHuman" in cluster.reasons("m"), within=120)
     cluster.until("claim failed", lambda: cluster.reason(claim) == "MachineGone", step=10)
     cluster.run(60)
     condition = cluster.condition(cluster.slot(), "NeedsHuman")
-    assert (condition.reason, '"node-new"' in condition.message, cluster.power()) == ("NodeRenamed", True, "up")
-    if not wanted:
-        failing_claim = cluster.claim()
+    assert condition.reason == "NodeRenamed"
+    assert '"node-new"' in condition.message
+    assert cluster.power() == "up"
+    if not claimed_again:
+        failing_claim = cluster.create_claim()
         cluster.until("claim failed", lambda: cluster.phase(failing_claim) == "failed", step=20)
         cluster.run(60)
         assert job_commands(cluster) == ["on"]
 
     update_slot_node_name(cluster)
-    if wanted:
-        cluster.ready(call=Call.MANUAL)
+    if claimed_again:
+        cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     cluster.run(200)
-    assert job_commands(cluster) == (["on"] if wanted else ["on", "off"])
+    assert job_commands(cluster) == (["on"] if claimed_again else ["on", "off"])
     assert not cluster.condition(cluster.slot(), "NeedsHuman")
 
 
@@ -162,11 +176,13 @@ def test_node_renamed_while_ready_is_detected_and_needs_human(cluster, wanted):
 @pytest.mark.parametrize("named_by_mistake", [False, True])
 def test_single_node_outside_pools_runs_all_jobs(cluster, named_by_mistake):
     move_operator(cluster, "host")
-    cluster.group(adoptRunningMachines=True)
+    cluster.apply_group(adoptRunningMachines=True)
     if named_by_mistake:
         cluster.client.create_json(Node, cluster.slot_body("last", kubernetesNodeName="host"), "lab")
-    machines = [cluster.machine(name) for name in ("a1", "a2", "a3")]
-    claims = [cluster.ready(name) for name in machines]
+    machines = ("a1", "a2", "a3")
+    for name in machines:
+        cluster.add_machine(name)
+    claims = [cluster.claim_and_wait_until_ready(name) for name in machines]
     ran_on = {pod.spec.node_name for pod in cluster.pods()}
     for claim in claims:
         cluster.delete_claim(claim)
@@ -188,13 +204,17 @@ def cordon_host(cluster, unschedulable):
 
 @pytest.mark.slow
 def test_power_jobs_wait_while_only_host_is_cordoned_and_run_afterwards(cluster):
-    stopping_claim = cluster.ready(cluster.machine())
-    cordon_host(cluster, True)
+    cluster.add_machine()
+    stopping_claim = cluster.claim_and_wait_until_ready()
+    cordon_host(cluster, unschedulable=True)
     cluster.delete_claim(stopping_claim)
-    starting_claim = cluster.claim(cluster.machine("dark"))
+    cluster.add_machine("powered-off")
+    starting_claim = cluster.create_claim("powered-off")
     cluster.run(1800)
-    assert (cluster.commands(), cluster.commands("dark"), cluster.phase(starting_claim)) == (["on"], [], "failed")
+    assert cluster.commands() == ["on"]
+    assert cluster.commands("powered-off") == []
+    assert cluster.phase(starting_claim) == "failed"
     assert cluster.condition(cluster.slot(), "NeedsHuman")
-    cordon_host(cluster, False)
-    cluster.ready("dark")
+    cordon_host(cluster, unschedulable=False)
+    cluster.claim_and_wait_until_ready("powered-off")
     cluster.until("idle", lambda: is_off_and_idle(cluster), within=2100, step=10)

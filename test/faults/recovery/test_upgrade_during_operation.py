@@ -16,7 +16,7 @@ pytestmark = pytest.mark.faults
 NEW_ANNOTATIONS = (
     names.ANNOTATION_LOCK_LEASE,
     names.ANNOTATION_LOCK_SEEN,
-    names.ANNOTATION_POWER_DEBT,
+    names.ANNOTATION_PENDING_SHUTDOWN,
     names.ANNOTATION_MACHINE,
 )
 
@@ -29,7 +29,7 @@ def crash_after_write(cluster, nth):
         del body
         return method != "GET" and "dryRun" not in target and next(left) == 0
 
-    return RequestHook(cluster, is_nth_write, kills=True)
+    return RequestHook(cluster, is_nth_write, kills_operator=True)
 
 
 def upgrade(cluster, fault):
@@ -37,7 +37,7 @@ def upgrade(cluster, fault):
     if fault.triggered:
         cluster.operator = None
     else:
-        cluster.kill()
+        cluster.kill_operator()
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"annotations": dict.fromkeys(NEW_ANNOTATIONS)}}))
     cluster.start()
 
@@ -45,10 +45,10 @@ def upgrade(cluster, fault):
 @pytest.mark.slow
 @pytest.mark.parametrize("nth", range(1, 15, 2))
 def test_startup_begun_before_upgrade_sends_one_power_on(cluster, nth):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(5)
     fault = crash_after_write(cluster, nth)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(100)
     upgrade(cluster, fault)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=1500)
@@ -61,8 +61,8 @@ def test_startup_begun_before_upgrade_sends_one_power_on(cluster, nth):
 @pytest.mark.parametrize("nth", range(1, 17, 2))
 @pytest.mark.matrix
 def test_shutdown_begun_before_upgrade_sends_one_power_off(cluster, nth):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     fault = crash_after_write(cluster, nth)
     cluster.delete_claim(claim)
     cluster.run(100)
@@ -70,6 +70,7 @@ def test_shutdown_begun_before_upgrade_sends_one_power_off(cluster, nth):
     cluster.until("idle", lambda: is_off_and_idle(cluster), within=1800)
     cluster.run(900)
     assert job_commands(cluster) == ["on", "off"]
-    cluster.delete_claim(cluster.ready())
+    ready_claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(ready_claim)
     cluster.until("idle", lambda: is_off_and_idle(cluster), within=1800)
     assert job_commands(cluster) == ["on", "off", "on", "off"]

@@ -32,11 +32,11 @@ CHANGES = (
     (SLOTS, "", ("metadata", "annotations", names.ANNOTATION_LOCK), lambda lock: f"lock {lock}" if lock else "unlock"),
     (SLOTS, "status", ("status", "lastClaim"), lambda _: "last claim"),
     (SLOTS, "status", ("status", "phase"), lambda phase: f"report {phase}"),
-    (CLAIMS, "", ("metadata", "finalizers"), lambda kept: "finalizer" if kept else "finalizer off"),
-    (CLAIMS, "", ("spec", "deadlineAt"), lambda _: "deadline off"),
+    (CLAIMS, "", ("metadata", "finalizers"), lambda kept: "finalizer" if kept else "remove finalizer"),
+    (CLAIMS, "", ("spec", "deadlineAt"), lambda _: "remove deadline"),
     (CLAIMS, "status", ("status", "phase"), lambda phase: f"claim {phase}"),
-    (CLAIMS, "status", ("status", "shutdownAttempts"), lambda _: "count"),
-    (CLAIMS, "status", ("status", "powerRequestedAt"), lambda _: "committed"),
+    (CLAIMS, "status", ("status", "shutdownAttempts"), lambda _: "count shutdown"),
+    (CLAIMS, "status", ("status", "powerRequestedAt"), lambda _: "power requested"),
     (CLAIMS, "status", ("status", "attempt"), lambda _: "attempt"),
     (JOBS, "", ("spec", "suspend"), lambda _: "unsuspend"),
     (NODES, "", ("spec", "unschedulable"), lambda _: "cordon"),
@@ -62,27 +62,27 @@ class ClaimLifecycle:
 
     def __init__(self):
         with VirtualCluster() as cluster:
-            cluster.machine()
+            cluster.add_machine()
             cluster.start()
             cluster.run(1)
             self.created_at = cluster.clock.now()
-            self.claim = cluster.ready(call=Call.MANUAL)
-            cluster.pod("app")
+            self.claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+            cluster.create_pod("app")
             cluster.run(60)
             self.node = cluster.node()
             self.ready_claim = cluster.refetch(self.claim)
             self.revision_before_delete = cluster.plane.server.store.revision
             cluster.delete_claim(self.claim)
-            cluster.until("at rest", lambda: is_off_and_idle(cluster))
+            cluster.until("idle", lambda: is_off_and_idle(cluster))
             cluster.run(60)
             self.writes = [write for write in cluster.writes() if ":manager" in write.user]
             self.events = [event for event in cluster.reported if event.name == self.claim.name]
             self.slot = cluster.slot()
 
-    def steps(self, *wanted, withdrawn):
-        """Return the wanted steps in write order, from shutdown if `withdrawn` and otherwise from startup."""
-        writes = [write for write in self.writes if (write.revision > self.revision_before_delete) is withdrawn]
-        return [name for name in map(step_name, writes) if name in wanted]
+    def steps(self, *step_names, during_shutdown):
+        """Return those of the named steps that occur in the startup or the shutdown, in write order."""
+        writes = [write for write in self.writes if (write.revision > self.revision_before_delete) is during_shutdown]
+        return [name for name in map(step_name, writes) if name in step_names]
 
     def write_for(self, name):
         """Return the only write that performs this step."""
@@ -104,10 +104,10 @@ def test_startup_records_attempt_lock_finalizer_and_job_before_unsuspend(claim_l
         "job startup",
         "claim booting",
         "unsuspend",
-        "committed",
+        "power requested",
         "report booting",
     ]
-    assert claim_lifecycle.steps(*expected, withdrawn=False) == expected
+    assert claim_lifecycle.steps(*expected, during_shutdown=False) == expected
     booting = claim_lifecycle.write_for("claim booting").after["status"]
     assert booting["jobName"] == claim_lifecycle.write_for("job startup").name
     assert booting["nodeName"] == "node-m"
@@ -115,25 +115,26 @@ def test_startup_records_attempt_lock_finalizer_and_job_before_unsuspend(claim_l
 
 @pytest.mark.requirement("CLAIM-20", "CLAIM-153", "CLAIM-171")
 def test_readiness_writes_provider_id_phase_deadline_unlock_and_status_in_order(claim_lifecycle):
-    expected = ["provider id", "claim ready", "deadline off", "unlock", "report ready"]
-    assert claim_lifecycle.steps(*expected, withdrawn=False) == expected
+    expected = ["provider id", "claim ready", "remove deadline", "unlock", "report ready"]
+    assert claim_lifecycle.steps(*expected, during_shutdown=False) == expected
     ready = claim_lifecycle.write_for("claim ready")
     assert ready.after["spec"]["deadlineAt"], "the phase is written first, so a crash leaves only an unused deadline"
     conditions = {entry["type"]: entry["status"] for entry in ready.after["status"]["conditions"]}
-    assert (conditions["Ready"], conditions["MachineCommitted"]) == ("True", "True")
+    assert conditions["Ready"] == "True"
+    assert conditions["MachineCommitted"] == "True"
 
 
 @pytest.mark.requirement("CLAIM-16", "CLAIM-136", "CLAIM-156")
 def test_shutdown_cordons_drains_and_counts_attempt_before_unsuspend(claim_lifecycle):
-    expected = ["lock scale-down", "cordon", "evict", "job shutdown", "count", "unsuspend", "unlock"]
-    assert claim_lifecycle.steps(*expected, withdrawn=True) == expected
+    expected = ["lock scale-down", "cordon", "evict", "job shutdown", "count shutdown", "unsuspend", "unlock"]
+    assert claim_lifecycle.steps(*expected, during_shutdown=True) == expected
     locked = claim_lifecycle.write_for("lock scale-down")
     assert changed(locked, "metadata", "annotations", names.ANNOTATION_SHUTDOWN_SEQ), "one write with the lock"
     cordon = claim_lifecycle.write_for("cordon").after
     assert names.TAINT_DRAINING in {taint["key"] for taint in cordon["spec"]["taints"]}, "one write with the cordon"
     assert cordon["metadata"]["annotations"][names.ANNOTATION_CORDONED_BY] == "drain"
     assert (
-        claim_lifecycle.write_for("count").after["status"]["shutdownJobName"]
+        claim_lifecycle.write_for("count shutdown").after["status"]["shutdownJobName"]
         == claim_lifecycle.write_for("job shutdown").name
         == "m-shutdown-1"
     )
@@ -141,8 +142,8 @@ def test_shutdown_cordons_drains_and_counts_attempt_before_unsuspend(claim_lifec
 
 @pytest.mark.requirement("CLAIM-49", "CLAIM-162")
 def test_completion_updates_claim_then_slot_and_removes_finalizer_last(claim_lifecycle):
-    expected = ["claim completed", "last claim", "delete node", "finalizer off"]
-    assert claim_lifecycle.steps(*expected, withdrawn=True) == expected
+    expected = ["claim completed", "last claim", "delete node", "remove finalizer"]
+    assert claim_lifecycle.steps(*expected, during_shutdown=True) == expected
 
 
 @pytest.mark.requirement("CLAIM-142")
@@ -190,7 +191,7 @@ def test_ready_claim_has_current_observed_generation(claim_lifecycle):
     assert claim_lifecycle.ready_claim.metadata.generation == 2, "the deadline was cleared"
     assert claim_lifecycle.ready_claim.status.observed_generation == 2
     assert not [write for write in claim_lifecycle.writes if write.fields == ("status.observedGeneration",)], (
-        "no write of its own"
+        "observedGeneration must not need a separate write"
     )
 
 
@@ -200,18 +201,18 @@ def test_node_gets_labels_provider_id_and_scale_down_annotation(claim_lifecycle)
     assert node.metadata.labels[names.LABEL_GROUP] == "pool"
     assert node.metadata.labels[names.LABEL_NODE] == "m"
     assert node.spec.provider_id == f"homelab://lab/m/{claim_lifecycle.claim.uid}"
-    assert node.metadata.annotations[names.ANNOTATION_SCALE_DOWN_DISABLED] == "true", "claimed by hand"
+    assert node.metadata.annotations[names.ANNOTATION_SCALE_DOWN_DISABLED] == "true", "the claim is manual"
 
 
 @pytest.mark.requirement("CLAIM-150")
 def test_jobs_have_identifying_labels_and_owner_references(claim_lifecycle):
-    for kind in ("startup", "shutdown"):
-        labels = claim_lifecycle.write_for(f"job {kind}").after["metadata"]["labels"]
+    for operation in ("startup", "shutdown"):
+        labels = claim_lifecycle.write_for(f"job {operation}").after["metadata"]["labels"]
         assert labels[names.LABEL_NODE] == "m"
         assert labels[names.LABEL_GROUP] == "pool"
         assert labels[names.LABEL_NODECLAIM] == claim_lifecycle.claim.name
-        assert labels[names.LABEL_JOB_TYPE] == kind
-        owners = claim_lifecycle.write_for(f"job {kind}").after["metadata"]["ownerReferences"]
+        assert labels[names.LABEL_JOB_TYPE] == operation
+        owners = claim_lifecycle.write_for(f"job {operation}").after["metadata"]["ownerReferences"]
         assert [(owner["kind"], owner.get("controller", False)) for owner in owners] == [
             ("NodeClaim", True),
             ("Node", False),

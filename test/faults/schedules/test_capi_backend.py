@@ -20,7 +20,6 @@ from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, ANNOTATIO
 from homelab_api.v2alpha1 import Node, NodeReclaim
 from homelab_autoscaler.cli.commands import explain as cli_explain
 from homelab_autoscaler.cli.commands import reclaim as cli_reclaim
-from homelab_autoscaler.cli.commands import reclaim as cli_return
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.runtime.errors import TransportError
@@ -29,243 +28,251 @@ pytestmark = pytest.mark.faults
 
 
 @pytest.fixture
-def site():
+def cluster():
     with CapiCluster() as running:
         running.start()
         yield running
 
 
-def test_status_records_last_scheduled_time(site):
-    begun = site.time.now()
-    site.start_machine()
-    assert site.sm("web").status.last_scheduled_time == begun
+def test_status_records_last_scheduled_time(cluster):
+    begun = cluster.time.now()
+    cluster.start_machine()
+    assert cluster.scheduled_machine("web").status.last_scheduled_time == begun
 
 
 @pytest.mark.requirement("RECLAIM-11")
-def test_reclaim_of_control_plane_node_is_rejected(site):
-    site.start_machine()
-    site.patch_node_metadata(labels={"node-role.kubernetes.io/control-plane": ""})
-    site.request()
-    site.run(30)
-    assert site.is_machine_ready()
-    assert not site.has_agent_config()
-    assert names.ANNOTATION_RECLAIM_REQUESTED not in site.web_node.metadata.annotations
-    assert {event.kind for event in site.reported if event.reason == "NodeProtected"} == {
+def test_reclaim_of_control_plane_node_is_rejected(cluster):
+    cluster.start_machine()
+    cluster.patch_node_metadata(labels={"node-role.kubernetes.io/control-plane": ""})
+    cluster.request_reclaim()
+    cluster.run(30)
+    assert cluster.is_machine_ready()
+    assert not cluster.has_agent_config()
+    assert names.ANNOTATION_RECLAIM_REQUESTED not in cluster.web_node.metadata.annotations
+    assert {event.kind for event in cluster.reported if event.reason == "NodeProtected"} == {
         "CoreNode",
         "ScheduledMachine",
     }
 
 
 @pytest.mark.requirement("RECLAIM-21")
-def test_reclaim_deletes_operator_pod_last(site):
-    site.assembly = replace(site.assembly, own_node="web", own_pod="lab/manager")
-    site.restart()
-    site.start_machine()
-    site.pod("manager", "web")
-    strike = RequestHook(site, lambda method, target, _: method == "DELETE" and "/pods/manager" in target, kills=True)
-    site.request()
-    site.run(30)
-    assert strike.triggered
-    assert not site.sm("web").spec.schedule.enabled
-    assert site.kinds.machine not in site.capi_objects()
+def test_reclaim_deletes_operator_pod_last(cluster):
+    cluster.assembly = replace(cluster.assembly, own_node="web", own_pod="lab/manager")
+    cluster.restart()
+    cluster.start_machine()
+    cluster.create_pod("manager", "web")
+    crash = RequestHook(
+        cluster, lambda method, target, _: method == "DELETE" and "/pods/manager" in target, kills_operator=True
+    )
+    cluster.request_reclaim()
+    cluster.run(30)
+    assert crash.triggered
+    assert not cluster.scheduled_machine("web").spec.schedule.enabled
+    assert cluster.kinds.machine not in cluster.capi_objects()
 
 
 @pytest.mark.requirement("RECLAIM-46")
 @pytest.mark.parametrize("end", ["returns", "deleted"])
-def test_reclaimed_node_stays_cordoned_until_schedule_is_enabled_or_deleted(site, end):
-    site.start_machine(nodes_stay=True)
-    site.take()
-    assert site.web_node.spec.unschedulable
-    assert names.ANNOTATION_RECLAIM_REQUESTED not in site.web_node.metadata.annotations
+def test_reclaimed_node_stays_cordoned_until_schedule_is_enabled_or_deleted(cluster, end):
+    cluster.start_machine(keep_nodes=True)
+    cluster.reclaim_and_wait()
+    assert cluster.web_node.spec.unschedulable
+    assert names.ANNOTATION_RECLAIM_REQUESTED not in cluster.web_node.metadata.annotations
     if end == "returns":
-        site.schedule("web", schedule={"enabled": True})
+        cluster.apply_schedule("web", schedule={"enabled": True})
     else:
-        site.client.delete(ScheduledMachine, "web", "lab")
-    site.until("open", lambda: not site.web_node.spec.unschedulable, within=120)
-    assert names.TAINT_RECLAIMED not in [taint.key for taint in site.web_node.spec.taints]
+        cluster.client.delete(ScheduledMachine, "web", "lab")
+    cluster.until("open", lambda: not cluster.web_node.spec.unschedulable, within=120)
+    assert names.TAINT_RECLAIMED not in [taint.key for taint in cluster.web_node.spec.taints]
 
 
 @pytest.mark.requirement("RECLAIM-32")
-def test_agent_is_removed_from_node_when_schedule_is_deleted(site):
-    site.start_machine(nodes_stay=True)
-    assert site.has_agent_config()
-    site.schedule("web", killSwitch=True)
-    site.client.delete(ScheduledMachine, "web", "lab")
-    site.until("cleaned up", lambda: site.sm("web") is None and not site.has_agent_config(), within=60)
+def test_agent_is_removed_from_node_when_schedule_is_deleted(cluster):
+    cluster.start_machine(keep_nodes=True)
+    assert cluster.has_agent_config()
+    cluster.apply_schedule("web", killSwitch=True)
+    cluster.client.delete(ScheduledMachine, "web", "lab")
+    cluster.until(
+        "cleaned up", lambda: cluster.scheduled_machine("web") is None and not cluster.has_agent_config(), within=60
+    )
 
 
 @pytest.mark.requirement("RECLAIM-13")
-def test_slot_handles_reclaim_when_node_also_belongs_to_a_schedule(site):
-    site.start_machine()
-    site.client.create_json(Node, site.slot_body("m", kubernetesNodeName="web", killIfCommands=["steam"]), "lab")
-    site.request()
-    site.run(70)
-    assert site.get(NodeReclaim, "m").status.phase == "Held"
-    assert len(site.capi_objects()) == 3
-    assert site.web_node.spec.unschedulable
-    assert not site.has_agent_config()
-    before = len(site.operator.client.transport.writes)
-    site.run(130)
-    assert site.operator.client.transport.writes[before:] == []
+def test_slot_handles_reclaim_when_node_also_belongs_to_a_schedule(cluster):
+    cluster.start_machine()
+    cluster.client.create_json(Node, cluster.slot_body("m", kubernetesNodeName="web", killIfCommands=["steam"]), "lab")
+    cluster.request_reclaim()
+    cluster.run(70)
+    assert cluster.get(NodeReclaim, "m").status.phase == "Held"
+    assert len(cluster.capi_objects()) == 3
+    assert cluster.web_node.spec.unschedulable
+    assert not cluster.has_agent_config()
+    before = len(cluster.operator.client.transport.writes)
+    cluster.run(130)
+    assert cluster.operator.client.transport.writes[before:] == []
 
 
 @pytest.mark.requirement("RECLAIM-45")
-def test_manual_return_resets_return_count(site):
-    site.start_machine()
+def test_manual_return_resets_return_count(cluster):
+    cluster.start_machine()
     for annotations, returns in (({}, 1), ({ANNOTATION_RECLAIM_DISABLED: None}, 0)):
-        site.take()
+        cluster.reclaim_and_wait()
         body = {"metadata": {"annotations": annotations}, "spec": {"schedule": {"enabled": True}}}
-        site.client.patch(ScheduledMachine, "web", "lab", MergePatch(body))
-        site.until("back", site.is_machine_ready, within=50)
-        assert site.sm("web").status.reclaim.returns == returns
+        cluster.client.patch(ScheduledMachine, "web", "lab", MergePatch(body))
+        cluster.until("back", cluster.is_machine_ready, within=50)
+        assert cluster.scheduled_machine("web").status.reclaim.returns == returns
 
 
 @pytest.mark.requirement("RECLAIM-14")
-def test_reclaim_command_ignores_same_named_node_of_another_cluster(site):
+def test_reclaim_command_ignores_same_named_node_of_another_cluster(cluster):
     elsewhere = {"status": {"nodeRef": {"apiVersion": "v1", "kind": "Node", "name": "host"}}}
     with pytest.raises(CommandError, match="is not in the cluster"):
         cli_reclaim._reclaim_capi_machine(
-            site.client, ScheduledMachine.from_json(scheduled_machine_body("web", "v1beta2") | elsewhere), ""
+            cluster.client, ScheduledMachine.from_json(scheduled_machine_body("web", "v1beta2") | elsewhere), ""
         )
-    assert names.ANNOTATION_RECLAIM_REQUESTED not in site.get(CoreNode, "host", None).metadata.annotations
+    assert names.ANNOTATION_RECLAIM_REQUESTED not in cluster.get(CoreNode, "host", None).metadata.annotations
 
 
-def test_kill_switch_ends_drain_of_deleted_schedule(site):
-    site.start_machine()
-    site.pod("kept", "web")
-    site.create_pdb("never", {"app": "kept"})
-    site.client.delete(ScheduledMachine, "web", "lab")
-    site.run(5)
-    assert not site.get(Pod, "kept").deleting
-    site.schedule("web", killSwitch=True)
-    site.until("gone", lambda: site.sm("web") is None, within=40)
+def test_kill_switch_ends_drain_of_deleted_schedule(cluster):
+    cluster.start_machine()
+    cluster.create_pod("kept", "web")
+    cluster.create_pdb("never", {"app": "kept"})
+    cluster.client.delete(ScheduledMachine, "web", "lab")
+    cluster.run(5)
+    assert not cluster.get(Pod, "kept").deleting
+    cluster.apply_schedule("web", killSwitch=True)
+    cluster.until("gone", lambda: cluster.scheduled_machine("web") is None, within=40)
 
 
 @pytest.mark.requirement("SCHEDULE-49")
-def test_kill_switch_cordons_node_that_outlives_its_machine(site):
-    site.start_machine(nodes_stay=True)
-    site.schedule("web", killSwitch=True)
-    site.until("gone", lambda: not site.capi_objects(), within=60)
-    assert site.web_node.spec.unschedulable
-    site.schedule("web", killSwitch=False)
-    site.until("back", site.is_machine_ready, within=60)
+def test_kill_switch_cordons_node_that_outlives_its_machine(cluster):
+    cluster.start_machine(keep_nodes=True)
+    cluster.apply_schedule("web", killSwitch=True)
+    cluster.until("gone", lambda: not cluster.capi_objects(), within=60)
+    assert cluster.web_node.spec.unschedulable
+    cluster.apply_schedule("web", killSwitch=False)
+    cluster.until("back", cluster.is_machine_ready, within=60)
 
 
-def scheduled_condition(site):
+def scheduled_condition(cluster):
     return next(
         (condition.status, condition.reason)
-        for condition in site.sm("web").status.conditions
+        for condition in cluster.scheduled_machine("web").status.conditions
         if condition.type == "Scheduled"
     )
 
 
-def return_by_command(site):
-    cli_return._reenable_schedules(site.client, [site.sm("web")])
+def return_by_command(cluster):
+    cli_reclaim._reenable_schedules(cluster.client, [cluster.scheduled_machine("web")])
 
 
-def return_by_annotation(site):
-    site.client.patch(
+def return_by_annotation(cluster):
+    cluster.client.patch(
         ScheduledMachine, "web", "lab", MergePatch({"metadata": {"annotations": {ANNOTATION_RETURN_NOW: "true"}}})
     )
 
 
 @pytest.mark.requirement("RECLAIM-49")
-@pytest.mark.parametrize("give_back", [return_by_command, return_by_annotation])
-def test_gitops_sync_does_not_undo_manual_reclaim(site, give_back):
-    site.start_machine(nodes_stay=True)
-    return_by_annotation(site)  # Set before the reclaim, so it must not end that reclaim.
-    cli_reclaim._reclaim_capi_machine(site.client, site.sm("web"), "a game")
+@pytest.mark.parametrize("return_machine", [return_by_command, return_by_annotation])
+def test_gitops_sync_does_not_undo_manual_reclaim(cluster, return_machine):
+    cluster.start_machine(keep_nodes=True)
+    return_by_annotation(cluster)  # Set before the reclaim, so it must not end that reclaim.
+    cli_reclaim._reclaim_capi_machine(cluster.client, cluster.scheduled_machine("web"), "a game")
     for _ in range(3):
-        site.run(30)
-        site.schedule("web", schedule={"enabled": True})
-    assert (site.capi_objects(), site.has_agent_config(), scheduled_condition(site)) == (
-        [],
-        False,
-        ("False", "HeldByHand"),
-    )
-    give_back(site)
-    site.until("back", lambda: site.is_machine_ready() and site.has_agent_config(), within=30)
-    site.take()
-    assert not site.sm("web").status.reclaim.by_hand
+        cluster.run(30)
+        cluster.apply_schedule("web", schedule={"enabled": True})
+    assert cluster.capi_objects() == []
+    assert not cluster.has_agent_config()
+    assert scheduled_condition(cluster) == ("False", "HeldByHand")
+    return_machine(cluster)
+    cluster.until("back", lambda: cluster.is_machine_ready() and cluster.has_agent_config(), within=30)
+    cluster.reclaim_and_wait()
+    assert not cluster.scheduled_machine("web").status.reclaim.by_hand
 
 
 @pytest.mark.requirement("RECLAIM-42")
-def test_delayed_return_is_reported_and_annotation_skips_the_delay(site):
-    site.start_machine()
+def test_delayed_return_is_reported_and_annotation_skips_the_delay(cluster):
+    cluster.start_machine()
     for _ in range(2):
-        site.until("running", site.is_machine_ready, within=60)
-        site.take()
-        assert site.sm("web").status.reclaim.disabled_generation == site.sm("web").metadata.generation
-        site.schedule("web", schedule={"enabled": True})
-    site.run(5)
-    assert scheduled_condition(site) == ("False", "ReturnSpaced")
-    return_by_annotation(site)
-    site.until("back", site.is_machine_ready, within=20)
-    assert site.sm("web").status.reclaim.returns == 0
-    assert not site.sm("web").metadata.annotations
+        cluster.until("running", cluster.is_machine_ready, within=60)
+        cluster.reclaim_and_wait()
+        assert (
+            cluster.scheduled_machine("web").status.reclaim.disabled_generation
+            == cluster.scheduled_machine("web").metadata.generation
+        )
+        cluster.apply_schedule("web", schedule={"enabled": True})
+    cluster.run(5)
+    assert scheduled_condition(cluster) == ("False", "ReturnSpaced")
+    return_by_annotation(cluster)
+    cluster.until("back", cluster.is_machine_ready, within=20)
+    assert cluster.scheduled_machine("web").status.reclaim.returns == 0
+    assert not cluster.scheduled_machine("web").metadata.annotations
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("RECLAIM-43")
-def test_return_during_eviction_is_not_undone(site):
-    site.start_machine()
-    site.request()
-    site.run(0.5)
-    assert site.sm("web").status.phase == "EmergencyRemove"
-    assert not site.sm("web").spec.schedule.enabled
-    return_by_command(site)
-    site.until("back", site.is_machine_ready, within=60)
+def test_return_during_eviction_is_not_undone(cluster):
+    cluster.start_machine()
+    cluster.request_reclaim()
+    cluster.run(0.5)
+    assert cluster.scheduled_machine("web").status.phase == "EmergencyRemove"
+    assert not cluster.scheduled_machine("web").spec.schedule.enabled
+    return_by_command(cluster)
+    cluster.until("back", cluster.is_machine_ready, within=60)
 
 
 @pytest.mark.requirement("RECLAIM-33")
-def test_kill_if_commands_without_agent_emits_event(site):
-    site.start_machine(agents=False)
-    assert "AgentNotInstalled" in site.reasons("web")
+def test_kill_if_commands_without_agent_emits_event(cluster):
+    cluster.start_machine(agent_namespace=False)
+    assert "AgentNotInstalled" in cluster.reasons("web")
 
 
 @pytest.mark.requirement("RECLAIM-33")
-def test_removing_kill_if_commands_outside_window_removes_agent_immediately(site):
-    site.start_machine(nodes_stay=True)
-    site.schedule("web", schedule={"hoursOfDay": ["3"]})
-    site.until("gone", lambda: site.sm("web").status.phase == "Inactive", within=60)
-    assert site.has_agent_config()
-    site.schedule("web", killIfCommands=None)
-    site.until("cleaned up", lambda: not site.has_agent_config(), within=2)
+def test_removing_kill_if_commands_outside_window_removes_agent_immediately(cluster):
+    cluster.start_machine(keep_nodes=True)
+    cluster.apply_schedule("web", schedule={"hoursOfDay": ["3"]})
+    cluster.until("gone", lambda: cluster.scheduled_machine("web").status.phase == "Inactive", within=60)
+    assert cluster.has_agent_config()
+    cluster.apply_schedule("web", killIfCommands=None)
+    cluster.until("cleaned up", lambda: not cluster.has_agent_config(), within=2)
 
 
 @pytest.mark.requirement("RECLAIM-44")
-def test_explain_shows_reclaim_reason_and_return_command(site, monkeypatch, capsys):
-    monkeypatch.setattr(cli_explain, "connected", lambda *_: nullcontext((site.client, "lab", site.clock)))
+def test_explain_shows_reclaim_reason_and_return_command(cluster, monkeypatch, capsys):
+    monkeypatch.setattr(cli_explain, "connected", lambda *_: nullcontext((cluster.client, "lab", cluster.clock)))
 
-    def explained():
+    def explain_output():
         cli_explain.explain("sm/web")
         return " ".join(capsys.readouterr().out.split())
 
-    site.kill()
-    site.define()
-    assert "no manager has ever looked" in explained()
-    site.start()
-    site.until("running", site.is_machine_ready)
-    assert "node web serves" in explained()
-    cli_reclaim._reclaim_capi_machine(site.client, site.sm("web"), "a [/game]")
-    site.run(30)
+    cluster.kill_operator()
+    cluster.define()
+    assert "no manager has ever looked" in explain_output()
+    cluster.start()
+    cluster.until("running", cluster.is_machine_ready)
+    assert "node web serves" in explain_output()
+    cli_reclaim._reclaim_capi_machine(cluster.client, cluster.scheduled_machine("web"), "a [/game]")
+    cluster.run(30)
     for expected in ("held by hand, since 2026", "a [/game]", "you can homelab-autoscaler return sm/web"):
-        assert expected in explained()
-    assert "enabled to true" not in explained()
+        assert expected in explain_output()
+    assert "enabled to true" not in explain_output()
 
 
 class WriteFaultInjector:
     """Injects a fault (crash, lost reply or conflict) into every write of the operator."""
 
-    def __init__(self, site, fault):
-        self._site, self._fault, self._dead = site, fault, False
+    def __init__(self, cluster, fault):
+        self._cluster = cluster
+        self._fault = fault
+        self._crashed = False
         self._tries = {}
-        site.operator.client.transport.after = self._after
-        site.intercept_requests(self._respond_with_conflict)
+        cluster.operator.client.transport.after = self._after
+        cluster.intercept_requests(self._respond_with_conflict)
 
     def _respond_with_conflict(self, method, target):
         if method == "GET" or self._fault != "conflict":
             return None
+        # Each request conflicts once and then succeeds on the retry.
         if next(self._tries.setdefault((method, target), itertools.cycle((False, True)))):
             return None
         return 409, orjson.dumps({"kind": "Status", "status": "Failure", "reason": "Conflict", "code": 409})
@@ -275,55 +282,58 @@ class WriteFaultInjector:
             return
         if self._fault == "lost reply":
             raise TransportError("injected")
-        if self._fault == "death":
-            self._dead = True
+        if self._fault == "crash":
+            self._crashed = True
             raise OperatorKilled
 
     def until(self, what, predicate):
         def restart_and_check():
-            if self._dead:
-                self._dead = False
-                self._site.restart().client.transport.after = self._after
+            if self._crashed:
+                self._crashed = False
+                self._cluster.restart().client.transport.after = self._after
             return predicate()
 
-        self._site.until(what, restart_and_check, within=900)
+        self._cluster.until(what, restart_and_check, within=900)
 
 
-@pytest.mark.parametrize("fault", ["death", "lost reply", "conflict"])
-def test_fault_at_every_write_causes_no_duplicate_or_leaked_objects(site, fault):
-    until = WriteFaultInjector(site, fault).until
+@pytest.mark.parametrize("fault", ["crash", "lost reply", "conflict"])
+def test_fault_at_every_write_causes_no_duplicate_or_leaked_objects(cluster, fault):
+    until = WriteFaultInjector(cluster, fault).until
 
-    def gone(phase):
-        until(phase, lambda: site.sm("web").status.phase == phase and not site.capi_objects())
+    def until_objects_are_gone(phase):
+        until(phase, lambda: cluster.scheduled_machine("web").status.phase == phase and not cluster.capi_objects())
 
-    def window(*, is_open):
-        site.schedule("web", schedule={"hoursOfDay": ["0-23" if is_open else "3"]})
+    def set_window(*, is_open):
+        cluster.apply_schedule("web", schedule={"hoursOfDay": ["0-23" if is_open else "3"]})
 
-    site.define(gracefulShutdownTimeout="30s")
-    until("running", site.is_machine_ready)
-    site.pod("kept", "web")
-    site.create_pdb("never", {"app": "kept"})
-    for is_leaving in (lambda: site.sm("web").status.phase == "ShuttingDown", lambda: site.web_node.spec.unschedulable):
-        window(is_open=False)
-        until("in its grace, then in its drain", is_leaving)
-        window(is_open=True)
-        until("still running", site.is_machine_ready)
-    site.request()
-    gone("Disabled")
-    site.schedule("web", schedule={"enabled": True})
-    until("it has returned", site.is_machine_ready)
-    site.schedule("web", killSwitch=True)
-    gone("Terminated")
-    site.schedule("web", killSwitch=False)
-    until("it is back", site.is_machine_ready)
-    window(is_open=False)
-    gone("Inactive")
-    window(is_open=True)
-    until("its next window", site.is_machine_ready)
-    site.client.delete(ScheduledMachine, "web", "lab")
-    until("cleaned up", lambda: site.sm("web") is None and not site.has_agent_config())
-    assert site.capi_objects() == []
+    cluster.define(gracefulShutdownTimeout="30s")
+    until("running", cluster.is_machine_ready)
+    cluster.create_pod("kept", "web")
+    cluster.create_pdb("never", {"app": "kept"})
+    for is_leaving in (
+        lambda: cluster.scheduled_machine("web").status.phase == "ShuttingDown",
+        lambda: cluster.web_node.spec.unschedulable,
+    ):
+        set_window(is_open=False)
+        until("grace period or drain started", is_leaving)
+        set_window(is_open=True)
+        until("still running", cluster.is_machine_ready)
+    cluster.request_reclaim()
+    until_objects_are_gone("Disabled")
+    cluster.apply_schedule("web", schedule={"enabled": True})
+    until("it has returned", cluster.is_machine_ready)
+    cluster.apply_schedule("web", killSwitch=True)
+    until_objects_are_gone("Terminated")
+    cluster.apply_schedule("web", killSwitch=False)
+    until("it is back", cluster.is_machine_ready)
+    set_window(is_open=False)
+    until_objects_are_gone("Inactive")
+    set_window(is_open=True)
+    until("its next window", cluster.is_machine_ready)
+    cluster.client.delete(ScheduledMachine, "web", "lab")
+    until("cleaned up", lambda: cluster.scheduled_machine("web") is None and not cluster.has_agent_config())
+    assert cluster.capi_objects() == []
     parts = ["simulatedbootstraps", "simulatedchassis", "machines"]
     assert [
-        write.resource for write in site.writes() if write.verb == "create" and write.resource in parts
-    ] == parts * 4
+        write.resource for write in cluster.writes() if write.verb == "create" and write.resource in parts
+    ] == parts * 4, "one set of objects for each of the four starts"

@@ -21,40 +21,45 @@ pytestmark = pytest.mark.faults
 
 SEED = os.environ.get("FAULTS_SEED", "0")
 SAMPLE = scenarios.CAPI_SCENARIOS[sum(SEED.encode()) % 5 :: 5]
+"""Every fifth scenario, starting at one that the seed selects."""
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-50")
-@pytest.mark.parametrize("story", SAMPLE, ids=str)
-def test_fault_at_write_gives_same_result_as_clean_run(story):
-    world, fault = VirtualRunner(), list(Fault)[SAMPLE.index(story) % len(Fault)]
-    clean = record_baseline(world, story, times=1)
+@pytest.mark.parametrize("scenario", SAMPLE, ids=str)
+def test_fault_at_write_gives_same_result_as_clean_run(scenario):
+    runner = VirtualRunner()
+    fault = list(Fault)[SAMPLE.index(scenario) % len(Fault)]
+    baseline = record_baseline(runner, scenario, times=1)
     result = run_plan(
-        world, story, clean, min(generate_plans(clean, [fault], reports=True), key=lambda plan: plan.sample_rank(SEED))
+        runner,
+        scenario,
+        baseline,
+        min(generate_plans(baseline, [fault], status_writes=True), key=lambda plan: plan.sample_rank(SEED)),
     )
     assert result.triggered
     assert not result.problems, str(result)
 
 
 def test_invariant_checks_detect_misbehaving_manager():
-    def misbehaves(site):
-        manager, kinds = site.plane.server.local("homelab:manager"), site.kinds
+    def misbehaves(cluster):
+        manager, kinds = cluster.plane.server.local("homelab:manager"), cluster.kinds
         for kind in (kinds.bootstrap, kinds.machine):
             run_sync(manager.delete(resources.path(kind, "lab", "web")))
-        scenarios.killed(site)
-        site.kill()
-        site._admin("create", kinds.bootstrap, {"metadata": {"name": "web"}, "spec": {}})
-        site.run(70)
-        site.client.patch(ScheduledMachine, "web", "lab", MergePatch({"metadata": {"finalizers": None}}))
-        scenarios.deleted(site)
+        scenarios.kill_switch_set(cluster)
+        cluster.kill_operator()
+        cluster._create_as_admin(kinds.bootstrap, {"metadata": {"name": "web"}, "spec": {}})
+        cluster.run(70)
+        cluster.client.patch(ScheduledMachine, "web", "lab", MergePatch({"metadata": {"finalizers": None}}))
+        scenarios.deleted(cluster)
 
     assert VirtualRunner().run(
-        replace(scenarios.CAPI_SCENARIOS[0], before=scenarios.serving, run=misbehaves)
+        replace(scenarios.CAPI_SCENARIOS[0], before=scenarios.running, run=misbehaves)
     ).violations == [
-        "a part goes before its Machine",
-        "a part outlives its ScheduledMachine",
-        "ended without a wish",
-        "it stays outside its window",
-        "made outside its window",
-        "made (2, 1, 1) times",
+        "an object is deleted before its Machine",
+        "an object outlives its ScheduledMachine",
+        "the Machine is deleted during its window",
+        "the objects remain after the window",
+        "unexpected create outside the window",
+        "created (2, 1, 1) times",
     ]

@@ -36,8 +36,8 @@ CAPI_SCHEDULE = {
 @pytest.fixture
 def workstation(cluster):
     """A machine scheduled from 09:05 to 09:20, with a grace period and drain timeout of one minute each."""
-    cluster.machine()
-    cluster.schedule(gracefulShutdownTimeout="1m", nodeDrainTimeout="1m")
+    cluster.add_machine()
+    cluster.apply_schedule(gracefulShutdownTimeout="1m", nodeDrainTimeout="1m")
     cluster.run(5)
     return cluster
 
@@ -46,18 +46,26 @@ def workstation(cluster):
 def active_workstation(workstation):
     """The `workstation` cluster with its window open and its machine ready."""
     workstation.advance_to("09:05")
-    workstation.until("serving", lambda: [str(claim.phase) for claim in active_claims(workstation)] == ["ready"])
+    workstation.until("in service", lambda: [str(claim.phase) for claim in active_claims(workstation)] == ["ready"])
     workstation.run(1)
     return workstation
 
 
 def phase(cluster, name="hours"):
-    return str(cluster.sm(name).status.phase)
+    return str(cluster.scheduled_machine(name).status.phase)
 
 
-def condition_state(cluster, kind="Scheduled", name="hours"):
-    found = next((entry for entry in cluster.sm(name).status.conditions if entry.type == kind), None)
+def condition_state(cluster, condition_type="Scheduled", name="hours"):
+    """Return (status, reason) of a schedule's condition, or None."""
+    found = next(
+        (entry for entry in cluster.scheduled_machine(name).status.conditions if entry.type == condition_type), None
+    )
     return found and (found.status, found.reason)
+
+
+def is_ready(cluster):
+    status, _ = condition_state(cluster, "Ready")
+    return status == "True"
 
 
 def active_claims(cluster):
@@ -77,7 +85,7 @@ def test_machine_boots_when_window_opens_and_shuts_down_when_it_closes(workstati
     cluster.advance_to("09:05")
     cluster.run(1)
     assert [str(claim.spec.call) for claim in active_claims(cluster)] == ["Schedule"]
-    cluster.until("serving", lambda: phase(cluster) == "Active" and condition_state(cluster, "Ready")[0] == "True")
+    cluster.until("in service", lambda: phase(cluster) == "Active" and is_ready(cluster))
     cluster.advance_to("09:20")
     cluster.run(1)
     assert phase(cluster) == "ShuttingDown"
@@ -89,11 +97,11 @@ def test_machine_boots_when_window_opens_and_shuts_down_when_it_closes(workstati
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.parametrize("to", ["09:06", "09:19"])
-def test_clock_jump_into_window_creates_claim_after_next_api_response(workstation, to):
+@pytest.mark.parametrize("jump_to", ["09:06", "09:19"])
+def test_clock_jump_into_window_creates_claim_after_next_api_response(workstation, jump_to):
     """The clock jumps forward, as after a suspend, so the operator's timers are no longer accurate."""
     cluster = workstation
-    hour, _, minute = to.partition(":")
+    hour, _, minute = jump_to.partition(":")
     cluster.time.set(cluster.time.now().replace(hour=int(hour), minute=int(minute)))
     # Any API response carries the server time, for example a Lease renewal.
     cluster.operator.client.get(Node, "m", "lab")
@@ -107,10 +115,10 @@ def test_window_reopened_during_grace_period_keeps_machine_on(active_workstation
     cluster = active_workstation
     cluster.advance_to("09:20")
     cluster.run(10)
-    cluster.schedule(schedule={"windows": [{"from": "09:05", "to": "09:30"}]})
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:05", "to": "09:30"}]})
     cluster.run(1)
     assert phase(cluster) == "Active"
-    assert cluster.sm().status.shutdown_started_at is None
+    assert cluster.scheduled_machine().status.shutdown_started_at is None
     cluster.advance_to("09:30")
     cluster.run(59)
     assert active_claims(cluster)  # A new grace period starts at the new end of the window.
@@ -125,8 +133,8 @@ def test_window_reopened_during_shutdown_boots_machine_again(active_workstation)
     cluster.advance_to("09:20")
     cluster.run(63)
     assert not active_claims(cluster)
-    cluster.schedule(schedule={"windows": [{"from": "09:05", "to": "09:40"}]})
-    cluster.until("back", lambda: phase(cluster) == "Active" and condition_state(cluster, "Ready")[0] == "True")
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:05", "to": "09:40"}]})
+    cluster.until("back", lambda: phase(cluster) == "Active" and is_ready(cluster))
     assert cluster.commands() == ["on", "off", "on"]
 
 
@@ -134,11 +142,11 @@ def test_window_reopened_during_shutdown_boots_machine_again(active_workstation)
 @pytest.mark.requirement("SCHEDULE-31", "SCHEDULE-33")
 def test_disabling_schedule_shuts_down_after_grace_period(active_workstation):
     cluster = active_workstation
-    cluster.schedule(schedule={"enabled": False})
+    cluster.apply_schedule(schedule={"enabled": False})
     cluster.run(50)
     assert active_claims(cluster)
     cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster) and phase(cluster) == "Disabled")
-    cluster.schedule(schedule={"enabled": True})
+    cluster.apply_schedule(schedule={"enabled": True})
     cluster.until("back", lambda: phase(cluster) == "Active")
     assert cluster.commands()[:3] == ["on", "off", "on"]
 
@@ -147,16 +155,16 @@ def test_disabling_schedule_shuts_down_after_grace_period(active_workstation):
 @pytest.mark.requirement("SCHEDULE-11", "SCHEDULE-31")
 def test_kill_switch_shuts_down_immediately_and_keeps_machine_off(active_workstation):
     cluster = active_workstation
-    cluster.pod("work")
-    cluster.schedule(killSwitch=True)
+    cluster.create_pod("work")
+    cluster.apply_schedule(killSwitch=True)
     cluster.run(2)
     assert phase(cluster) == "Terminated"
     assert not active_claims(cluster)
     cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster), within=120)
     cluster.run(60)
     assert phase(cluster) == "Terminated"
-    cluster.schedule(killSwitch=False)
-    cluster.until("back", lambda: phase(cluster) == "Active" and condition_state(cluster, "Ready")[0] == "True")
+    cluster.apply_schedule(killSwitch=False)
+    cluster.until("back", lambda: phase(cluster) == "Active" and is_ready(cluster))
 
 
 @pytest.mark.slow
@@ -169,7 +177,9 @@ def test_manually_deleted_claim_skips_rest_of_window(active_workstation):
     cluster.run(60)
     assert condition_state(cluster) == ("False", "EndedByHand")
     assert cluster.commands() == ["on", "off"]
-    cluster.schedule(schedule={"windows": [{"from": "09:05", "to": "09:50"}]})  # Editing the spec cancels the skip.
+    cluster.apply_schedule(
+        schedule={"windows": [{"from": "09:05", "to": "09:50"}]}
+    )  # Editing the spec cancels the skip.
     cluster.until("back", lambda: phase(cluster) == "Active")
 
 
@@ -177,9 +187,9 @@ def test_manually_deleted_claim_skips_rest_of_window(active_workstation):
 @pytest.mark.requirement("SCHEDULE-13")
 def test_deleting_schedule_powers_off_its_machine(active_workstation):
     cluster = active_workstation
-    cluster.client.delete(type(cluster.sm()), "hours", "lab")
+    cluster.client.delete(type(cluster.scheduled_machine()), "hours", "lab")
     cluster.run(2)
-    assert cluster.sm() is None
+    assert cluster.scheduled_machine() is None
     cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
     assert cluster.commands() == ["on", "off"]
 
@@ -187,49 +197,49 @@ def test_deleting_schedule_powers_off_its_machine(active_workstation):
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-13")
 def test_deleting_schedule_keeps_autoscaler_claim(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.schedule(mode="OnDemand", schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.apply_schedule(mode="OnDemand", schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
     cluster.run(5)
     assert phase(cluster) == "Active"
-    cluster.client.delete(type(cluster.sm()), "hours", "lab")
+    cluster.client.delete(type(cluster.scheduled_machine()), "hours", "lab")
     cluster.run(5)
-    assert cluster.sm() is None
+    assert cluster.scheduled_machine() is None
     assert cluster.phase(claim) == "ready"
 
 
 @pytest.mark.requirement("SCHEDULE-20")
 def test_on_demand_schedule_allows_scale_up_only_inside_window(cluster):
-    cluster.machine()
-    cluster.schedule(mode="OnDemand", gracefulShutdownTimeout="0s")
+    cluster.add_machine()
+    cluster.apply_schedule(mode="OnDemand", gracefulShutdownTimeout="0s")
     cluster.run(5)
-    assert not cluster.increase()
+    assert not cluster.increase_size()
     cluster.advance_to("09:05")
     cluster.run(30)
     assert cluster.commands() == []
     assert condition_state(cluster) == ("True", "WaitingForClaims")
-    assert cluster.increase()
-    cluster.until("serving", lambda: phase(cluster) == "Active" and condition_state(cluster, "Ready")[0] == "True")
+    assert cluster.increase_size()
+    cluster.until("in service", lambda: phase(cluster) == "Active" and is_ready(cluster))
     cluster.advance_to("09:20")
     cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
-    assert not cluster.increase()
+    assert not cluster.increase_size()
     assert cluster.commands() == ["on", "off"]
 
 
 @pytest.mark.requirement("SCHEDULE-27")
 def test_older_of_two_schedules_owns_slot_until_it_is_deleted(workstation):
     cluster = workstation
-    cluster.schedule("other", schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
+    cluster.apply_schedule("other", schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
     cluster.run(10)
     assert condition_state(cluster, "MachineReady", "other") == ("False", "SlotTaken")
     assert cluster.commands() == []
-    cluster.client.delete(type(cluster.sm()), "hours", "lab")
-    cluster.until("served", lambda: phase(cluster, "other") == "Active")
+    cluster.client.delete(type(cluster.scheduled_machine()), "hours", "lab")
+    cluster.until("active", lambda: phase(cluster, "other") == "Active")
 
 
 def test_kill_switch_has_no_effect_when_schedule_does_not_own_slot(active_workstation):
     cluster = active_workstation
-    cluster.schedule("other", killSwitch=True)
+    cluster.apply_schedule("other", killSwitch=True)
     cluster.run(10)
     assert phase(cluster, "other") == "Terminated"
     assert active_claims(cluster)
@@ -240,7 +250,7 @@ def test_kill_switch_has_no_effect_when_schedule_does_not_own_slot(active_workst
 @pytest.mark.requirement("SCHEDULE-10", "SCHEDULE-37")
 def test_grace_period_counts_from_window_end_after_operator_downtime(active_workstation):
     cluster = active_workstation
-    cluster.kill()
+    cluster.kill_operator()
     cluster.advance_to("09:20")
     cluster.run(45)
     cluster.start()
@@ -257,45 +267,47 @@ def test_grace_period_counts_from_window_end_after_operator_downtime(active_work
     ids=["paused", "one node for two slots"],
 )
 def test_unclaimable_slot_is_reported_and_claimed_once_fixed(cluster, slot, reason):
-    cluster.machine("other")
+    cluster.add_machine("other")
     cluster.run(2)
-    cluster.machine(slot=slot)
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
+    cluster.add_machine(slot=slot)
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
     cluster.run(10)
     assert condition_state(cluster, "MachineReady") == ("False", reason)
     assert cluster.commands() == []
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"paused": False, "kubernetesNodeName": "node-m"}}))
-    cluster.until("served", lambda: phase(cluster) == "Active")
+    cluster.until("active", lambda: phase(cluster) == "Active")
 
 
 @pytest.mark.requirement("SCHEDULE-12", "SCHEDULE-31")
 def test_invalid_schedule_leaves_machine_unchanged(active_workstation):
     cluster = active_workstation
-    cluster.schedule(schedule={"timezone": "Europe/Nowhere"})
+    cluster.apply_schedule(schedule={"timezone": "Europe/Nowhere"})
     cluster.advance_to("09:25")
     assert phase(cluster) == "Error"
     assert active_claims(cluster)
-    cluster.schedule(schedule={"timezone": "UTC"})
+    cluster.apply_schedule(schedule={"timezone": "UTC"})
     cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
 
 
 def test_last_scheduled_time_is_set_after_crash_following_claim_creation(workstation):
     cluster = workstation
-    fault = RequestHook(cluster, lambda method, target, _: method == "POST" and "/nodeclaims" in target, kills=True)
+    hook = RequestHook(
+        cluster, lambda method, target, _: method == "POST" and "/nodeclaims" in target, kills_operator=True
+    )
     cluster.advance_to("09:05")
     cluster.run(1)
-    assert fault.triggered
+    assert hook.triggered
     cluster.restart()
-    cluster.until("serving", lambda: phase(cluster) == "Active")
+    cluster.until("in service", lambda: phase(cluster) == "Active")
     (claim,) = active_claims(cluster)
-    assert cluster.sm().status.last_scheduled_time == claim.spec.requested_at
+    assert cluster.scheduled_machine().status.last_scheduled_time == claim.spec.requested_at
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-3")
 def test_active_schedule_sends_no_writes(active_workstation):
     cluster = active_workstation
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
     cluster.run(60)
     sent = cluster.operator.client.transport.writes
     before = len(sent)
@@ -305,7 +317,7 @@ def test_active_schedule_sends_no_writes(active_workstation):
 
 @pytest.mark.requirement("SCHEDULE-32")
 @pytest.mark.parametrize(
-    ("change", "lasting"),
+    ("change", "expected_phase"),
     [
         ({"killSwitch": True}, "Terminated"),
         ({"schedule": {"enabled": False}}, "Disabled"),
@@ -313,14 +325,14 @@ def test_active_schedule_sends_no_writes(active_workstation):
     ],
     ids=["kill switch", "switched off", "unreadable"],
 )
-def test_terminated_disabled_or_invalid_schedule_causes_no_writes_or_reconciles(workstation, change, lasting):
+def test_terminated_disabled_or_invalid_schedule_causes_no_writes_or_reconciles(workstation, change, expected_phase):
     cluster = workstation
-    cluster.schedule(**change)
+    cluster.apply_schedule(**change)
     cluster.advance_to("09:06")
-    assert phase(cluster) == lasting
+    assert phase(cluster) == expected_phase
     sent, reconciles = len(cluster.operator.client.transport.writes), cluster.operator.reconcile_counts["schedule"]
     cluster.advance_to("09:19")
-    assert phase(cluster) == lasting
+    assert phase(cluster) == expected_phase
     assert cluster.operator.client.transport.writes[sent:] == []
     assert cluster.operator.reconcile_counts["schedule"] == reconciles
 
@@ -340,14 +352,14 @@ FORGED_STATUSES = {
 @pytest.mark.parametrize("forged", FORGED_STATUSES.values(), ids=FORGED_STATUSES)
 def test_forged_status_neither_keeps_machine_on_nor_affects_other_machines(active_workstation, forged):
     cluster = active_workstation
-    cluster.machine("other")
-    claim = cluster.ready("other")
+    cluster.add_machine("other")
+    claim = cluster.claim_and_wait_until_ready("other")
     cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch({"status": forged}), subresource="status")
     cluster.run(5)
     assert phase(cluster) == "Active"
-    assert cluster.sm().status.node_ref.name == "node-m"
+    assert cluster.scheduled_machine().status.node_ref.name == "node-m"
     cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch({"status": forged}), subresource="status")
-    cluster.schedule(killSwitch=True)
+    cluster.apply_schedule(killSwitch=True)
     cluster.until("off", lambda: cluster.power() == "off")
     assert cluster.commands() == ["on", "off"]
     assert cluster.phase(claim) == "ready"
@@ -357,7 +369,7 @@ def test_forged_status_neither_keeps_machine_on_nor_affects_other_machines(activ
 @pytest.mark.requirement("SCHEDULE-39")
 def test_invalid_grace_period_defaults_to_five_minutes(active_workstation):
     cluster = active_workstation
-    cluster.schedule(gracefulShutdownTimeout="1h30m", nodeDrainTimeout="soon")
+    cluster.apply_schedule(gracefulShutdownTimeout="1h30m", nodeDrainTimeout="soon")
     cluster.advance_to("09:20")
     cluster.run(295)
     assert active_claims(cluster)
@@ -368,7 +380,7 @@ def test_invalid_grace_period_defaults_to_five_minutes(active_workstation):
 
 @pytest.mark.requirement("SCHEDULE-43")
 def test_concurrently_added_finalizer_is_kept(cluster):
-    cluster.machine()
+    cluster.add_machine()
     foreign_finalizer = "example.com/backup"
 
     def add():
@@ -376,16 +388,16 @@ def test_concurrently_added_finalizer_is_kept(cluster):
             ScheduledMachine, "hours", "lab", MergePatch({"metadata": {"finalizers": [foreign_finalizer]}})
         )
 
-    fault = RequestHook(
+    hook = RequestHook(
         cluster,
         lambda method, target, body: method == "PATCH" and "/scheduledmachines/" in target and b"finalizers" in body,
         before=True,
         action=add,
     )
-    cluster.schedule()
+    cluster.apply_schedule()
     cluster.run(30)
-    assert fault.triggered
-    assert sorted(cluster.sm().metadata.finalizers) == sorted([foreign_finalizer, FINALIZER])
+    assert hook.triggered
+    assert sorted(cluster.scheduled_machine().metadata.finalizers) == sorted([foreign_finalizer, FINALIZER])
 
 
 def set_override(cluster, text):
@@ -402,7 +414,8 @@ def test_on_override_opens_window_until_given_time(workstation):
     assert [str(claim.spec.call) for claim in active_claims(cluster)] == ["Schedule"]
     cluster.advance_to("09:03")
     cluster.run(2)
-    assert (phase(cluster), condition_state(cluster)) == ("ShuttingDown", ("False", "OutsideWindow"))
+    assert phase(cluster) == "ShuttingDown"
+    assert condition_state(cluster) == ("False", "OutsideWindow")
 
 
 @pytest.mark.slow
@@ -413,9 +426,10 @@ def test_off_override_closes_window_until_given_time(active_workstation):
     cluster.run(30)
     assert active_claims(cluster)  # The grace period applies, as at the end of any window.
     cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
-    assert (phase(cluster), condition_state(cluster)) == ("Inactive", ("False", "OutsideWindow"))
+    assert phase(cluster) == "Inactive"
+    assert condition_state(cluster) == ("False", "OutsideWindow")
     cluster.advance_to("09:12")
-    cluster.until("back", lambda: phase(cluster) == "Active" and condition_state(cluster, "Ready")[0] == "True")
+    cluster.until("back", lambda: phase(cluster) == "Active" and is_ready(cluster))
     assert cluster.commands() == ["on", "off", "on"]
 
 
@@ -425,11 +439,13 @@ def test_scale_down_of_ready_machine_skips_rest_of_window(active_workstation):
     cluster = active_workstation
     cluster.delete_claim(active_claims(cluster)[0], "NodeDeleted")
     cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
-    assert cluster.sm().status.skip_until == cluster.time.now().replace(minute=20, second=0, microsecond=0)
+    assert cluster.scheduled_machine().status.skip_until == cluster.time.now().replace(
+        minute=20, second=0, microsecond=0
+    )
     cluster.advance_to("09:19")
     assert condition_state(cluster) == ("False", "EndedByHand")
     cluster.advance_to("09:21")
-    assert cluster.sm().status.skip_until is None
+    assert cluster.scheduled_machine().status.skip_until is None
     assert cluster.commands() == ["on", "off"]
 
 
@@ -440,23 +456,23 @@ def test_claim_cancelled_by_autoscaler_during_boot_is_recreated(workstation):
     cluster.until("booting", lambda: [str(claim.phase) for claim in active_claims(cluster)] == ["booting"])
     first = active_claims(cluster)[0]
     cluster.delete_claim(first, "CancelledByDecreaseTargetSize")
-    cluster.until("asked for again", lambda: [claim.uid for claim in active_claims(cluster)] not in ([], [first.uid]))
-    assert cluster.sm().status.skip_until is None
-    cluster.until("serving", lambda: condition_state(cluster, "Ready")[0] == "True")
+    cluster.until("claim recreated", lambda: [claim.uid for claim in active_claims(cluster)] not in ([], [first.uid]))
+    assert cluster.scheduled_machine().status.skip_until is None
+    cluster.until("in service", lambda: is_ready(cluster))
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-23")
 def test_schedule_uses_manual_claim_and_ends_it_with_the_window(workstation):
     cluster = workstation
-    cluster.schedule(mode="OnDemand")
+    cluster.apply_schedule(mode="OnDemand")
     cluster.advance_to("09:05")
-    claim = cluster.claim(call=Call.MANUAL)
-    cluster.until("serving", lambda: phase(cluster) == "Active" and condition_state(cluster, "Ready")[0] == "True")
-    cluster.schedule(mode="Always")
+    claim = cluster.create_claim(call=Call.MANUAL)
+    cluster.until("in service", lambda: phase(cluster) == "Active" and is_ready(cluster))
+    cluster.apply_schedule(mode="Always")
     cluster.run(5)
     assert [found.uid for found in active_claims(cluster)] == [claim.uid]
-    assert str(cluster.sm().status.claim_ref.call) == "Manual"
+    assert str(cluster.scheduled_machine().status.claim_ref.call) == "Manual"
     cluster.advance_to("09:20")
     cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
     assert cluster.commands() == ["on", "off"]
@@ -468,44 +484,43 @@ def test_new_manual_claim_cancels_window_skip(active_workstation):
     cluster = active_workstation
     cluster.delete_claim(active_claims(cluster)[0], "DeletedByHand")
     cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
-    claim = cluster.ready(call=Call.MANUAL)
+    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     cluster.run(1)
-    assert cluster.sm().status.skip_until is None
+    assert cluster.scheduled_machine().status.skip_until is None
     assert phase(cluster) == "Active"
-    assert cluster.sm().status.claim_ref.uid == claim.uid
+    assert cluster.scheduled_machine().status.claim_ref.uid == claim.uid
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-22")
 def test_claim_with_outside_window_annotation_survives_window_end(workstation):
     cluster = workstation
-    claim = cluster.ready(call=Call.MANUAL, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
+    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
     assert phase(cluster) == "Inactive"
     cluster.advance_to("09:22")
     assert cluster.phase(claim) == "ready"
-    cluster.schedule(killSwitch=True)
+    cluster.apply_schedule(killSwitch=True)
     cluster.until("off and unclaimed", lambda: is_off_and_unclaimed(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
 @pytest.mark.requirement("SCHEDULE-19")
 def test_failed_boots_back_off_and_exhaust_slot_after_three_attempts(cluster):
-    cluster.machine()
-    cluster.script("on", "m", sends=0, code=1)
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", commands_sent=0, code=1)
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
     cluster.until("exhausted", lambda: condition_state(cluster, "MachineReady") == ("False", "SlotExhausted"))
-    begun, ended = (
-        [entry.at for entry in cluster.reported if entry.reason == f"Claim{end}"] for end in ("Created", "Failed")
-    )
+    begun = [entry.at for entry in cluster.reported if entry.reason == "ClaimCreated"]
+    ended = [entry.at for entry in cluster.reported if entry.reason == "ClaimFailed"]
     delays = [(later - sooner).total_seconds() for sooner, later in zip(ended, begun[1:], strict=False)]
     assert len(begun) == 3
     assert delays[0] == 10
     assert delays[1] >= 20  # Can be longer, because the power-off in between happens at most every two minutes.
-    assert "failed" in cluster.sm().status.message
-    cluster.script("on", "m")
+    assert "failed" in cluster.scheduled_machine().status.message
+    cluster.set_power_script("on", "m")
     cluster.until("claimed again", lambda: active_claims(cluster))
     assert timedelta(minutes=30) <= cluster.time.now() - ended[-1] < timedelta(minutes=31)
-    cluster.until("serving", lambda: condition_state(cluster, "Ready")[0] == "True")
+    cluster.until("in service", lambda: is_ready(cluster))
 
 
 @pytest.mark.requirement("SCHEDULE-18")
@@ -513,8 +528,8 @@ def test_scheduled_boots_are_staggered_by_start_spread():
     with VirtualCluster(settings=Settings(start_spread=30)) as cluster:
         cluster.start()
         for name in ("a", "b", "c"):
-            cluster.machine(name)
-            cluster.schedule(f"hours-{name}", name)
+            cluster.add_machine(name)
+            cluster.apply_schedule(f"hours-{name}", name)
         cluster.advance_to("09:05")
         cluster.run(1)
         waits = {condition_state(cluster, "MachineReady", f"hours-{name}") for name in ("a", "b", "c")}
@@ -535,49 +550,51 @@ def test_operator_waits_while_five_spot_controller_leads_then_takes_over(worksta
     cluster.advance_to("09:05")
     cluster.client.patch(ScheduledMachine, "racked", "lab", MergePatch({"spec": {"killSwitch": True}}))
     cluster.run(40)
-    assert (phase(cluster), condition_state(cluster, "Ready")) == ("Error", ("False", "AnotherController"))
-    assert '"5spot-0" holds the Lease lab/5spot-leader' in cluster.sm().status.message
+    assert phase(cluster) == "Error"
+    assert condition_state(cluster, "Ready") == ("False", "AnotherController")
+    assert '"5spot-0" holds the Lease lab/5spot-leader' in cluster.scheduled_machine().status.message
     assert not cluster.claims()
     # The other controller relies on the status of its objects, so the operator must not write it.
     assert cluster.get(ScheduledMachine, "racked").status == before.status
     assert cluster.reasons("racked").count("AnotherController") == 1
-    cluster.until("serving", lambda: condition_state(cluster, "Ready")[0] == "True", within=120)
+    cluster.until("in service", lambda: is_ready(cluster), within=120)
     assert phase(cluster, "racked") == "Terminated"
     assert capi_schedule.uid == before.uid
 
 
 def test_denied_claim_creation_is_reported_and_retried(workstation):
     cluster = workstation
-    answer = {"kind": "Status", "code": 403, "reason": "Forbidden", "message": "exceeded quota: claims, used: 5"}
+    forbidden = {"kind": "Status", "code": 403, "reason": "Forbidden", "message": "exceeded quota: claims, used: 5"}
 
     def deny(method, target):
         creates_claim = method == "POST" and target.partition("?")[0].endswith("/nodeclaims")
-        return (403, json.dumps(answer).encode()) if creates_claim else None
+        return (403, json.dumps(forbidden).encode()) if creates_claim else None
 
     cluster.intercept_requests(deny)
     cluster.advance_to("09:05")
     cluster.run(20)
     assert phase(cluster) == "Error"
-    assert "exceeded quota: claims, used: 5" in cluster.sm().status.message
+    assert "exceeded quota: claims, used: 5" in cluster.scheduled_machine().status.message
     cluster.intercept_requests(lambda *_: None)
-    cluster.until("serving", lambda: condition_state(cluster, "Ready")[0] == "True")
+    cluster.until("in service", lambda: is_ready(cluster))
 
 
 def test_slot_can_be_created_after_and_deleted_before_its_schedule(cluster):
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "18:00"}]})
     cluster.run(5)
     assert condition_state(cluster, "MachineReady") == ("False", "SlotNotFound")
-    assert '"m" is no slot in namespace "lab": create it' in cluster.sm().status.message
-    cluster.machine()
-    cluster.until("serving", lambda: condition_state(cluster, "Ready")[0] == "True")
+    assert '"m" is no slot in namespace "lab": create it' in cluster.scheduled_machine().status.message
+    cluster.add_machine()
+    cluster.until("in service", lambda: is_ready(cluster))
     cluster.client.delete(Node, "m", "lab")
     cluster.until("the slot is gone", lambda: cluster.slot() is None)
     cluster.run(5)
-    assert (phase(cluster), condition_state(cluster, "MachineReady")) == ("Pending", ("False", "SlotNotFound"))
+    assert phase(cluster) == "Pending"
+    assert condition_state(cluster, "MachineReady") == ("False", "SlotNotFound")
     assert cluster.power() == "off"
     cluster.client.delete(ScheduledMachine, "hours", "lab")
     cluster.run(2)
-    assert cluster.sm() is None
+    assert cluster.scheduled_machine() is None
 
 
 @pytest.mark.slow
@@ -587,7 +604,8 @@ def test_reclaimed_machine_is_not_claimed_until_returned(workstation):
     reclaim = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}
     cluster.client.create_json(NodeReclaim, reclaim, "lab")
     cluster.advance_to("09:06")
-    assert (phase(cluster), condition_state(cluster)) == ("Disabled", ("False", "EmergencyReclaimDisabledSchedule"))
+    assert phase(cluster) == "Disabled"
+    assert condition_state(cluster) == ("False", "EmergencyReclaimDisabledSchedule")
     cluster.client.patch(ScheduledMachine, "hours", "lab", MergePatch({"spec": {"schedule": {"enabled": True}}}))
     cluster.run(60)
     assert (phase(cluster), condition_state(cluster)) == ("EmergencyRemove", ("False", "HeldByHand")), (
@@ -595,7 +613,7 @@ def test_reclaimed_machine_is_not_claimed_until_returned(workstation):
     )
     assert not cluster.claims()
     cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.until("serving", lambda: condition_state(cluster, "Ready")[0] == "True")
+    cluster.until("in service", lambda: is_ready(cluster))
 
 
 @pytest.mark.slow
@@ -617,8 +635,8 @@ def test_window_closes_event_is_emitted_once(active_workstation):
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-3")
 def test_schedule_does_not_poll_or_write_between_transitions(cluster):
-    cluster.machine()
-    cluster.schedule(schedule={"windows": [{"from": "09:30", "to": "12:00"}]})
+    cluster.add_machine()
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:30", "to": "12:00"}]})
     cluster.run(10)
     for begin, end in (("09:05", "09:29"), ("09:40", "11:49")):
         cluster.advance_to(begin)
@@ -632,13 +650,13 @@ def test_schedule_does_not_poll_or_write_between_transitions(cluster):
 
 
 def test_exception_day_is_reported_only_during_skipped_window(cluster):
-    cluster.machine()
+    cluster.add_machine()
     day_off = {"from": "2026-03-04", "reason": "stocktaking"}
-    cluster.schedule(schedule={"windows": [{"from": "09:05", "to": "09:20"}], "exceptions": [day_off]})
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:05", "to": "09:20"}], "exceptions": [day_off]})
     reported = []
     for time in ("09:04", "09:06", "09:21"):
         cluster.advance_to(time)
-        reported.append((condition_state(cluster)[1], cluster.sm().status.message))
+        reported.append((condition_state(cluster)[1], cluster.scheduled_machine().status.message))
     opens = "no machine is asked for: opens Thu 5 Mar 09:05 UTC"
     assert reported == [
         ("OutsideWindow", opens),
@@ -650,12 +668,12 @@ def test_exception_day_is_reported_only_during_skipped_window(cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-2")
-@pytest.mark.parametrize("by", [-5, 7], ids=["behind", "ahead"])
-def test_window_follows_api_server_clock_when_operator_clock_is_skewed(cluster, by):
-    cluster.clock.skew = timedelta(hours=by)
+@pytest.mark.parametrize("skew_hours", [-5, 7], ids=["behind", "ahead"])
+def test_window_follows_api_server_clock_when_operator_clock_is_skewed(cluster, skew_hours):
+    cluster.clock.skew = timedelta(hours=skew_hours)
     cluster.restart()
-    cluster.machine()
-    cluster.schedule(gracefulShutdownTimeout="0s")
+    cluster.add_machine()
+    cluster.apply_schedule(gracefulShutdownTimeout="0s")
     cluster.advance_to("09:04")
     assert not cluster.claims()
     cluster.advance_to("09:05")
@@ -672,7 +690,7 @@ def test_window_follows_api_server_clock_when_operator_clock_is_skewed(cluster, 
 def test_schedule_does_not_block_namespace_deletion(active_workstation):
     cluster = active_workstation
     cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
-    cluster.until("gone", lambda: cluster.sm() is None, within=30)
+    cluster.until("gone", lambda: cluster.scheduled_machine() is None, within=30)
     assert not any(claim.wants_machine for claim in cluster.claims())
 
 
@@ -680,11 +698,11 @@ def test_schedule_does_not_block_namespace_deletion(active_workstation):
 @pytest.mark.requirement("SCHEDULE-14")
 def test_edited_window_end_applies_to_running_machine(active_workstation):
     cluster = active_workstation
-    cluster.schedule(schedule={"windows": [{"from": "09:05", "to": "09:40"}]})
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:05", "to": "09:40"}]})
     cluster.advance_to("09:21")
     assert phase(cluster) == "Active"
-    cluster.schedule(schedule={"windows": [{"from": "09:05", "to": "09:22"}]})
-    cluster.until("it leaves", lambda: phase(cluster) == "ShuttingDown", within=63)
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:05", "to": "09:22"}]})
+    cluster.until("shutdown started", lambda: phase(cluster) == "ShuttingDown", within=63)
     assert cluster.commands() == ["on"]
 
 
@@ -693,73 +711,76 @@ def test_schedule_does_not_power_off_protected_machine(active_workstation):
     cluster = active_workstation
     role = {"metadata": {"labels": {"node-role.kubernetes.io/control-plane": ""}}}
     cluster.client.patch(CoreNode, "node-m", None, MergePatch(role))
-    cluster.schedule(killSwitch=True)
+    cluster.apply_schedule(killSwitch=True)
     cluster.run(180)
-    assert (cluster.commands(), cluster.power()) == (["on"], "up")
+    assert cluster.commands() == ["on"]
+    assert cluster.power() == "up"
 
 
 def test_many_windows_opening_at_once_do_not_delay_other_claims(cluster):
     many = [f"w{number}" for number in range(11)]
     for name in many:
-        cluster.machine(name)
-        cluster.schedule(name, name, schedule={"windows": [{"from": "09:01", "to": "09:20"}]})
-    cluster.machine()
+        cluster.add_machine(name)
+        cluster.apply_schedule(name, name, schedule={"windows": [{"from": "09:01", "to": "09:20"}]})
+    cluster.add_machine()
     cluster.run(55)
     cluster.until("claimed", lambda: len(cluster.claims()) == len(many), step=0.1)
-    unscheduled_claim = cluster.claim()
+    unscheduled_claim = cluster.create_claim()
     cluster.run(0.2)
     assert cluster.phase(unscheduled_claim) == "booting"
     cluster.until("all boot", lambda: len(cluster.jobs()) == len(many) + 1, within=3)
     assert {phase(cluster, name) for name in many} == {"Active"}
-    assert all(cluster.sm(name).status.last_scheduled_time for name in many)
+    assert all(cluster.scheduled_machine(name).status.last_scheduled_time for name in many)
 
 
 def open_short_window(cluster, **spec):
-    cluster.machine(boot_seconds=5, provider_id="lab://m")
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "09:01"}]}, **spec)
+    """Add a machine with a window from 09:00 to 09:01, which is open now."""
+    cluster.add_machine(boot_seconds=5, provider_id="lab://m")
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "09:01"}]}, **spec)
     cluster.run(1)
 
 
 def wait_until_ready(cluster):
-    cluster.until("ready", lambda: condition_state(cluster, "Ready")[0] == "True", within=30)
+    cluster.until("ready", lambda: is_ready(cluster), within=30)
 
 
-def references(cluster):
-    status = cluster.sm().status
+def claim_node_and_provider_id(cluster):
+    """Return the claim name, Node name and provider ID in the schedule's status."""
+    status = cluster.scheduled_machine().status
     return status.claim_ref and status.claim_ref.name, status.node_ref and status.node_ref.name, status.provider_id
 
 
 @pytest.mark.requirement("SCHEDULE-8", "SCHEDULE-38")
 def test_status_follows_the_machine_through_boot_grace_period_and_shutdown(cluster):
-    cluster.group(maxNodeProvisionTime="2h")
+    cluster.apply_group(maxNodeProvisionTime="2h")
     open_short_window(cluster, gracefulShutdownTimeout="10s")
     (claim,) = active_claims(cluster)
     assert claim.spec.max_node_provision_time == timedelta(hours=2)
-    assert (condition_state(cluster, "MachineReady"), references(cluster)) == (
-        ("False", "MachineNotReady"),
-        (claim.name, None, ""),
-    )
+    assert condition_state(cluster, "MachineReady") == ("False", "MachineNotReady")
+    assert claim_node_and_provider_id(cluster) == (claim.name, None, "")
     wait_until_ready(cluster)
-    assert references(cluster) == (claim.name, "node-m", "lab://m")
-    cluster.call_in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=False))
+    assert claim_node_and_provider_id(cluster) == (claim.name, "node-m", "lab://m")
+    cluster.call_in_loop(lambda: cluster.simulated_machine("m").kubelet.agent.set_ready(ready=False))
     cluster.until("not ready", lambda: condition_state(cluster, "MachineReady") == ("False", "NodeNotReady"), within=15)
-    assert references(cluster) == (claim.name, "node-m", "lab://m")
-    cluster.call_in_loop(lambda: cluster.at("m").kubelet.agent.set_ready(ready=True))
+    assert claim_node_and_provider_id(cluster) == (claim.name, "node-m", "lab://m")
+    cluster.call_in_loop(lambda: cluster.simulated_machine("m").kubelet.agent.set_ready(ready=True))
     cluster.advance_to("09:01")
     assert cluster.until("released", lambda: not active_claims(cluster)) == 10
-    assert (phase(cluster), condition_state(cluster, "MachineReady")) == ("ShuttingDown", ("False", "NoMachine"))
-    assert references(cluster) == (None, None, "")
-    assert "has ended: the machine is drained" in cluster.sm().status.message
+    assert phase(cluster) == "ShuttingDown"
+    assert condition_state(cluster, "MachineReady") == ("False", "NoMachine")
+    assert claim_node_and_provider_id(cluster) == (None, None, "")
+    assert "has ended: the machine is drained" in cluster.scheduled_machine().status.message
     cluster.until("inactive", lambda: phase(cluster) == "Inactive", step=5)
-    assert (condition_state(cluster, "MachineReady"), cluster.commands()) == (("False", "NoMachine"), ["on", "off"])
+    assert condition_state(cluster, "MachineReady") == ("False", "NoMachine")
+    assert cluster.commands() == ["on", "off"]
 
 
 def test_booting_machine_has_no_node_reference_and_gets_no_grace_period(cluster):
     cluster.client.create_json(CoreNode, {"metadata": {"name": "node-m"}, "spec": {"providerID": "lab://m"}}, None)
     open_short_window(cluster)
     (claim,) = active_claims(cluster)
-    assert references(cluster) == (claim.name, None, "")
-    cluster.schedule(schedule={"enabled": False})
+    assert claim_node_and_provider_id(cluster) == (claim.name, None, "")
+    cluster.apply_schedule(schedule={"enabled": False})
     cluster.run(1)
     assert not active_claims(cluster)
 
@@ -771,8 +792,8 @@ def test_booting_machine_has_no_node_reference_and_gets_no_grace_period(cluster)
     [(False, "DeletedByHand", True), (False, "NodeDeleted", False), (True, "NodeDeleted", True)],
 )
 def test_window_is_skipped_when_user_ends_claim_or_autoscaler_removes_ready_node(cluster, ready, reason, skipped, seen):
-    cluster.machine(boot_seconds=5)
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
+    cluster.add_machine(boot_seconds=5)
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
     cluster.run(1)
     if ready:
         wait_until_ready(cluster)
@@ -787,7 +808,7 @@ def test_window_is_skipped_when_user_ends_claim_or_autoscaler_removes_ready_node
         cluster.intercept_requests(lambda *_: None)
         cluster.restart()
     cluster.run(1)
-    assert cluster.sm().status.skip_until == (START + timedelta(hours=1) if skipped else None)
+    assert cluster.scheduled_machine().status.skip_until == (START + timedelta(hours=1) if skipped else None)
 
 
 @pytest.mark.parametrize(("call", "skipped"), [("Schedule", True), ("Manual", True), ("IncreaseSize", False)])
@@ -802,26 +823,29 @@ def test_vanished_claim_skips_window_unless_autoscaler_created_it(cluster, call,
 
 @pytest.mark.requirement("SCHEDULE-13")
 def test_deleting_a_schedule_ends_only_its_own_claim(cluster):
-    cluster.machine("other")
-    manual = cluster.claim("other", call=Call.MANUAL)
-    cluster.schedule("other", "other", schedule={"windows": [{"from": "09:00", "to": "09:01"}]})
+    cluster.add_machine("other")
+    manual = cluster.create_claim("other", call=Call.MANUAL)
+    cluster.apply_schedule("other", "other", schedule={"windows": [{"from": "09:00", "to": "09:01"}]})
     open_short_window(cluster)
-    assert (len(active_claims(cluster)), cluster.sm("other").status.last_scheduled_time) == (2, None)
+    assert len(active_claims(cluster)) == 2
+    assert cluster.scheduled_machine("other").status.last_scheduled_time is None
     for name in ("hours", "other"):
         cluster.client.delete(ScheduledMachine, name, "lab")
     cluster.run(1)
     assert [claim.uid for claim in active_claims(cluster)] == [manual.uid]
-    assert (cluster.sm(), cluster.sm("other")) == (None, None)
+    assert cluster.scheduled_machine() is None
+    assert cluster.scheduled_machine("other") is None
 
 
 @pytest.mark.requirement("SCHEDULE-11", "SCHEDULE-22")
 def test_claim_made_outside_the_window_is_ended_only_by_the_kill_switch(cluster):
     open_short_window(cluster, mode="OnDemand", gracefulShutdownTimeout="0s")
-    claim = cluster.ready(call=Call.MANUAL, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
-    cluster.schedule(schedule={"enabled": False})
+    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
+    cluster.apply_schedule(schedule={"enabled": False})
     cluster.run(2)
-    assert (phase(cluster), cluster.phase(claim)) == ("Disabled", "ready")
-    cluster.schedule(killSwitch=True)
+    assert phase(cluster) == "Disabled"
+    assert cluster.phase(claim) == "ready"
+    cluster.apply_schedule(killSwitch=True)
     cluster.run(1)
     assert not active_claims(cluster)
 
@@ -829,9 +853,9 @@ def test_claim_made_outside_the_window_is_ended_only_by_the_kill_switch(cluster)
 @pytest.mark.requirement("SCHEDULE-25")
 def test_on_demand_schedule_lets_the_autoscaler_remove_the_node(cluster):
     open_short_window(cluster, mode="OnDemand")
-    cluster.ready()
+    cluster.claim_and_wait_until_ready()
     for mode, protected in (("OnDemand", False), ("Always", True), ("OnDemand", False), ("Always", True)):
-        cluster.schedule(mode=mode)
+        cluster.apply_schedule(mode=mode)
         cluster.run(1)
         assert (ANNOTATION_SCALE_DOWN_DISABLED in cluster.node().metadata.annotations) is protected
     cluster.client.delete(ScheduledMachine, "hours", "lab")
@@ -840,18 +864,20 @@ def test_on_demand_schedule_lets_the_autoscaler_remove_the_node(cluster):
 
 
 def test_schedule_claims_a_running_machine_unless_paused_and_releases_it_when_disabled(cluster):
-    cluster.machine(on=True, boot_seconds=5, slot={"paused": True})
+    cluster.add_machine(on=True, boot_seconds=5, slot={"paused": True})
     cluster.run(10)
-    cluster.schedule(schedule={"windows": [{"from": "09:00", "to": "09:01"}]})
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "09:01"}]})
     cluster.run(1)
-    assert (active_claims(cluster), condition_state(cluster, "MachineReady")) == ([], ("False", "SlotPaused"))
+    assert active_claims(cluster) == []
+    assert condition_state(cluster, "MachineReady") == ("False", "SlotPaused")
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"paused": False}}))
     cluster.run(1)
     (claim,) = active_claims(cluster)
-    assert references(cluster)[:2] == (claim.name, "node-m")
-    cluster.schedule(schedule={"enabled": False})
+    assert claim_node_and_provider_id(cluster)[:2] == (claim.name, "node-m")
+    cluster.apply_schedule(schedule={"enabled": False})
     cluster.run(1)
-    assert (active_claims(cluster), cluster.get(NodeReclaim, "m")) == ([], None)
+    assert active_claims(cluster) == []
+    assert cluster.get(NodeReclaim, "m") is None
 
 
 def test_schedule_powers_off_a_workstation_that_it_powered_on(cluster):
@@ -863,6 +889,7 @@ def test_schedule_powers_off_a_workstation_that_it_powered_on(cluster):
 @pytest.mark.requirement("SCHEDULE-19")
 def test_delay_after_a_failed_boot_doubles_from_ten_seconds_up_to_five_minutes(cluster):
     now = cluster.time.now()
+    # Fields of the last claim, and the time of the next boot. None means that the next claim is created immediately.
     cases = [
         ({"attempt": 0}, "09:00:11"),
         ({"attempt": 1}, "09:00:11"),
@@ -877,13 +904,13 @@ def test_delay_after_a_failed_boot_doubles_from_ten_seconds_up_to_five_minutes(c
     ]
     failed = {"name": "c", "phase": "failed", "call": "Schedule", "attempt": 1, "finishedAt": format_time(now)}
     for number, (last, _) in enumerate(cases):
-        name = cluster.machine(f"m{number}")
+        name = cluster.add_machine(f"m{number}")
         status = MergePatch({"status": {"lastClaim": {**failed, **last}}})
         cluster.client.patch(Node, name, "lab", status, subresource="status")
-        cluster.schedule(name, name, schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
+        cluster.apply_schedule(name, name, schedule={"windows": [{"from": "09:00", "to": "10:00"}]})
     cluster.run(0)
     for number, (last, retry) in enumerate(cases):
-        status = cluster.sm(f"m{number}").status
+        status = cluster.scheduled_machine(f"m{number}").status
         assert (status.claim_ref is None) is (retry is not None), last
         assert retry is None or f"the next one follows at 2026-03-04T{retry}Z" in status.message, last
 
@@ -893,8 +920,9 @@ def test_schedule_uses_a_claim_that_a_user_creates_at_the_same_moment(cluster):
         cluster,
         lambda method, target, _: method == "POST" and "/nodeclaims" in target,
         before=True,
-        action=lambda: cluster.claim(call=Call.MANUAL),
+        action=lambda: cluster.create_claim(call=Call.MANUAL),
     )
     open_short_window(cluster)
-    assert (phase(cluster), [claim.spec.call for claim in active_claims(cluster)]) == ("Active", [Call.MANUAL])
+    assert phase(cluster) == "Active"
+    assert [claim.spec.call for claim in active_claims(cluster)] == [Call.MANUAL]
     assert any("Pending: slot" in entry.message for entry in cluster.reported)

@@ -17,16 +17,17 @@ def test_machine_powers_on_when_window_opens_and_off_when_it_closes(machine_harn
     machine_harness.pool.until("closed", lambda: schedule.phase == "Inactive")
     assert not machine_harness.pool.claims()
 
-    schedule.override(schedule.until(LONG_OVERRIDE, is_open=True))
-    machine_harness.pool.until("machine ready", lambda: schedule.says("MachineReady") == "MachineReady")
+    schedule.set_override(schedule.override_text(LONG_OVERRIDE, is_open=True))
+    machine_harness.pool.until("machine ready", lambda: schedule.condition_reason("MachineReady") == "MachineReady")
     (claim,) = machine_harness.pool.claims()
-    assert (claim.spec.call, str(claim.phase)) == (Call.SCHEDULE, "ready")
+    assert claim.spec.call == Call.SCHEDULE
+    assert str(claim.phase) == "ready"
     assert machine_harness.world.power(machine_harness.machine) == "up"
     assert machine_harness.is_ready()
     assert schedule.current.status.node_ref.name == machine_harness.node
 
     # The override expires after one second. No write marks its end, so the operator needs a timer.
-    schedule.override(schedule.until(timedelta(seconds=1), is_open=True))
+    schedule.set_override(schedule.override_text(timedelta(seconds=1), is_open=True))
     machine_harness.pool.until(
         "no active claim", lambda: not any(found.wants_machine for found in machine_harness.pool.claims())
     )

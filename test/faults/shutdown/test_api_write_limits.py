@@ -21,15 +21,17 @@ def counted_writes(cluster, since):
 
 @pytest.mark.slow
 def test_shutdown_takes_at_most_sixteen_writes_including_job_dry_run(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cluster.run(60)
     dry_runs = []
-    transport = cluster.operator.client.transport
-    transport.after = lambda method, target, body: (
-        dry_runs.append(target) if method == "POST" and "dryRun" in target else None
-    )
+
+    def record_dry_run(method, target, _body):
+        if method == "POST" and "dryRun" in target:
+            dry_runs.append(target)
+
+    cluster.operator.client.transport.after = record_dry_run
     since = cluster.plane.server.store.revision
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")

@@ -22,10 +22,10 @@ POOL_DRAIN_SECONDS = 180
 @pytest.fixture
 def busy_claim(cluster):
     """Return a ready claim whose node runs a pod that cannot be evicted."""
-    cluster.group(drain={"timeout": f"{POOL_DRAIN_SECONDS}s", "force": False})
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
+    cluster.apply_group(drain={"timeout": f"{POOL_DRAIN_SECONDS}s", "force": False})
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cluster.create_pdb("keep", {"app": "app"})
     return claim
 
@@ -48,7 +48,7 @@ def wait_for_power_off(cluster):
 
 def assert_shutdown_completes(cluster, claim):
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
     last = cluster.slot().status.last_claim
     assert last.reason == "ScheduleEnded"
@@ -57,15 +57,18 @@ def assert_shutdown_completes(cluster, claim):
 
 
 @pytest.mark.requirement("CLAIM-158")
-@pytest.mark.parametrize(("limit", "least", "most"), [(None, 170, 200), (600, 590, 620), (60, 50, 80), (0, 0, 3)])
+@pytest.mark.parametrize(
+    ("claim_timeout", "min_seconds", "max_seconds"), [(None, 170, 200), (600, 590, 620), (60, 50, 80), (0, 0, 3)]
+)
 @pytest.mark.parametrize("restarts", [False, True])
 @pytest.mark.matrix
-def test_drain_uses_timeout_of_claim(cluster, busy_claim, limit, least, most, restarts):
-    end_claim(cluster, busy_claim, limit)
+def test_drain_uses_timeout_of_claim(cluster, busy_claim, claim_timeout, min_seconds, max_seconds, restarts):
+    end_claim(cluster, busy_claim, claim_timeout)
     if restarts:
         cluster.run(1)
         cluster.restart()
-    assert least <= wait_for_power_off(cluster) + restarts <= most
+    elapsed = wait_for_power_off(cluster) + (1 if restarts else 0)
+    assert min_seconds <= elapsed <= max_seconds
     assert_shutdown_completes(cluster, busy_claim)
 
 
@@ -73,7 +76,7 @@ def test_drain_uses_timeout_of_claim(cluster, busy_claim, limit, least, most, re
 @pytest.mark.requirement("CLAIM-158")
 @pytest.mark.parametrize("force", [False, True])
 def test_zero_timeout_cordons_and_powers_off_despite_pods_and_volumes(cluster, busy_claim, force):
-    cluster.group(drain={"timeout": f"{POOL_DRAIN_SECONDS}s", "force": force})
+    cluster.apply_group(drain={"timeout": f"{POOL_DRAIN_SECONDS}s", "force": force})
     body = {"attacher": "csi.example", "nodeName": "node-m", "source": {"persistentVolumeName": "pvc-1"}}
     cluster.client.create_json(VolumeAttachment, {"metadata": {"name": "csi-1"}, "spec": body}, None)
     cordoned = []
@@ -89,15 +92,15 @@ def test_zero_timeout_cordons_and_powers_off_despite_pods_and_volumes(cluster, b
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-159")
-@pytest.mark.parametrize("who", ["a kill switch", "a user"])
-@pytest.mark.parametrize("first", [None, 3600])
-def test_setting_zero_timeout_ends_running_drain_immediately(cluster, busy_claim, who, first):
-    end_claim(cluster, busy_claim, first)
+@pytest.mark.parametrize("changed_by", ["a kill switch", "a user"])
+@pytest.mark.parametrize("initial_timeout", [None, 3600])
+def test_setting_zero_timeout_ends_running_drain_immediately(cluster, busy_claim, changed_by, initial_timeout):
+    end_claim(cluster, busy_claim, initial_timeout)
     cluster.run(60)
     blocked = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
     assert "lab/app" in blocked.message
     assert "off" not in cluster.commands()
-    if who == "a user":
+    if changed_by == "a user":
         set_drain_timeout(cluster, busy_claim, "0s")
     else:
         end_claim(cluster, busy_claim, 0)
@@ -107,16 +110,17 @@ def test_setting_zero_timeout_ends_running_drain_immediately(cluster, busy_claim
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-159")
-@pytest.mark.parametrize("later", ["1h", None])
-@pytest.mark.parametrize("first", [None, 60])
-def test_longer_timeout_does_not_extend_running_drain(cluster, busy_claim, first, later):
-    end_claim(cluster, busy_claim, first)
+@pytest.mark.parametrize("new_timeout", ["1h", None])
+@pytest.mark.parametrize("initial_timeout", [None, 60])
+def test_longer_timeout_does_not_extend_running_drain(cluster, busy_claim, initial_timeout, new_timeout):
+    end_claim(cluster, busy_claim, initial_timeout)
     cluster.run(5)
-    set_drain_timeout(cluster, busy_claim, later)
+    set_drain_timeout(cluster, busy_claim, new_timeout)
     cluster.run(5)
     cluster.restart()
-    expected = first or POOL_DRAIN_SECONDS
-    assert expected - 10 <= wait_for_power_off(cluster) + 10 <= expected + 20
+    expected = initial_timeout or POOL_DRAIN_SECONDS
+    drain_seconds = 10 + wait_for_power_off(cluster)  # Ten seconds have passed above.
+    assert expected - 10 <= drain_seconds <= expected + 20
     assert_shutdown_completes(cluster, busy_claim)
 
 
@@ -135,10 +139,10 @@ def test_uncached_check_uses_drain_timeout_of_claim(cluster, busy_claim):
     """A pod that arrives after the pool's timeout but within the claim's still delays the power-off."""
     end_claim(cluster, busy_claim, 600)
     cluster.run(300)
-    injection = RequestHook(cluster, is_job_creation, action=lambda: cluster.pod("late"))
+    hook = RequestHook(cluster, is_job_creation, action=lambda: cluster.create_pod("late"))
     cluster.client.delete(Pod, "app", "lab")
     wait_for_power_off(cluster)
-    assert injection.triggered
+    assert hook.triggered
     messages = [entry.message for entry in cluster.reported if entry.reason == "ScaleDownDeferred"]
     assert any("lab/late" in message for message in messages)
     assert_shutdown_completes(cluster, busy_claim)

@@ -45,34 +45,36 @@ def was_evicted(cluster, name):
 
 
 def start_shutdown(cluster, **group):
-    cluster.group(**group)
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.apply_group(**group)
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
     return claim
 
 
 def assert_shutdown_completes(cluster, claim):
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
 @pytest.mark.requirement("FAULT-81", "FIELD-150", "FIELD-184")
-@pytest.mark.parametrize("opened", ["still cordoned", "uncordoned", "uncordoned and untainted"])
-@pytest.mark.parametrize("killed", [True, False])
-def test_pod_that_arrives_before_unsuspend_is_evicted_before_power_off(cluster, killed, opened):
+@pytest.mark.parametrize("node_state", ["still cordoned", "uncordoned", "uncordoned and untainted"])
+@pytest.mark.parametrize("operator_crashes", [True, False])
+def test_pod_that_arrives_before_unsuspend_is_evicted_before_power_off(cluster, operator_crashes, node_state):
     claim = start_shutdown(cluster)
 
     def add_late_pod():
-        if opened != "still cordoned":
-            uncordon(cluster, remove_markers="untainted" in opened)
-        cluster.pod("late")
+        if node_state != "still cordoned":
+            uncordon(cluster, remove_markers="untainted" in node_state)
+        cluster.create_pod("late")
 
-    injection = RequestHook(cluster, is_job_creation, action=None if killed else add_late_pod, kills=killed)
-    cluster.until("the Job is created", lambda: injection.triggered, step=0.1)
-    if killed:
-        cluster.kill()
+    hook = RequestHook(
+        cluster, is_job_creation, action=None if operator_crashes else add_late_pod, kills_operator=operator_crashes
+    )
+    cluster.until("the Job is created", lambda: hook.triggered, step=0.1)
+    if operator_crashes:
+        cluster.kill_operator()
         add_late_pod()
         cluster.run(20)
         cluster.start()
@@ -85,17 +87,22 @@ def test_pod_that_arrives_before_unsuspend_is_evicted_before_power_off(cluster, 
     assert [job.name for job in cluster.jobs() if "shutdown" in job.name] == ["m-shutdown-1"], (
         "resuming the drain must not count as an attempt"
     )
-    if not killed:
+    if not operator_crashes:
         messages = [entry.message for entry in cluster.reported if entry.reason == "ScaleDownDeferred"]
-        assert any(("not cordoned" if "untainted" in opened else "lab/late") in message for message in messages)
+        assert any(("not cordoned" if "untainted" in node_state else "lab/late") in message for message in messages)
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-81")
 def test_job_deleted_to_resume_drain_does_not_count_as_attempt(cluster):
     claim = start_shutdown(cluster)
-    injection = RequestHook(cluster, is_job_creation, action=lambda: (cluster.pod("late"), block_evictions(cluster)))
-    cluster.until("the Job is created", lambda: injection.triggered, step=0.1)
+
+    def add_pod_that_cannot_be_evicted():
+        cluster.create_pod("late")
+        block_evictions(cluster)
+
+    hook = RequestHook(cluster, is_job_creation, action=add_pod_that_cannot_be_evicted)
+    cluster.until("the Job is created", lambda: hook.triggered, step=0.1)
     cluster.run(60)
     assert cluster.jobs() == [job for job in cluster.jobs() if "startup" in job.name]
     assert cluster.refetch(claim).status.shutdown_attempts == 0
@@ -106,22 +113,22 @@ def test_job_deleted_to_resume_drain_does_not_count_as_attempt(cluster):
 
 
 def test_unclaimed_machine_is_drained_again_and_counts_one_attempt(cluster):
-    cluster.machine(on=True)
-    injection = RequestHook(cluster, is_job_creation, action=lambda: cluster.pod("late"))
-    cluster.until("the Job is created", lambda: injection.triggered, step=0.1)
+    cluster.add_machine(on=True)
+    hook = RequestHook(cluster, is_job_creation, action=lambda: cluster.create_pod("late"))
+    cluster.until("the Job is created", lambda: hook.triggered, step=0.1)
     cluster.until("off", lambda: "off" in cluster.commands())
     assert was_evicted(cluster, "late")
-    assert '"attempts":1' in cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_LEDGER]
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert '"attempts":1' in cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_RECORD]
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["off"]
 
 
 @pytest.mark.slow
 def test_long_drain_of_unclaimed_machine_counts_one_attempt(cluster):
-    cluster.group(drain={"timeout": "17m", "force": True})
-    cluster.machine(on=True)
-    cluster.until("it joins", lambda: cluster.node() is not None)
-    cluster.pod("app")
+    cluster.apply_group(drain={"timeout": "17m", "force": True})
+    cluster.add_machine(on=True)
+    cluster.until("Node registered", lambda: cluster.node() is not None)
+    cluster.create_pod("app")
     cluster.create_pdb("app", {"app": "app"})
     cluster.until("off", lambda: "off" in cluster.commands())
     assert [job.name for job in cluster.jobs()] == ["m-shutdown-1"]
@@ -132,7 +139,7 @@ def test_long_drain_of_unclaimed_machine_counts_one_attempt(cluster):
 @pytest.mark.parametrize("force", [True, False])
 def test_pods_left_after_drain_timeout_do_not_block_power_off(cluster, force):
     claim = start_shutdown(cluster, drain={"timeout": "3m", "force": force})
-    cluster.pod("app")
+    cluster.create_pod("app")
     block_evictions(cluster)
     started = cluster.seconds
     cluster.until("off", lambda: "off" in cluster.commands())
@@ -144,10 +151,10 @@ def test_pods_left_after_drain_timeout_do_not_block_power_off(cluster, force):
 @pytest.mark.parametrize("force", [True, False])
 def test_drain_timeout_that_passed_during_downtime_allows_power_off(cluster, force):
     claim = start_shutdown(cluster, drain={"timeout": "3m", "force": force})
-    injection = RequestHook(cluster, is_job_creation, kills=True)
-    cluster.until("the Job is created", lambda: injection.triggered, step=0.1)
-    cluster.kill()
-    cluster.pod("late")
+    hook = RequestHook(cluster, is_job_creation, kills_operator=True)
+    cluster.until("the Job is created", lambda: hook.triggered, step=0.1)
+    cluster.kill_operator()
+    cluster.create_pod("late")
     block_evictions(cluster)
     cluster.run(400)
     cluster.start()
@@ -157,12 +164,16 @@ def test_drain_timeout_that_passed_during_downtime_allows_power_off(cluster, for
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("who", ["a person", "the autoscaler"])
-def test_drain_accepts_existing_cordon(cluster, who):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
-    taints = [{"key": names.TAINT_TO_BE_DELETED, "effect": "NoSchedule", "value": "1"}] if "auto" in who else []
+@pytest.mark.parametrize("cordoned_by", ["a person", "the autoscaler"])
+def test_drain_accepts_existing_cordon(cluster, cordoned_by):
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
+    taints = (
+        [{"key": names.TAINT_TO_BE_DELETED, "effect": "NoSchedule", "value": "1"}]
+        if cordoned_by == "the autoscaler"
+        else []
+    )
     patch_node(cluster, spec={"unschedulable": True, "taints": taints})
     cluster.delete_claim(claim)
     cluster.until("off", lambda: "off" in cluster.commands(), within=60)
@@ -171,12 +182,12 @@ def test_drain_accepts_existing_cordon(cluster, who):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("moment", ["before the drain", "between Job and release"])
+@pytest.mark.parametrize("moment", ["before the drain", "before the unsuspend"])
 def test_shutdown_proceeds_when_node_object_is_deleted(cluster, moment):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     if moment == "before the drain":
-        cluster.kill()
+        cluster.kill_operator()
         cluster.client.delete(CoreNode, "node-m")
         cluster.start()
         cluster.delete_claim(claim)
@@ -190,11 +201,11 @@ def test_shutdown_proceeds_when_node_object_is_deleted(cluster, moment):
 @pytest.mark.slow
 def test_shutdown_does_not_wait_for_pods_when_kubelet_stops_before_unsuspend(cluster):
     claim = start_shutdown(cluster)
-    injection = RequestHook(cluster, is_job_creation, kills=True)
-    cluster.until("the Job is created", lambda: injection.triggered, step=0.1)
-    cluster.kill()
-    cluster.pod("late")
-    cluster.call_in_loop(cluster.at("m").cut_power)
+    hook = RequestHook(cluster, is_job_creation, kills_operator=True)
+    cluster.until("the Job is created", lambda: hook.triggered, step=0.1)
+    cluster.kill_operator()
+    cluster.create_pod("late")
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     cluster.run(120)
     cluster.start()
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=300)
@@ -212,7 +223,7 @@ def test_node_replaced_before_unsuspend_is_drained_too(cluster):
         cluster.client.create_json(CoreNode, {"metadata": metadata, "spec": spec}, None)
         status = MergePatch({"status": old["status"]})
         cluster.client.patch(CoreNode, "node-m", None, status, subresource="status")
-        cluster.pod("late")
+        cluster.create_pod("late")
 
     RequestHook(cluster, is_job_creation, action=replace)
     cluster.until("off", lambda: "off" in cluster.commands(), within=360)
@@ -225,9 +236,9 @@ def test_node_replaced_before_unsuspend_is_drained_too(cluster):
 @pytest.mark.requirement("FIELD-151")
 def test_uncordon_during_drain_is_reverted_and_reported(cluster):
     claim = start_shutdown(cluster)
-    cluster.pod("app")
+    cluster.create_pod("app")
     block_evictions(cluster)
-    cluster.until("it drains", lambda: cluster.node().spec.unschedulable)
+    cluster.until("drain started", lambda: cluster.node().spec.unschedulable)
     uncordon(cluster)
     cluster.run(3)
     assert cluster.node().spec.unschedulable
@@ -241,7 +252,7 @@ def test_uncordon_during_drain_is_reverted_and_reported(cluster):
 @pytest.mark.requirement("FIELD-151")
 def test_repeatedly_removing_drain_markers_does_not_extend_timeout(cluster):
     claim = start_shutdown(cluster, drain={"timeout": "3m", "force": True})
-    cluster.pod("app")
+    cluster.create_pod("app")
     block_evictions(cluster)
     started = cluster.seconds
     while "off" not in cluster.commands():
@@ -257,9 +268,9 @@ def test_restarts_do_not_extend_drain_timeout_when_cordon_is_denied(cluster):
     fault = Fault(
         kind="error", code=403, verb="patch", resource="/nodes", user=OPERATOR_USER, message="nodes are frozen"
     )
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.group(drain={"timeout": "3m", "force": True})
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.apply_group(drain={"timeout": "3m", "force": True})
     cluster.plane.server.faults.add(fault)
     cluster.delete_claim(claim)
     started = cluster.seconds
@@ -279,10 +290,10 @@ def test_restarts_do_not_extend_drain_timeout_when_cordon_is_denied(cluster):
 @pytest.mark.parametrize("code", [403, 422, 429, 500])
 @pytest.mark.parametrize("force", [True, False])
 def test_denied_cordon_is_reported_and_shutdown_proceeds_after_timeout(cluster, code, force):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
-    cluster.group(drain={"timeout": "3m", "force": force})
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
+    cluster.apply_group(drain={"timeout": "3m", "force": force})
     cluster.plane.server.faults.add(
         Fault(kind="error", code=code, verb="patch", resource="/nodes", user=OPERATOR_USER, message="nodes are frozen")
     )
@@ -305,8 +316,8 @@ def test_denied_cordon_is_reported_and_shutdown_proceeds_after_timeout(cluster, 
 
 
 def test_cordon_is_retried_soon_after_denial_ends(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     rule = cluster.plane.server.faults.add(
         Fault(kind="error", code=403, verb="patch", resource="/nodes", user=OPERATOR_USER, message="nodes are frozen")
     )
@@ -319,17 +330,19 @@ def test_cordon_is_retried_soon_after_denial_ends(cluster):
     assert_shutdown_completes(cluster, claim)
 
 
-@pytest.mark.parametrize("killed", [True, False])
-def test_node_that_becomes_protected_before_unsuspend_stays_on(cluster, killed):
+@pytest.mark.parametrize("operator_crashes", [True, False])
+def test_node_that_becomes_protected_before_unsuspend_stays_on(cluster, operator_crashes):
     start_shutdown(cluster)
 
     def promote():
         patch_node(cluster, metadata={"labels": {"node-role.kubernetes.io/control-plane": ""}})
 
-    injection = RequestHook(cluster, is_job_creation, action=None if killed else promote, kills=killed)
-    cluster.until("the Job is created", lambda: injection.triggered, step=0.1)
-    if killed:
-        cluster.kill()
+    hook = RequestHook(
+        cluster, is_job_creation, action=None if operator_crashes else promote, kills_operator=operator_crashes
+    )
+    cluster.until("the Job is created", lambda: hook.triggered, step=0.1)
+    if operator_crashes:
+        cluster.kill_operator()
         promote()
         cluster.start()
     cluster.run(300)
@@ -342,12 +355,12 @@ def test_node_that_becomes_protected_before_unsuspend_stays_on(cluster, killed):
 
 @pytest.mark.requirement("FIELD-156")
 def test_node_missing_from_cache_is_drained_using_uncached_reads(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.operator.paused_kinds.add(CoreNode)
-    claim = cluster.claim()
-    cluster.until("it registers", lambda: cluster.node() is not None)
+    claim = cluster.create_claim()
+    cluster.until("Node registered", lambda: cluster.node() is not None)
     cluster.run(10)
-    cluster.pod("app", labels={"app": "db"})
+    cluster.create_pod("app", labels={"app": "db"})
     cluster.create_pdb("keep", {"app": "db"})
     cluster.delete_claim(claim)
     cluster.run(60)

@@ -14,14 +14,14 @@ MANAGER = "*homelab:manager"
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-157", "FAULT-80")
-@pytest.mark.parametrize("kind", ["unmanaged", "held by a finalizer"])
-def test_pod_with_stopped_containers_does_not_block_drain(cluster, kind):
+@pytest.mark.parametrize("pod_type", ["unmanaged", "held by a finalizer"])
+def test_pod_with_stopped_containers_does_not_block_drain(cluster, pod_type):
     """An unmanaged pod is evicted like any other. A finalizer keeps only the Pod object, not its containers."""
-    cluster.group(drain={"timeout": "3m", "force": True})
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("workload")
-    if kind != "unmanaged":
+    cluster.apply_group(drain={"timeout": "3m", "force": True})
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("workload")
+    if pod_type != "unmanaged":
         pod = cluster.client.list(Pod).items[-1]
         add_finalizer = MergePatch({"metadata": {"finalizers": ["example.org/backup"]}})
         cluster.client.patch(Pod, "workload", pod.namespace, add_finalizer)
@@ -29,13 +29,10 @@ def test_pod_with_stopped_containers_does_not_block_drain(cluster, kind):
     took = cluster.until("off", lambda: cluster.power() == "off")
     assert took <= 60
     assert "DrainForced" not in cluster.reasons("m"), "a drain waits only for containers to stop"
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
-    if kind != "unmanaged":
-        left = cluster.get(Pod, "workload", "default")
-        assert left is None or left.metadata.finalizers == ["example.org/backup"], (
-            "a foreign finalizer is not taken off"
-        )
+    if pod_type != "unmanaged":
+        assert cluster.get(Pod, "workload").metadata.finalizers == ["example.org/backup"]
 
 
 def deny_pod_removal(cluster, code, *, evictions=True, deletions=(), message="app=db is frozen"):
@@ -51,11 +48,11 @@ def deny_pod_removal(cluster, code, *, evictions=True, deletions=(), message="ap
 @pytest.mark.requirement("FAULT-82", "FIELD-152")
 @pytest.mark.parametrize("code", [403, 422, 429, 500])
 def test_drain_with_denied_evictions_ends_at_timeout_and_names_remaining_pods(cluster, code):
-    cluster.group(drain={"timeout": "30s", "force": True})
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.apply_group(drain={"timeout": "30s", "force": True})
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     for name in ("db", "web"):
-        cluster.pod(name)
+        cluster.create_pod(name)
     deny_pod_removal(cluster, code, deletions=["db"])
     cluster.delete_claim(claim)
     began = cluster.seconds
@@ -77,10 +74,10 @@ def test_drain_with_denied_evictions_ends_at_timeout_and_names_remaining_pods(cl
 
 
 def test_drain_without_force_ends_without_deleting_pods_whose_eviction_is_denied(cluster):
-    cluster.group(drain={"timeout": "30s", "force": False})
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("db")
+    cluster.apply_group(drain={"timeout": "30s", "force": False})
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("db")
     deny_pod_removal(cluster, 403)
     cluster.delete_claim(claim)
     cluster.run(20)
@@ -93,11 +90,11 @@ def test_drain_without_force_ends_without_deleting_pods_whose_eviction_is_denied
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-52", "FIELD-152")
 def test_one_denied_eviction_does_not_block_other_evictions(cluster):
-    cluster.group(drain={"timeout": "3m", "force": True})
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.apply_group(drain={"timeout": "3m", "force": True})
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     for name in ("a", "db", "web"):
-        cluster.pod(name)
+        cluster.create_pod(name)
     rule = {"kind": "error", "code": 403, "subresource": "eviction", "user": MANAGER}
     cluster.plane.server.faults.add(Fault(name="db", **rule))
     cluster.delete_claim(claim)
@@ -109,10 +106,10 @@ def test_one_denied_eviction_does_not_block_other_evictions(cluster):
 @pytest.mark.slow
 def test_pod_stuck_terminating_is_reported_and_blocks_drain_only_until_timeout(cluster):
     """The deletion is accepted, but the kubelet never completes it."""
-    cluster.group(drain={"timeout": "3m", "force": True})
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("stuck")
+    cluster.apply_group(drain={"timeout": "3m", "force": True})
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("stuck")
     add_finalizer = MergePatch({"metadata": {"finalizers": ["example.org/backup"]}})
     cluster.client.patch(Pod, "stuck", "lab", add_finalizer)
     cluster.plane.server.faults.add(Fault(kind="error", code=500, resource="/pods", user="system:node:node-m"))

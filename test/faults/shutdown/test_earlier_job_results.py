@@ -19,17 +19,18 @@ def run_job_monitor(cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-58")
-@pytest.mark.parametrize("dead", [False, True], ids=["machine joined", "machine never joined"])
-def test_earlier_shutdown_job_does_not_clear_pending_shutdown_of_later_boot(cluster, dead):
-    cluster.machine()
-    cluster.delete_claim(cluster.ready())
+@pytest.mark.parametrize("never_joins", [False, True], ids=["machine joined", "machine never joined"])
+def test_earlier_shutdown_job_does_not_clear_pending_shutdown_of_later_boot(cluster, never_joins):
+    cluster.add_machine()
+    ready_claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(ready_claim)
     cluster.until("idle", lambda: is_off_and_idle(cluster))
-    cluster.set_behaviour("m", join_refused=dead)
-    claim = cluster.claim() if dead else cluster.ready()
+    cluster.set_behaviour("m", join_refused=never_joins)
+    claim = cluster.create_claim() if never_joins else cluster.claim_and_wait_until_ready()
     cluster.until("power-on sent", lambda: cluster.commands() == ["on", "off", "on"])
-    fault = RequestHook(cluster, is_job_creation, action=lambda: run_job_monitor(cluster))
+    hook = RequestHook(cluster, is_job_creation, action=lambda: run_job_monitor(cluster))
     cluster.delete_claim(claim)
-    cluster.until("the second shutdown's Job is made", lambda: fault.triggered)
+    cluster.until("the second shutdown Job is created", lambda: hook.triggered)
     assert PendingShutdown.read(cluster.slot()).is_pending
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert cluster.commands() == ["on", "off", "on", "off"]
@@ -38,10 +39,12 @@ def test_earlier_shutdown_job_does_not_clear_pending_shutdown_of_later_boot(clus
 
 
 def test_power_requested_at_is_the_unsuspend_time_after_crash(cluster):
-    cluster.machine(boot_seconds=2000)
-    claim = cluster.claim()
-    fault = RequestHook(cluster, lambda method, target, body: method == "PATCH" and b"suspend" in body, kills=True)
-    cluster.until("the operator crashes after unsuspending", lambda: fault.triggered)
+    cluster.add_machine(boot_seconds=2000)
+    claim = cluster.create_claim()
+    hook = RequestHook(
+        cluster, lambda method, target, body: method == "PATCH" and b"suspend" in body, kills_operator=True
+    )
+    cluster.until("the operator crashes after unsuspending", lambda: hook.triggered)
     unsuspended_at = cluster.clock.now()
     cluster.run(120)
     cluster.restart()

@@ -27,12 +27,12 @@ def lock_annotations(cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-170", "STATE-109", "FAULT-36", "FIELD-87")
-@pytest.mark.parametrize("kind", ["scale-up", "scale-down"])
-def test_orphaned_lock_is_taken_over_only_after_it_expires(cluster, kind):
-    cluster.machine()
+@pytest.mark.parametrize("locked_operation", ["scale-up", "scale-down"])
+def test_orphaned_lock_is_taken_over_only_after_it_expires(cluster, locked_operation):
+    cluster.add_machine()
     cluster.run(1)
-    add_foreign_lock(cluster, kind, 300)
-    claim = cluster.claim()
+    add_foreign_lock(cluster, locked_operation, 300)
+    claim = cluster.create_claim()
     cluster.run(298)
     assert cluster.commands() == []
     assert cluster.phase(claim) == "pending"
@@ -44,25 +44,25 @@ def test_orphaned_lock_is_taken_over_only_after_it_expires(cluster, kind):
 
 @pytest.mark.requirement("CLAIM-170", "STATE-107", "FAULT-36")
 def test_lock_of_previous_leader_is_taken_over_immediately(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
     add_foreign_lock(cluster, "scale-down", 300, "manager-0/0", lease=cluster.operator.leadership.lease_uid)
-    cluster.claim()
+    cluster.create_claim()
     cluster.run(5)
     assert cluster.commands() == ["on"]
 
 
 @pytest.mark.requirement("CLAIM-160", "FIELD-88")
 def test_aborted_shutdown_uncordons_before_unlocking(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cluster.create_pdb("app", {"app": "app"})
     cluster.delete_claim(claim)
-    cluster.until("it drains", lambda: cluster.node().spec.unschedulable)
+    cluster.until("drain started", lambda: cluster.node().spec.unschedulable)
     since = cluster.plane.server.store.revision
     next_claim = cluster.create_manual_claim("again")
-    cluster.until("wanted again", lambda: not cluster.node().spec.unschedulable, within=10)
+    cluster.until("uncordoned", lambda: not cluster.node().spec.unschedulable, within=10)
     cluster.until("ready", lambda: cluster.phase(next_claim) == "ready")
     assert cluster.node().spec.taints == []
     assert cluster.commands() == ["on"]
@@ -77,15 +77,15 @@ def test_aborted_shutdown_uncordons_before_unlocking(cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-89")
-@pytest.mark.parametrize("change", ["claimed again", "still unwanted"])
+@pytest.mark.parametrize("change", ["claimed again", "still unclaimed"])
 def test_operator_recognizes_its_own_cordon_after_crash(cluster, change):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cluster.create_pdb("app", {"app": "app"})
     cluster.delete_claim(claim)
-    cluster.until("it drains", lambda: cluster.node().spec.unschedulable)
-    cluster.kill()
+    cluster.until("drain started", lambda: cluster.node().spec.unschedulable)
+    cluster.kill_operator()
     if change == "claimed again":
         next_claim = cluster.create_manual_claim("again")
     cluster.run(30)
@@ -102,9 +102,9 @@ def test_operator_recognizes_its_own_cordon_after_crash(cluster, change):
 
 @pytest.mark.requirement("CLAIM-67", "CLAIM-235", "FIELD-91")
 def test_manual_cordon_during_boot_blocks_readiness_until_removed(cluster):
-    cluster.machine()
-    claim = cluster.claim()
-    cluster.until("it registers", lambda: cluster.node() is not None)
+    cluster.add_machine()
+    claim = cluster.create_claim()
+    cluster.until("Node registered", lambda: cluster.node() is not None)
     cordon(cluster)
     cluster.run(120)
     assert cluster.phase(claim) == "booting"
@@ -117,10 +117,10 @@ def test_manual_cordon_during_boot_blocks_readiness_until_removed(cluster):
 
 @pytest.mark.requirement("CLAIM-84", "CLAIM-155", "STATE-130")
 def test_lasting_manual_cordon_fails_the_boot_and_is_kept(cluster):
-    cluster.machine()
-    cluster.group(deleteNodeObjects=False)
-    claim = cluster.claim()
-    cluster.until("it registers", lambda: cluster.node() is not None)
+    cluster.add_machine()
+    cluster.apply_group(deleteNodeObjects=False)
+    claim = cluster.create_claim()
+    cluster.until("Node registered", lambda: cluster.node() is not None)
     cordon(cluster)
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=300)
     assert "cordon" in cluster.refetch(claim).status.message
@@ -134,9 +134,9 @@ def test_lasting_manual_cordon_fails_the_boot_and_is_kept(cluster):
 @pytest.mark.requirement("FIELD-92")
 @pytest.mark.parametrize("drained", [False, True])
 def test_operator_does_not_undo_manual_cordon_or_drain_of_ready_node(cluster, drained):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cordon(cluster)
     if drained:
         pod = next(entry for entry in cluster.pods() if entry.name == "app")
@@ -156,9 +156,9 @@ def test_operator_does_not_undo_manual_cordon_or_drain_of_ready_node(cluster, dr
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-79", "FIELD-93")
 def test_drain_blocked_by_pdb_reports_the_pod(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cluster.create_pdb("app", {"app": "app"})
     cluster.delete_claim(claim)
     cluster.run(60)
@@ -177,13 +177,13 @@ def test_drain_blocked_by_pdb_reports_the_pod(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-154", "CLAIM-186", "STATE-128", "FIELD-94")
 def test_kept_node_is_uncordoned_and_untainted_on_next_boot(cluster):
-    cluster.group(deleteNodeObjects=False)
-    cluster.machine()
-    first = cluster.ready()
+    cluster.apply_group(deleteNodeObjects=False)
+    cluster.add_machine()
+    first = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(first)
     cluster.until("gone", lambda: cluster.phase(first) == "gone")
     assert cluster.node().spec.unschedulable
-    second = cluster.claim()
+    second = cluster.create_claim()
     cluster.until("booting", lambda: cluster.power() == "booting")
     cluster.run(20)
     assert cluster.phase(second) == "booting", "the stale Node must not make the claim ready"
@@ -196,12 +196,12 @@ def test_kept_node_is_uncordoned_and_untainted_on_next_boot(cluster):
 
 @pytest.mark.slow
 def test_running_kubelet_without_node_fails_one_boot_then_recovers(cluster):
-    cluster.machine(on=True)
-    cluster.until("it joins", lambda: cluster.node() is not None)
-    cluster.kill()
+    cluster.add_machine(on=True)
+    cluster.until("Node registered", lambda: cluster.node() is not None)
+    cluster.kill_operator()
     cluster.client.delete(CoreNode, "node-m")
     cluster.start()
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=900)
     assert "did not register" in cluster.refetch(claim).status.message
     cluster.until("off", lambda: cluster.power() == "off", within=300)
@@ -213,11 +213,11 @@ def test_running_kubelet_without_node_fails_one_boot_then_recovers(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-39", "FIELD-95")
 def test_pdb_does_not_block_claim_deletion_when_machine_is_dead(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cluster.create_pdb("app", {"app": "app"})
-    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     cluster.run(90)
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", within=300)
@@ -227,15 +227,15 @@ def test_pdb_does_not_block_claim_deletion_when_machine_is_dead(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-157", "FAULT-79", "FIELD-96")
 @pytest.mark.parametrize("force", [True, False])
-@pytest.mark.parametrize("what", ["claim", "slot"])
-def test_pdb_blocks_shutdown_only_until_drain_timeout(cluster, force, what):
-    cluster.group(drain={"timeout": "3m", "force": force})
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
+@pytest.mark.parametrize("deleted", ["claim", "slot"])
+def test_pdb_blocks_shutdown_only_until_drain_timeout(cluster, force, deleted):
+    cluster.apply_group(drain={"timeout": "3m", "force": force})
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cluster.create_pdb("app", {"app": "app"})
     began = cluster.seconds
-    if what == "claim":
+    if deleted == "claim":
         cluster.delete_claim(claim)
     else:
         cluster.client.delete(Node, "m", "lab")
@@ -249,9 +249,9 @@ def test_pdb_blocks_shutdown_only_until_drain_timeout(cluster, force, what):
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-97")
 def test_api_error_during_drain_does_not_count_as_drained(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     cluster.plane.server.faults.add(Fault(kind="error", verb="list", resource="pods", user="*manager*"))
     cluster.delete_claim(claim)
     cluster.run(600)

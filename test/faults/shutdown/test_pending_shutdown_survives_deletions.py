@@ -23,12 +23,12 @@ def annotate(cluster, **annotations):
 
 
 def pending_shutdown_annotation(cluster):
-    return cluster.slot().metadata.annotations.get(names.ANNOTATION_POWER_DEBT)
+    return cluster.slot().metadata.annotations.get(names.ANNOTATION_PENDING_SHUTDOWN)
 
 
 def force_delete_claim(cluster, claim):
     """Remove the claim and its finalizers while the operator is down, so it never sees the deletion."""
-    cluster.kill()
+    cluster.kill_operator()
     cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
     cluster.client.delete(NodeClaim, claim.name, "lab")
     assert cluster.refetch(claim) is None
@@ -37,13 +37,13 @@ def force_delete_claim(cluster, claim):
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-128")
-@pytest.mark.parametrize("when", ["asked", "booting", "ready", "hung", "never joins"])
+@pytest.mark.parametrize("when", ["power-on sent", "booting", "ready", "hung", "never joins"])
 def test_machine_is_powered_off_after_claim_is_force_deleted(cluster, when):
-    cluster.machine()
+    cluster.add_machine()
     if when == "never joins":
         cluster.set_behaviour("m", join_refused=True)
-    claim = cluster.claim()
-    cluster.until("asked", lambda: cluster.commands() == ["on"], step=0.2)
+    claim = cluster.create_claim()
+    cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
     if when in {"booting", "never joins"}:
         cluster.run(30)
     if when in {"ready", "hung"}:
@@ -51,35 +51,35 @@ def test_machine_is_powered_off_after_claim_is_force_deleted(cluster, when):
     if when == "hung":
         cluster.set_behaviour("m", kubelet_hung=True)
         cluster.run(120)
-    cluster.script("off", "m", seconds=30.0)
+    cluster.set_power_script("off", "m", seconds=30.0)
     force_delete_claim(cluster, claim)
     cluster.run(2)
-    assert not cluster.increase(), "a machine that may be on is not available for scale-up"
+    assert not cluster.increase_size(), "a machine that may be on is not available for scale-up"
     assert cluster.condition(cluster.slot(), "PowerOwed").reason == "ClaimGone"
     cluster.until("off", lambda: cluster.power() == "off")
-    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=when != "hung"), within=7200)
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=when != "hung"), within=7200)
     assert job_commands(cluster) == ["on", "off"]
     assert names.FINALIZER_SLOT not in cluster.slot().metadata.finalizers
     assert pending_shutdown_annotation(cluster) is None
     assert not cluster.condition(cluster.slot(), "PowerOwed")
-    assert cluster.increase(), "the slot is available again"
+    assert cluster.increase_size(), "the slot is available again"
 
 
 def test_removed_finalizer_of_active_claim_is_restored(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
     cluster.run(1)
     assert cluster.refetch(claim).committed
     cluster.delete_claim(claim)
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
 @pytest.mark.slow
 def test_removed_slot_finalizer_is_restored_while_shutdown_is_pending(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"finalizers": None}}))
     cluster.run(1)
     assert names.FINALIZER_SLOT in cluster.slot().metadata.finalizers
@@ -94,14 +94,14 @@ def test_removed_slot_finalizer_is_restored_while_shutdown_is_pending(cluster):
     "text", ["", "{", "[]", '"x"', "5", '{"since": "soon"}', '{"paidAt": "2026-03-04T09:00:00Z"}', "{}"]
 )
 def test_unreadable_pending_shutdown_triggers_shutdown(cluster, text):
-    cluster.machine()
-    cluster.script("off", "m", seconds=30.0)
+    cluster.add_machine()
+    cluster.set_power_script("off", "m", seconds=30.0)
     cluster.run(1)
-    annotate(cluster, **{names.ANNOTATION_POWER_DEBT: text})
+    annotate(cluster, **{names.ANNOTATION_PENDING_SHUTDOWN: text})
     cluster.run(1)
     assert cluster.condition(cluster.slot(), "PowerOwed").reason == "Unreadable"
-    assert not cluster.increase()
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    assert not cluster.increase_size()
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     cluster.run(300)
     assert cluster.commands() == ["off"]
     assert pending_shutdown_annotation(cluster) is None
@@ -109,22 +109,22 @@ def test_unreadable_pending_shutdown_triggers_shutdown(cluster, text):
 
 @pytest.mark.slow
 def test_unreadable_pending_shutdown_does_not_affect_claimed_machine(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    annotate(cluster, **{names.ANNOTATION_POWER_DEBT: "nonsense"})
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    annotate(cluster, **{names.ANNOTATION_PENDING_SHUTDOWN: "nonsense"})
     cluster.run(1800)
     assert cluster.commands() == ["on"]
     assert cluster.phase(claim) == "ready"
     cluster.delete_claim(claim)
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
 def test_pending_shutdown_that_keeps_failing_sets_power_unknown(cluster):
-    cluster.machine(join_refused=True)
-    claim = cluster.claim()
-    cluster.until("asked", lambda: cluster.commands() == ["on"], step=0.2)
-    cluster.script("off", "m", sends=0, code=1)
+    cluster.add_machine(join_refused=True)
+    claim = cluster.create_claim()
+    cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
     force_delete_claim(cluster, claim)
     cluster.until("PowerUnknown is set", lambda: cluster.condition(cluster.slot(), "PowerUnknown"), within=7200)
     assert cluster.reasons("m").count("PowerUnknown") == 1
@@ -133,25 +133,25 @@ def test_pending_shutdown_that_keeps_failing_sets_power_unknown(cluster):
 
 
 def test_abandon_annotation_clears_pending_shutdown(cluster):
-    cluster.machine(join_refused=True)
-    claim = cluster.claim()
-    cluster.until("asked", lambda: cluster.commands() == ["on"], step=0.2)
-    cluster.script("off", "m", sends=0, code=1)
+    cluster.add_machine(join_refused=True)
+    claim = cluster.create_claim()
+    cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.2)
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
     force_delete_claim(cluster, claim)
     cluster.run(10)
     annotate(cluster, **{names.ANNOTATION_ABANDON: cluster.slot().uid})
-    cluster.until("given up", lambda: pending_shutdown_annotation(cluster) is None)
-    cluster.until("off as far as we know", lambda: cluster.slot().status.phase == "off")
+    cluster.until("pending shutdown cleared", lambda: pending_shutdown_annotation(cluster) is None)
+    cluster.until("reported off", lambda: cluster.slot().status.phase == "off")
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-129")
 @pytest.mark.parametrize("deleted", ["together", "group first"])
 def test_deleting_group_and_slot_during_blocked_drain_still_powers_off(cluster, deleted):
-    cluster.group(drain={"timeout": "5m", "force": True})
-    cluster.machine(on=True)
+    cluster.apply_group(drain={"timeout": "5m", "force": True})
+    cluster.add_machine(on=True)
     cluster.until("on", lambda: cluster.slot().status.power_state == "on")
-    cluster.pod("app")
+    cluster.create_pod("app")
     cluster.create_pdb("pdb", {"app": "app"})
     cluster.until("draining", lambda: cluster.node() is not None and cluster.node().spec.unschedulable)
     cluster.client.delete(Group, "pool", "lab")
@@ -165,10 +165,10 @@ def test_deleting_group_and_slot_during_blocked_drain_still_powers_off(cluster, 
 
 
 def test_deleted_slot_is_powered_off_after_group_was_force_deleted(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.client.patch(Group, "pool", "lab", MergePatch({"metadata": {"finalizers": None}}))
-    cluster.kill()
+    cluster.kill_operator()
     cluster.client.patch(Group, "pool", "lab", MergePatch({"metadata": {"finalizers": None}}))
     cluster.client.delete(Group, "pool", "lab")
     assert cluster.get(Group, "pool") is None
@@ -182,15 +182,15 @@ def test_deleted_slot_is_powered_off_after_group_was_force_deleted(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-130")
 def test_unused_and_idle_slots_and_groups_have_no_finalizers(cluster):
-    cluster.machine()
-    cluster.group("empty")
+    cluster.add_machine()
+    cluster.apply_group("empty")
     cluster.run(60)
     assert not cluster.slot().metadata.finalizers
     assert not cluster.get(Group, "pool").metadata.finalizers
-    claim = cluster.ready()
+    claim = cluster.claim_and_wait_until_ready()
     assert cluster.get(Group, "pool").metadata.finalizers == [names.FINALIZER_GROUP]
     cluster.delete_claim(claim)
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     cluster.run(60)
     assert not cluster.slot().metadata.finalizers
     assert not cluster.get(Group, "pool").metadata.finalizers
@@ -200,19 +200,19 @@ def test_unused_and_idle_slots_and_groups_have_no_finalizers(cluster):
 @pytest.mark.slow
 def test_objects_from_earlier_version_keep_working_and_lose_unneeded_finalizers(cluster):
     """An earlier version added finalizers on the first reconcile and recorded no pending shutdown."""
-    cluster.machine()
-    cluster.machine("n")
-    claim = cluster.ready()
-    cluster.kill()
+    cluster.add_machine()
+    cluster.add_machine("n")
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.kill_operator()
     for kind, name, finalizer in ((Node, "n", names.FINALIZER_SLOT), (Group, "pool", names.FINALIZER_GROUP)):
         cluster.client.patch(kind, name, "lab", MergePatch({"metadata": {"finalizers": [finalizer]}}))
-    annotate(cluster, **{names.ANNOTATION_POWER_DEBT: None})
+    annotate(cluster, **{names.ANNOTATION_PENDING_SHUTDOWN: None})
     cluster.start()
     cluster.run(60)
     assert not cluster.slot("n").metadata.finalizers
     assert cluster.phase(claim) == "ready"
     cluster.delete_claim(claim)
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     cluster.run(60)
     assert cluster.commands() == ["on", "off"]
     assert not cluster.slot().metadata.finalizers
@@ -220,8 +220,8 @@ def test_objects_from_earlier_version_keep_working_and_lose_unneeded_finalizers(
 
 
 def test_abandon_annotation_unblocks_namespace_deletion(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
     cluster.until("NeedsHuman is set", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman"))
     for kind, name in ((NodeClaim, claim.name), (Node, "m")):
@@ -229,33 +229,33 @@ def test_abandon_annotation_unblocks_namespace_deletion(cluster):
         cluster.client.patch(
             kind, name, "lab", MergePatch({"metadata": {"annotations": {names.ANNOTATION_ABANDON: uid}}})
         )
-    cluster.until("all is gone", lambda: cluster.slot() is None and cluster.get(Group, "pool") is None)
+    cluster.until("all objects are gone", lambda: cluster.slot() is None and cluster.get(Group, "pool") is None)
     assert cluster.power() == "up"
 
 
 @pytest.mark.slow
 def test_shutdown_is_not_repeated_when_succeeded_job_is_deleted_immediately(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(claim)
     cluster.until("shutdown command sent", lambda: cluster.commands() == ["on", "off"], step=0.2)
     cluster.until("ended", lambda: any(job.succeeded and "shutdown" in job.name for job in cluster.jobs()), step=0.2)
     cluster.run(0.2)
     for job in cluster.jobs():
         cluster.client.delete(Job, job.name, "lab", propagation="Background")
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
 @pytest.mark.slow
 def test_pending_shutdown_is_marked_done_before_claim_is_removed(cluster):
-    cluster.group(deleteNodeObjects=False)
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.script("off", "m", seconds=30.0)
+    cluster.apply_group(deleteNodeObjects=False)
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", seconds=30.0)
     cluster.delete_claim(claim)
-    cluster.until("released", lambda: any("shutdown" in job.name and not job.suspended for job in cluster.jobs()))
-    cluster.kill()
+    cluster.until("unsuspended", lambda: any("shutdown" in job.name and not job.suspended for job in cluster.jobs()))
+    cluster.kill_operator()
     cluster.run(200)
     successor = cluster.start()
     # Simulate a new operator in which the claim controller runs before all others.
@@ -265,4 +265,5 @@ def test_pending_shutdown_is_marked_done_before_claim_is_removed(cluster):
     cluster.until("gone", lambda: cluster.refetch(claim) is None)
     record = PendingShutdown.read(cluster.slot())
     assert record is not None
-    assert (record.claim_uid, record.is_pending) == (claim.uid, False)
+    assert record.claim_uid == claim.uid
+    assert not record.is_pending

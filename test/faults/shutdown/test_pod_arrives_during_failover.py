@@ -52,24 +52,31 @@ def add_late_pod(cluster, *, uncordon):
             cluster.client.patch(CoreNode, "node-m", None, patch)
         except NotFoundError:
             return
-    cluster.pod("late")
+    cluster.create_pod("late")
+
+
+def unsuspends_shutdown_job(write):
+    if write.resource != "jobs" or "-shutdown-" not in write.name:
+        return False
+    if not write.before or not write.after:
+        return False
+    return write.before["spec"].get("suspend") and not write.after["spec"].get("suspend")
 
 
 def jobs_unsuspended_before_eviction(cluster):
     """Return the shutdown Jobs that were unsuspended while the late pod ran and was not yet evicted."""
-    pod_present, running, job_names = False, True, []
+    pod_present = False
+    node_ready = True
+    job_names = []
     for write in cluster.writes():
         evicted = "manager" in write.user and write.resource == "pods" and write.verb in {"create", "delete"}
         if write.resource == "pods" and write.name == "late":
             pod_present = (write.verb == "create" and not write.subresource) or (pod_present and not evicted)
         if write.resource == "nodes" and write.name == "node-m" and write.after:
             ready = [entry for entry in write.after["status"].get("conditions", ()) if entry["type"] == "Ready"]
-            running = bool(ready) and ready[0]["status"] == "True"
-        is_shutdown_job_update = (
-            write.resource == "jobs" and "-shutdown-" in write.name and write.before and write.after
-        )
-        if is_shutdown_job_update and write.before["spec"].get("suspend") and not write.after["spec"].get("suspend"):
-            job_names += [write.name] if pod_present and running else []
+            node_ready = bool(ready) and ready[0]["status"] == "True"
+        if unsuspends_shutdown_job(write) and pod_present and node_ready:
+            job_names.append(write.name)
     return job_names
 
 
@@ -77,9 +84,9 @@ def run_shutdown_with_crash(at, *, before, uncordon):
     """Run one shutdown with a crash at write `at`. Return False if the shutdown had fewer writes."""
     with VirtualCluster() as cluster:
         cluster.start()
-        cluster.machine()
-        claim = cluster.ready()
-        cluster.pod("app")
+        cluster.add_machine()
+        claim = cluster.claim_and_wait_until_ready()
+        cluster.create_pod("app")
         cluster.run(30)
         crash = CrashAtWrite(cluster, at, before)
         cluster.delete_claim(claim)
@@ -89,13 +96,13 @@ def run_shutdown_with_crash(at, *, before, uncordon):
             cluster.run(1)
         if not crash.crashed:
             return False
-        cluster.kill()
+        cluster.kill_operator()
         if cluster.node() is not None:
             add_late_pod(cluster, uncordon=uncordon)
         cluster.run(2)
         cluster.start()
         cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-        cluster.until("free", lambda: is_off_and_idle(cluster))
+        cluster.until("off and idle", lambda: is_off_and_idle(cluster))
         crash_point = f"write {at}, {'before' if before else 'after'} it"
         assert jobs_unsuspended_before_eviction(cluster) == [], crash_point
         assert cluster.commands() == ["on", "off"], crash_point
@@ -104,11 +111,11 @@ def run_shutdown_with_crash(at, *, before, uncordon):
 
 
 @pytest.mark.requirement("FIELD-150")
-@pytest.mark.parametrize("opened", [False, True], ids=["cordoned", "uncordoned"])
+@pytest.mark.parametrize("uncordon", [False, True], ids=["cordoned", "uncordoned"])
 @pytest.mark.parametrize("before", [True, False], ids=["before a write", "after a write"])
 @pytest.mark.matrix
-def test_pod_that_arrives_during_failover_is_evicted_before_power_off(before, opened):
+def test_pod_that_arrives_during_failover_is_evicted_before_power_off(before, uncordon):
     at = 1
-    while run_shutdown_with_crash(at, before=before, uncordon=opened):
+    while run_shutdown_with_crash(at, before=before, uncordon=uncordon):
         at += 1
     assert at > 8, "a shutdown is expected to make at least 8 writes"

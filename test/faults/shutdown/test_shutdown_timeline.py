@@ -31,12 +31,12 @@ NODE = "/api/v1/nodes/node-m"
 PODS = "/api/v1/namespaces/lab/pods"
 
 
-def prepare(cluster, *, claimed=True, slot=None, **settings):
+def start_machine(cluster, *, claimed=True, slot=None, **settings):
     """Have machine `m` running at second 0. Return its claim, or None if `claimed` is false."""
     cluster.settings = cluster.settings.model_copy(update={"never_used_wait": 1.0, **settings})
     cluster.restart()
-    cluster.machine(slot=slot, on=not claimed, declare=claimed, boot_seconds=2)
-    claim = cluster.ready() if claimed else None
+    cluster.add_machine(slot=slot, on=not claimed, create_slot=claimed, boot_seconds=2)
+    claim = cluster.claim_and_wait_until_ready() if claimed else None
     cluster.advance_to("09:01")
     return claim
 
@@ -54,6 +54,7 @@ def run_to(cluster, second):
 
 
 def events(cluster, reason):
+    """Return (second, message) for each event with this reason."""
     return [(int((item.at - ZERO).total_seconds()), item.message) for item in cluster.reported if item.reason == reason]
 
 
@@ -61,13 +62,14 @@ def event_times(cluster, reason):
     return [second for second, _ in events(cluster, reason)]
 
 
-def condition_details(cluster, kind, claim=None):
-    found = cluster.condition(cluster.refetch(claim) if claim else cluster.slot(), kind)
+def condition_details(cluster, condition_type, claim=None):
+    """Return (reason, message) of a true condition on the claim or, without a claim, on the slot. Otherwise None."""
+    found = cluster.condition(cluster.refetch(claim) if claim else cluster.slot(), condition_type)
     return found and (found.reason, found.message)
 
 
 def shutdown_record(cluster):
-    return json.loads(cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_LEDGER])
+    return json.loads(cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_RECORD])
 
 
 def attempts(cluster, claim):
@@ -76,7 +78,7 @@ def attempts(cluster, claim):
 
 def shutdown_succeeded_at(cluster):
     """Return the end time of the successful shutdown Job as recorded on the slot, or None."""
-    return json.loads(cluster.slot().metadata.annotations.get(names.ANNOTATION_POWER_DEBT, "{}")).get("paidAt")
+    return json.loads(cluster.slot().metadata.annotations.get(names.ANNOTATION_PENDING_SHUTDOWN, "{}")).get("paidAt")
 
 
 def lock(cluster):
@@ -87,10 +89,11 @@ def shutdown_jobs(cluster):
     return [job.name for job in cluster.jobs() if "shutdown" in job.name]
 
 
-def fail_requests(cluster, method, path, answer=RBAC_DENIAL):
-    refuser = RequestDenier([(RequestPattern(method, path, dry_run=False), answer)])
-    cluster.intercept_requests(refuser.respond)
-    return refuser.rules
+def fail_requests(cluster, method, path, response=RBAC_DENIAL):
+    """Fail the matching requests of the operator. Return the list of rules, which the test may change."""
+    denier = RequestDenier([(RequestPattern(method, path, dry_run=False), response)])
+    cluster.intercept_requests(denier.respond)
+    return denier.rules
 
 
 def attach(cluster, *volumes):
@@ -105,14 +108,14 @@ def change_node(cluster, **body):
 
 def block_drain(cluster, *pods):
     for name in pods or ("app",):
-        cluster.pod(name)
+        cluster.create_pod(name)
     return fail_requests(cluster, "POST", f"{PODS}/.*/eviction")
 
 
 class TestDrain:
     def test_blocked_drain_names_three_pods_and_ends_exactly_at_its_timeout(self, cluster):
-        cluster.group(drain={"timeout": "20s", "force": False})
-        claim = prepare(cluster)
+        cluster.apply_group(drain={"timeout": "20s", "force": False})
+        claim = start_machine(cluster)
         block_drain(cluster, *"abcd")
         trigger_shutdown(cluster, claim)
         run_to(cluster, 19)
@@ -124,27 +127,29 @@ class TestDrain:
         assert events(cluster, "DrainForced") == [(20, f"node node-m: {named} and 1 more")]
         assert event_times(cluster, "ShutdownStarted") == [20]
 
-    @pytest.mark.parametrize(("answer", "retried"), [(RBAC_DENIAL, 15), (BUSY, 4)], ids=["forbidden", "busy"])
-    @pytest.mark.parametrize("asked", [("POST", f"{PODS}/app/eviction"), ("PATCH", NODE)], ids=["evict", "cordon"])
+    @pytest.mark.parametrize(("response", "retried_at"), [(RBAC_DENIAL, 15), (BUSY, 4)], ids=["forbidden", "busy"])
+    @pytest.mark.parametrize(
+        "failing_request", [("POST", f"{PODS}/app/eviction"), ("PATCH", NODE)], ids=["evict", "cordon"]
+    )
     def test_forbidden_step_is_retried_after_15_seconds_and_a_failed_one_each_second(
-        self, cluster, asked, answer, retried
+        self, cluster, failing_request, response, retried_at
     ):
-        claim = prepare(cluster)
-        cluster.pod("app")
-        rules = fail_requests(cluster, *asked, answer)
+        claim = start_machine(cluster)
+        cluster.create_pod("app")
+        rules = fail_requests(cluster, *failing_request, response)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 3.5)
-        assert answer.message in condition_details(cluster, "DrainBlocked")[1]
+        assert response.message in condition_details(cluster, "DrainBlocked")[1]
         rules.clear()
-        run_to(cluster, retried - 0.2)
+        run_to(cluster, retried_at - 0.2)
         assert not cluster.get(Pod, "app").deleting
-        run_to(cluster, retried + 3)
+        run_to(cluster, retried_at + 3)
         assert cluster.get(Pod, "app") is None
 
     def test_pods_stay_on_a_node_that_cannot_be_cordoned_until_the_timeout(self, cluster):
-        cluster.group(drain={"timeout": "20s", "force": True})
-        claim = prepare(cluster)
-        cluster.pod("app")
+        cluster.apply_group(drain={"timeout": "20s", "force": True})
+        claim = start_machine(cluster)
+        cluster.create_pod("app")
         fail_requests(cluster, "PATCH", NODE)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 19)
@@ -163,17 +168,17 @@ class TestDrain:
 
     @pytest.mark.slow
     def test_drain_that_may_not_list_pods_ends_exactly_at_its_timeout(self, cluster):
-        cluster.group(drain={"timeout": "20s"})
-        claim = prepare(cluster)
+        cluster.apply_group(drain={"timeout": "20s"})
+        claim = start_machine(cluster)
         fail_requests(cluster, "GET", "/api/v1/pods")
         trigger_shutdown(cluster, claim)
         run_to(cluster, 21)
         assert event_times(cluster, "DrainForced") == event_times(cluster, "ShutdownStarted") == [20]
 
     def test_pod_is_reported_ten_seconds_after_its_grace_period(self, cluster):
-        cluster.group(drain={"timeout": "45s", "force": True})
-        claim = prepare(cluster)
-        cluster.pod("app")
+        cluster.apply_group(drain={"timeout": "45s", "force": True})
+        claim = start_machine(cluster)
+        cluster.create_pod("app")
         cluster.client.patch(Pod, "app", "lab", MergePatch({"metadata": {"finalizers": ["example.org/backup"]}}))
         cluster.plane.server.faults.add(Fault(kind="error", code=500, resource="/pods", user="system:node:node-m"))
         trigger_shutdown(cluster, claim)
@@ -186,14 +191,14 @@ class TestDrain:
         assert events(cluster, "DrainForced") == [(45, f"node node-m: lab/app: past the drain limit, {explanation}")]
 
     def test_deleted_or_replaced_pod_is_not_reported_as_denied(self, cluster):
-        cluster.group(drain={"timeout": "3s", "force": True})
-        claim = prepare(cluster)
-        refuser = RequestDenier()
-        for name, answer in {"a": GONE, "b": CONFLICT}.items():
-            cluster.pod(name)
-            refuser.deny(RequestPattern("POST", f"{PODS}/{name}/eviction"), answer)
-            refuser.deny(RequestPattern("DELETE", f"{PODS}/{name}"), answer)
-        cluster.intercept_requests(refuser.respond)
+        cluster.apply_group(drain={"timeout": "3s", "force": True})
+        claim = start_machine(cluster)
+        denier = RequestDenier()
+        for name, response in {"a": GONE, "b": CONFLICT}.items():
+            cluster.create_pod(name)
+            denier.deny(RequestPattern("POST", f"{PODS}/{name}/eviction"), response)
+            denier.deny(RequestPattern("DELETE", f"{PODS}/{name}"), response)
+        cluster.intercept_requests(denier.respond)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 2)
         assert condition_details(cluster, "DrainBlocked") is None
@@ -202,20 +207,20 @@ class TestDrain:
             (3, "node node-m: lab/a: past the drain limit; lab/b: past the drain limit")
         ]
 
-    @pytest.mark.parametrize(("timeout", "force", "off"), [("3s", True, 8), ("3s", False, 3), ("0s", True, 0)])
-    def test_power_driver_waits_only_for_pods_deleted_after_a_timeout(self, cluster, timeout, force, off):
-        cluster.group(drain={"timeout": timeout, "force": force})
-        claim = prepare(cluster, slot=redfish_slot_spec("m"), forced_pod_wait=5.0)
-        cluster.pod("app", **SLOW_TO_STOP)
+    @pytest.mark.parametrize(("timeout", "force", "power_off_at"), [("3s", True, 8), ("3s", False, 3), ("0s", True, 0)])
+    def test_power_driver_waits_only_for_pods_deleted_after_a_timeout(self, cluster, timeout, force, power_off_at):
+        cluster.apply_group(drain={"timeout": timeout, "force": force})
+        claim = start_machine(cluster, slot=redfish_slot_spec("m"), forced_pod_wait=5.0)
+        cluster.create_pod("app", **SLOW_TO_STOP)
         fail_requests(cluster, "POST", f"{PODS}/app/eviction")
         trigger_shutdown(cluster, claim)
         run_to(cluster, 9)
-        assert event_times(cluster, "ShutdownStarted") == [off]
+        assert event_times(cluster, "ShutdownStarted") == [power_off_at]
         assert len(events(cluster, "DrainForced")) == 1
 
     def test_node_that_is_uncordoned_during_the_drain_is_cordoned_again(self, cluster):
-        claim = prepare(cluster)
-        cluster.pod("app")
+        claim = start_machine(cluster)
+        cluster.create_pod("app")
         fail_requests(cluster, "POST", f"{PODS}/app/eviction", BUSY)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 2)
@@ -225,8 +230,8 @@ class TestDrain:
         assert len(events(cluster, "CordonRestored")) == 1
 
     def test_drain_gets_its_whole_timeout_again_after_a_freeze(self, cluster):
-        cluster.group(drain={"timeout": "10s", "force": False})
-        claim = prepare(cluster)
+        cluster.apply_group(drain={"timeout": "10s", "force": False})
+        claim = start_machine(cluster)
         block_drain(cluster)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 5)
@@ -238,35 +243,34 @@ class TestDrain:
         assert event_times(cluster, "ShutdownStarted") == [30]
 
     def test_shorter_timeout_on_the_claim_is_recorded_and_ends_a_running_drain(self, cluster):
-        claim = prepare(cluster)
+        claim = start_machine(cluster)
         block_drain(cluster)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 2)
         cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"spec": {"drainTimeout": "5s"}}))
         run_to(cluster, 3)
-        assert (shutdown_record(cluster)["drainSince"], shutdown_record(cluster)["drainLimit"]) == (
-            "2026-03-04T09:01:00Z",
-            "5s",
-        )
+        assert shutdown_record(cluster)["drainSince"] == "2026-03-04T09:01:00Z"
+        assert shutdown_record(cluster)["drainLimit"] == "5s"
         run_to(cluster, 6)
         assert event_times(cluster, "ShutdownStarted") == [5]
 
     def test_node_without_heartbeat_is_powered_off_without_drain(self, cluster):
-        claim = prepare(cluster)
+        claim = start_machine(cluster)
         block_drain(cluster)
         attach(cluster, "pvc-1")
-        cluster.call_in_loop(cluster.at("m").crash)
+        cluster.call_in_loop(cluster.simulated_machine("m").crash)
         cluster.until(
             "heartbeat missing", lambda: condition_details(cluster, "MachineObservedOff", claim), within=200, step=5
         )
         trigger_shutdown(cluster, claim)
         cluster.run(1)
         assert len(events(cluster, "ShutdownStarted")) == 1
-        assert (cluster.node().spec.unschedulable, shutdown_record(cluster).get("drainSince")) == (False, None)
+        assert cluster.node().spec.unschedulable is False
+        assert shutdown_record(cluster).get("drainSince") is None
 
     def test_new_claim_aborts_the_drain(self, cluster):
         cluster.assembly = replace(cluster.assembly, own_node="host")
-        claim = prepare(cluster)
+        claim = start_machine(cluster)
         block_drain(cluster)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 2)
@@ -277,7 +281,7 @@ class TestDrain:
         assert not cluster.node().spec.unschedulable
 
     def test_control_plane_role_aborts_the_drain_and_is_reported_on_slot_and_claim(self, cluster):
-        claim = prepare(cluster)
+        claim = start_machine(cluster)
         block_drain(cluster)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 2)
@@ -290,11 +294,13 @@ class TestDrain:
             == condition_details(cluster, "Protected", claim)
             == ("NodeProtected", explanation)
         )
-        assert (lock(cluster), cluster.node().spec.unschedulable) == (None, False)
+        assert lock(cluster) is None
+        assert cluster.node().spec.unschedulable is False
 
     def test_node_that_runs_the_manager_stays_on_until_the_slot_allows_the_shutdown(self, cluster):
         cluster.assembly = replace(cluster.assembly, own_node="node-m")
-        trigger_shutdown(cluster, prepare(cluster))
+        claim = start_machine(cluster)
+        trigger_shutdown(cluster, claim)
         run_to(cluster, 2)
         assert "node node-m runs this manager" in condition_details(cluster, "Protected")[1]
         assert events(cluster, "ShutdownAborted") == [], "no drain had begun"
@@ -303,9 +309,9 @@ class TestDrain:
         assert event_times(cluster, "ShutdownStarted") == [2]
 
     def test_reclaim_shortens_pod_grace_period_and_tolerates_denied_delete(self, cluster):
-        claim = prepare(cluster)
-        cluster.pod("app", **SLOW_TO_STOP)
-        cluster.pod("kept", **SLOW_TO_STOP)
+        claim = start_machine(cluster)
+        cluster.create_pod("app", **SLOW_TO_STOP)
+        cluster.create_pod("kept", **SLOW_TO_STOP)
         run_to(cluster, 1)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 3)
@@ -318,7 +324,7 @@ class TestDrain:
 
 class TestVolumesAndNodeObject:
     def test_power_off_and_node_deletion_have_separate_volume_timeouts(self, cluster):
-        claim = prepare(cluster, detach_wait=7.0, node_detach_wait=20.0)
+        claim = start_machine(cluster, detach_wait=7.0, node_detach_wait=20.0)
         attach(cluster, "pvc-1")
         trigger_shutdown(cluster, claim)
         run_to(cluster, 3)
@@ -328,15 +334,15 @@ class TestVolumesAndNodeObject:
         until = "waited for until 2026-03-04T09:01:07Z, then the machine is switched off with them"
         assert condition_details(cluster, "DrainBlocked") == ("VolumesAttached", f"{left}; {until}")
         cluster.until("the Node is deleted", lambda: cluster.node() is None, within=120)
-        first, second, *_, last = events(cluster, "VolumesAttached")
+        first, (node_wait_started, node_wait_message), *_, last = events(cluster, "VolumesAttached")
         still = "volumes are still attached to node node-m: pvc-1; its node object"
         assert first == (7, f"{left}; the machine is switched off with them")
-        assert second[1].startswith(f"{still} waits for them until ")
-        assert last == (second[0] + 20, f"{still} goes")
+        assert node_wait_message.startswith(f"{still} waits for them until ")
+        assert last == (node_wait_started + 20, f"{still} goes")
 
     def test_only_volumes_of_finished_or_removed_pods_are_waited_for(self, cluster):
-        cluster.group(drain={"timeout": "2s", "force": False})
-        claim = prepare(cluster)
+        cluster.apply_group(drain={"timeout": "2s", "force": False})
+        claim = start_machine(cluster)
         for name, annotations in {
             "done": {"kube-sandbox/run-seconds": "0"},
             "stays": {},
@@ -363,7 +369,7 @@ class TestVolumesAndNodeObject:
         assert event_times(cluster, "ShutdownStarted") == [8], "volumes are checked every five seconds"
 
     def test_claim_with_a_drain_timeout_of_zero_does_not_wait_for_volumes(self, cluster):
-        claim = prepare(cluster)
+        claim = start_machine(cluster)
         attach(cluster, "pvc-1")
         cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"spec": {"drainTimeout": "0s"}}))
         trigger_shutdown(cluster, claim)
@@ -371,19 +377,19 @@ class TestVolumesAndNodeObject:
         assert event_times(cluster, "ShutdownStarted") == [0]
 
     def test_denied_node_deletion_is_retried_until_its_deadline(self, cluster):
-        claim = prepare(cluster, node_detach_wait=20.0)
+        claim = start_machine(cluster, node_detach_wait=20.0)
         fail_requests(cluster, "DELETE", NODE)
         trigger_shutdown(cluster, claim)
         cluster.until("the claim is gone", lambda: cluster.phase(claim) == "gone", within=120)
         found = events(cluster, "NodeDeleteRefused")
-        start = found[0][0]
-        assert "could not be deleted, tried until " in found[0][1]
+        start, first_message = found[0]
+        assert "could not be deleted, tried until " in first_message
         assert {second - start for second, message in found if "tried until" in message} == {0, 15}
         assert next(second for second, message in found if "it stays until the next boot" in message) == start + 20
 
     @pytest.mark.slow
     def test_node_with_a_finalizer_is_reported_once_and_does_not_hold_the_claim(self, cluster):
-        claim = prepare(cluster)
+        claim = start_machine(cluster)
         change_node(cluster, metadata={"finalizers": ["example.org/keep"]})
         trigger_shutdown(cluster, claim)
         cluster.until("the claim is gone", lambda: cluster.phase(claim) == "gone", within=120)
@@ -395,28 +401,29 @@ class TestVolumesAndNodeObject:
             found = cluster.node().condition("Suspended")
             return found and (found.status, found.reason)
 
-        cluster.group(deleteNodeObjects=False)
-        claim = prepare(cluster)
+        cluster.apply_group(deleteNodeObjects=False)
+        claim = start_machine(cluster)
         cluster.set_behaviour("m", suspends=True)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 10)
         assert suspended() is None
         cluster.until("the claim is gone", lambda: cluster.phase(claim) == "gone", within=120)
         assert suspended() == ("True", "SwitchedOff")
-        cluster.ready()
+        cluster.claim_and_wait_until_ready()
         assert suspended() == ("False", "Awake")
 
 
 class TestJob:
     @pytest.mark.parametrize("claimed", [True, False], ids=["claimed", "unclaimed"])
     def test_failed_jobs_pause_the_shutdown_after_the_last_attempt(self, cluster, claimed):
-        claim = prepare(cluster, claimed=claimed, max_attempts=2, off_settle=5.0, shutdown_pause=30.0)
-        cluster.script("off", "m", sends=0, code=1)
+        claim = start_machine(cluster, claimed=claimed, max_attempts=2, off_settle=5.0, shutdown_pause=30.0)
+        cluster.set_power_script("off", "m", commands_sent=0, code=1)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 3)
         drain_started = shutdown_record(cluster)["drainSince"]
-        cluster.until("it gives up", lambda: condition_details(cluster, "NeedsHuman"), within=300)
-        assert (attempts(cluster, claim), shutdown_jobs(cluster)) == (2, ["m-shutdown-1", "m-shutdown-2"])
+        cluster.until("attempt limit reached", lambda: condition_details(cluster, "NeedsHuman"), within=300)
+        assert attempts(cluster, claim) == 2
+        assert shutdown_jobs(cluster) == ["m-shutdown-1", "m-shutdown-2"]
         assert cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_SEQ] == "2"
         assert shutdown_succeeded_at(cluster) is None
         reason, message = condition_details(cluster, "NeedsHuman")
@@ -425,15 +432,17 @@ class TestJob:
         assert message.endswith("check the shutdown script, or switch it off by hand")
         assert condition_details(cluster, "NeedsHuman", claim) == (reason, message)
         assert {item.name for item in cluster.reported if item.reason == reason} == {claim.name if claim else "m"}
-        assert (len(events(cluster, "ShutdownJobFailed")), events(cluster, "ShutdownJobTimeout")) == (2, [])
+        assert len(events(cluster, "ShutdownJobFailed")) == 2
+        assert events(cluster, "ShutdownJobTimeout") == []
         cluster.until("the third Job", lambda: len(shutdown_jobs(cluster)) == 3, within=30)
         _, second, third = event_times(cluster, "ShutdownStarted")
-        assert (third - second, attempts(cluster, claim)) == (30, 1)
+        assert third - second == 30
+        assert attempts(cluster, claim) == 1
         assert shutdown_record(cluster)["drainSince"] == drain_started, "a retry does not restart the drain timeout"
 
     def test_too_many_shutdowns_pause_the_next_one(self, cluster):
-        claim = prepare(cluster, flapping_limit=1, flapping_pause=20.0, off_settle=5.0)
-        cluster.script("off", "m", sends=0, code=0)
+        claim = start_machine(cluster, flapping_limit=1, flapping_pause=20.0, off_settle=5.0)
+        cluster.set_power_script("off", "m", commands_sent=0, code=0)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 19)
         message = "1 shutdowns within 1h0m0s: pausing until 2026-03-04T09:01:20Z"
@@ -443,44 +452,49 @@ class TestJob:
 
     @pytest.mark.parametrize(("claimed", "late_pod"), [(True, False), (True, True), (False, True)])
     def test_suspended_job_counts_as_an_attempt_after_a_restart_only_if_it_runs(self, cluster, claimed, late_pod):
-        claim = prepare(cluster, claimed=claimed)
-        fault = RequestHook(cluster, is_job_creation, kills=True)
+        claim = start_machine(cluster, claimed=claimed)
+        hook = RequestHook(cluster, is_job_creation, kills_operator=True)
         trigger_shutdown(cluster, claim)
-        cluster.until("the Job is created", lambda: fault.triggered, within=30)
+        cluster.until("the Job is created", lambda: hook.triggered, within=30)
         if late_pod:
             block_drain(cluster)
         cluster.restart()
         cluster.run(2)
-        assert (attempts(cluster, claim), shutdown_jobs(cluster)) == ((0, []) if late_pod else (1, ["m-shutdown-1"]))
+        assert attempts(cluster, claim) == (0 if late_pod else 1)
+        assert shutdown_jobs(cluster) == ([] if late_pod else ["m-shutdown-1"])
         assert cluster.commands().count("off") == (0 if late_pod else 1)
         assert cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_SEQ] == "1"
 
     @pytest.mark.slow
     def test_suspended_job_is_recorded_again_when_shutdown_record_was_cleared(self, cluster):
-        claim = prepare(cluster)
-        cluster.script("off", "m", seconds=10)
-        fault = RequestHook(cluster, is_job_creation, kills=True)
+        claim = start_machine(cluster)
+        cluster.set_power_script("off", "m", seconds=10)
+        hook = RequestHook(cluster, is_job_creation, kills_operator=True)
         trigger_shutdown(cluster, claim)
-        cluster.until("the Job is created", lambda: fault.triggered, within=30)
-        cluster.annotate(cluster.slot(), {names.ANNOTATION_SHUTDOWN_LEDGER: "{}"})
+        cluster.until("the Job is created", lambda: hook.triggered, within=30)
+        cluster.annotate(cluster.slot(), {names.ANNOTATION_SHUTDOWN_RECORD: "{}"})
         cluster.restart()
         cluster.run(2)
         found = shutdown_record(cluster)
-        assert (found["jobName"], found["open"], found.get("asker")) == ("m-shutdown-1", True, claim.uid)
-        assert (len(found["releases"]), attempts(cluster, claim)) == (1, 1)
+        assert found["jobName"] == "m-shutdown-1"
+        assert found["open"] is True
+        assert found.get("asker") == claim.uid
+        assert len(found["releases"]) == 1
+        assert attempts(cluster, claim) == 1
 
     def test_job_is_replaced_when_slot_changes_before_unsuspend(self, cluster):
-        claim = prepare(cluster)
+        claim = start_machine(cluster)
         change = MergePatch({"spec": {"shutdownPodSpec": {"image": "newer"}}})
         RequestHook(cluster, is_job_creation, action=lambda: cluster.client.patch(Node, "m", "lab", change))
         trigger_shutdown(cluster, claim)
         run_to(cluster, 3)
         assert cluster.get(Job, "m-shutdown-1").spec.template["spec"]["containers"][0]["image"] == "newer"
-        assert (attempts(cluster, claim), cluster.commands()) == (1, ["on", "off"])
+        assert attempts(cluster, claim) == 1
+        assert cluster.commands() == ["on", "off"]
 
     def test_deleted_job_is_reported_and_not_repeated_at_once(self, cluster):
-        claim = prepare(cluster)
-        cluster.script("off", "m", sends=0, seconds=60)
+        claim = start_machine(cluster)
+        cluster.set_power_script("off", "m", commands_sent=0, seconds=60)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 10)
         cluster.client.delete(Job, "m-shutdown-1", "lab", propagation="Background")
@@ -488,20 +502,24 @@ class TestJob:
         (event,) = [item for item in cluster.reported if item.reason == "JobVanished"]
         assert event.name == claim.name
         assert event.message.endswith("after 2m0s it is judged by whether its machine is on")
-        assert (shutdown_record(cluster)["lost"], lock(cluster), shutdown_jobs(cluster)) == ("JobVanished", None, [])
+        assert shutdown_record(cluster)["lost"] == "JobVanished"
+        assert lock(cluster) is None
+        assert shutdown_jobs(cluster) == []
 
     def test_job_that_never_ends_is_deleted_one_poll_after_its_timeout(self, cluster):
-        claim = prepare(cluster, job_timeout=10.0, job_pod_wait=2.0, monitor_poll=4.0)
-        cluster.script("off", "m", sends=0, image_missing=True)
+        claim = start_machine(cluster, job_timeout=10.0, job_pod_wait=2.0, monitor_poll=4.0)
+        cluster.set_power_script("off", "m", commands_sent=0, image_missing=True)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 15)
         ((second, message),) = events(cluster, "ShutdownJobTimeout")
-        assert (second, lock(cluster), shutdown_jobs(cluster)) == (14, None, [])
+        assert second == 14
+        assert lock(cluster) is None
+        assert shutdown_jobs(cluster) == []
         assert message == "Job m-shutdown-1 did not finish within 10s: ImagePullBackOff: no such image"
 
     def test_job_past_its_deadline_is_a_timeout_that_names_the_pod_problem(self, cluster):
-        claim = prepare(cluster, slot=TEN_SECOND_JOB, job_pod_wait=2.0)
-        cluster.script("off", "m", image_missing=True)
+        claim = start_machine(cluster, slot=TEN_SECOND_JOB, job_pod_wait=2.0)
+        cluster.set_power_script("off", "m", image_missing=True)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 15)
         ((_, message),) = events(cluster, "ShutdownJobTimeout")
@@ -511,21 +529,22 @@ class TestJob:
 
     @pytest.mark.slow
     def test_job_that_timed_out_while_the_manager_was_down_is_deleted_after_the_restart(self, cluster):
-        claim = prepare(cluster, job_timeout=10.0, monitor_poll=4.0)
-        cluster.script("off", "m", image_missing=True)
+        claim = start_machine(cluster, job_timeout=10.0, monitor_poll=4.0)
+        cluster.set_power_script("off", "m", image_missing=True)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 1)
-        cluster.kill()
+        cluster.kill_operator()
         run_to(cluster, 25)
         cluster.start()
         run_to(cluster, 26)
         message = "Job m-shutdown-1 did not finish within 10s: ImagePullBackOff: no such image"
-        assert (events(cluster, "ShutdownJobTimeout"), shutdown_jobs(cluster)) == ([(25, message)], [])
+        assert events(cluster, "ShutdownJobTimeout") == [(25, message)]
+        assert shutdown_jobs(cluster) == []
 
     @pytest.mark.slow
     def test_job_that_runs_past_its_deadline_is_reported_with_the_reason_from_kubernetes(self, cluster):
-        claim = prepare(cluster, slot=TEN_SECOND_JOB)
-        cluster.script("off", "m", sends=0, hangs=True)
+        claim = start_machine(cluster, slot=TEN_SECOND_JOB)
+        cluster.set_power_script("off", "m", commands_sent=0, hangs=True)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 12)
         message = "Job m-shutdown-1: Job was active longer than specified deadline"
@@ -533,8 +552,8 @@ class TestJob:
 
     @pytest.mark.slow
     def test_job_whose_pod_does_not_stop_is_deleted_after_the_failure_grace_period(self, cluster):
-        claim = prepare(cluster, slot=TEN_SECOND_JOB, job_timeout=10.0, job_failure_target_grace=3.0)
-        cluster.script("off", "m", sends=0, hangs=True)
+        claim = start_machine(cluster, slot=TEN_SECOND_JOB, job_timeout=10.0, job_failure_target_grace=3.0)
+        cluster.set_power_script("off", "m", commands_sent=0, hangs=True)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 2)
         cluster.plane.server.faults.add(Fault(kind="error", code=500, resource="/pods", user="system:node:host"))
@@ -542,7 +561,7 @@ class TestJob:
         assert events(cluster, "ShutdownJobTimeout") == [(13, "Job m-shutdown-1 did not finish within 10s")]
 
     def test_job_with_denied_pod_is_not_counted_and_node_is_uncordoned(self, cluster):
-        claim = prepare(cluster, job_pod_wait=3.0)
+        claim = start_machine(cluster, job_pod_wait=3.0)
         rule = {"verb": "create", "resource": "/pods", "subresource": "", "message": "exceeded quota: q"}
         cluster.plane.server.faults.add(Fault(kind="error", code=403, **rule))
         trigger_shutdown(cluster, claim)
@@ -550,16 +569,18 @@ class TestJob:
         ((second, message),) = events(cluster, "ShutdownAborted")
         assert "exceeded quota: q" in message
         assert [second - 3] == event_times(cluster, "ShutdownStarted")
-        assert (attempts(cluster, claim), shutdown_record(cluster), lock(cluster)) == (0, {"releases": []}, None)
+        assert attempts(cluster, claim) == 0
+        assert shutdown_record(cluster) == {"releases": []}
+        assert lock(cluster) is None
         assert not cluster.node().spec.unschedulable
 
     @pytest.mark.slow
     def test_end_of_a_job_is_recorded_with_its_own_time_after_a_restart(self, cluster):
-        claim = prepare(cluster, claimed=False, off_settle=5.0)
-        cluster.script("off", "m", sends=0, seconds=5)
+        claim = start_machine(cluster, claimed=False, off_settle=5.0)
+        cluster.set_power_script("off", "m", commands_sent=0, seconds=5)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 3)
-        cluster.kill()
+        cluster.kill_operator()
         run_to(cluster, 12)
         cluster.start()
         run_to(cluster, 12.5)
@@ -567,14 +588,15 @@ class TestJob:
         assert shutdown_succeeded_at(cluster) == ended
 
     def test_job_that_ends_under_a_startup_lock_leaves_that_lock_alone(self, cluster):
-        claim = prepare(cluster, off_settle=1.0)
-        cluster.script("off", "m", sends=0, seconds=5)
+        claim = start_machine(cluster, off_settle=1.0)
+        cluster.set_power_script("off", "m", commands_sent=0, seconds=5)
         trigger_shutdown(cluster, claim)
         run_to(cluster, 2)
-        cluster.kill()
+        cluster.kill_operator()
         run_to(cluster, 8)
         cluster.annotate(cluster.slot(), {names.ANNOTATION_LOCK: "scale-up"})
         cluster.start()
         run_to(cluster, 10)
         assert lock(cluster) == "scale-up"
-        assert (shutdown_record(cluster)["open"], shutdown_succeeded_at(cluster)) == (True, None)
+        assert shutdown_record(cluster)["open"] is True
+        assert shutdown_succeeded_at(cluster) is None

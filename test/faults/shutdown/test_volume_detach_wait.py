@@ -50,8 +50,8 @@ def shut_down_with_volumes(cluster):
     """Return a function that boots a machine, attaches the given volumes and deletes its claim."""
 
     def make(*volumes):
-        cluster.machine()
-        claim = cluster.ready()
+        cluster.add_machine()
+        claim = cluster.claim_and_wait_until_ready()
         for volume in volumes:
             attach(cluster, volume)
         cluster.delete_claim(claim)
@@ -85,7 +85,7 @@ def test_power_off_and_node_deletion_report_attached_volume_and_time_out(cluster
         cluster.run(10)
         cluster.restart()
     wait_for_power_off(cluster)
-    assert 55 <= cluster.seconds - began <= 75
+    assert 55 <= cluster.seconds - began <= 75, "the power-off waits one minute for volumes"
     assert "pvc-1" in volume_events(cluster)[-1]
     assert "switched off with them" in volume_events(cluster)[-1]
     cluster.until("completed", lambda: cluster.phase(claim) == "completed", within=120)
@@ -111,8 +111,8 @@ def test_node_is_deleted_as_soon_as_volume_is_force_detached(cluster, shut_down_
 
 
 def test_volumes_of_remaining_pods_and_other_nodes_do_not_delay_power_off(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     create_mirror_pod(cluster, "pvc-agent")
     attach(cluster, "pvc-agent")
     attach(cluster, "pvc-2", "node-other")
@@ -122,8 +122,8 @@ def test_volumes_of_remaining_pods_and_other_nodes_do_not_delay_power_off(cluste
 
 
 def test_node_deletion_waits_for_volumes_of_unclaimed_machine(cluster):
-    cluster.machine(on=True)
-    cluster.until("it joins", lambda: cluster.node() is not None)
+    cluster.add_machine(on=True)
+    cluster.until("Node registered", lambda: cluster.node() is not None)
     attach(cluster, "pvc-1")
     wait_for_power_off(cluster)
     cluster.run(300)
@@ -143,16 +143,16 @@ def test_unreadable_volume_attachments_do_not_delay_shutdown(cluster, shut_down_
 
 
 def test_forced_drain_waits_one_minute_for_volumes_and_is_reported_once(cluster):
-    cluster.group(drain={"timeout": "30s", "force": True})
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
+    cluster.apply_group(drain={"timeout": "30s", "force": True})
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     attach(cluster, "pvc-1")
     cluster.plane.server.faults.add(Fault(kind="too-many-requests", subresource="eviction", user="*homelab:manager"))
     cluster.delete_claim(claim)
     began = cluster.seconds
     wait_for_power_off(cluster)
-    assert 85 <= cluster.seconds - began <= 105
+    assert 85 <= cluster.seconds - began <= 105, "the drain timeout plus one minute"
     assert cluster.reasons().count("DrainForced") == 1
 
 
@@ -167,11 +167,15 @@ def test_volume_wait_ends_when_node_is_deleted(cluster, shut_down_with_volumes):
 
 @pytest.mark.slow
 def test_volume_attachments_are_read_only_during_shutdown(cluster):
-    cluster.machine()
+    cluster.add_machine()
     requests = []
-    transport = cluster.operator.client.transport
-    transport.before = lambda method, target, body: requests.append(target) if "volumeattachments" in target else None
-    claim = cluster.ready()
+
+    def record_request(_method, target, _body):
+        if "volumeattachments" in target:
+            requests.append(target)
+
+    cluster.operator.client.transport.before = record_request
+    claim = cluster.claim_and_wait_until_ready()
     cluster.run(900)
     assert requests == []
     job_creation = RequestHook(cluster, is_job_creation)
@@ -179,6 +183,6 @@ def test_volume_attachments_are_read_only_during_shutdown(cluster):
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert job_creation.triggered
     assert 1 <= len(requests) <= 3
-    del requests[:]
+    requests.clear()
     cluster.run(900)
     assert requests == []

@@ -3,8 +3,8 @@
 from datetime import timedelta
 
 import pytest
-from virtual.operator import OperatorKilled
 from virtual.queries import is_off_and_idle, job_commands
+from virtual.request_hooks import RequestHook
 from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
@@ -18,67 +18,55 @@ pytestmark = pytest.mark.faults
 
 
 def press_power_button(cluster):
-    cluster.call_in_loop(lambda: cluster.at("m").press_button() and None)
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
 
 
-def created_job_names(cluster, kind):
-    """Return the names of all Jobs ever created whose name contains `kind`."""
+def created_job_names(cluster, operation):
+    """Return the names of all Jobs ever created whose name contains `operation`."""
     created = [write for write in cluster.writes() if write.verb == "create" and write.resource == "jobs"]
-    return [write.name for write in created if kind in write.name]
+    return [write.name for write in created if operation in write.name]
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-169")
 @pytest.mark.parametrize("operation", ["boot", "shutdown"])
 def test_foreign_lock_defers_operation_without_writes_until_it_expires(cluster, operation):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
-    claim = cluster.ready() if operation == "shutdown" else None
+    claim = cluster.claim_and_wait_until_ready() if operation == "shutdown" else None
     add_foreign_lock(cluster, "scale-up" if operation == "shutdown" else "scale-down", 120)
     since = cluster.plane.server.store.revision
     if operation == "shutdown":
         cluster.delete_claim(claim)
     else:
-        claim = cluster.claim()
+        claim = cluster.create_claim()
     cluster.run(118)
     written = [write for write in cluster.writes(since) if ":manager" in write.user and write.subresource != "status"]
     # Ignore the finalizer that the pool gets while its slots have claims.
     written = [write for write in written if write.resource != "groups"]
     assert [str(write) for write in written] == []
-    assert not cluster.refetch(claim).committed or operation == "shutdown"
+    if operation == "boot":
+        assert not cluster.refetch(claim).committed
     assert cluster.node() is None or not cluster.node().spec.unschedulable
     expected_reason = events.SCALE_DOWN_DEFERRED if operation == "shutdown" else events.SCALE_UP_DEFERRED
     assert expected_reason in cluster.reasons("m")
-    cluster.until(
-        "it begins", lambda: cluster.commands()[-1:] == ["off" if operation == "shutdown" else "on"], within=9
-    )
-
-
-class CrashAfterRequest:
-    """Kills the operator after the API server has applied the first matching request."""
-
-    def __init__(self, cluster, matches):
-        self.struck = False
-        self._matches = matches
-        cluster.operator.client.transport.after = self._crash_if_matching
-
-    def _crash_if_matching(self, method, target, body):
-        if not self.struck and self._matches(method, target, body):
-            self.struck = True
-            raise OperatorKilled
+    command = "off" if operation == "shutdown" else "on"
+    cluster.until("command sent", lambda: cluster.commands()[-1:] == [command], within=9)
 
 
 @pytest.mark.requirement("CLAIM-122")
 def test_suspended_job_times_out_counting_from_its_creation(cluster):
-    """Another operation holds the lock, so the Job cannot be unsuspended."""
-    cluster.machine()
+    """The claim fails one Job timeout after the Job was created, although a lock keeps the Job suspended."""
+    cluster.add_machine()
     cluster.run(1)
-    crash = CrashAfterRequest(cluster, lambda method, target, _: method == "POST" and target.endswith("/jobs"))
-    claim = cluster.claim()
-    cluster.until("dead", lambda: crash.struck, step=0.1)
+    crash = RequestHook(
+        cluster, lambda method, target, _: method == "POST" and target.endswith("/jobs"), kills_operator=True
+    )
+    claim = cluster.create_claim()
+    cluster.until("the operator crashed", lambda: crash.triggered, step=0.1)
     (job,) = cluster.jobs()
     assert job.suspended
-    cluster.kill()
+    cluster.kill_operator()
     add_foreign_lock(cluster, "scale-down", 3600)
     cluster.client.patch(
         type(claim),
@@ -91,20 +79,23 @@ def test_suspended_job_times_out_counting_from_its_creation(cluster):
     cluster.run(300)
     assert cluster.phase(claim) == "booting"
     cluster.run(60)
-    assert (cluster.phase(claim), cluster.reason(claim)) == ("failed", "StartupJobTimeout")
+    assert cluster.phase(claim) == "failed"
+    assert cluster.reason(claim) == "StartupJobTimeout"
     assert job_commands(cluster) == []
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-136", "CLAIM-161")
 def test_shutdown_attempt_is_not_counted_twice_after_crash(cluster):
-    cluster.machine(boot_seconds=10)
-    claim = cluster.ready()
-    crash = CrashAfterRequest(cluster, lambda method, _, body: method == "PATCH" and b'"shutdownAttempts":1' in body)
+    cluster.add_machine(boot_seconds=10)
+    claim = cluster.claim_and_wait_until_ready()
+    crash = RequestHook(
+        cluster, lambda method, _, body: method == "PATCH" and b'"shutdownAttempts":1' in body, kills_operator=True
+    )
     cluster.delete_claim(claim)
-    cluster.until("dead", lambda: crash.struck, step=0.1)
+    cluster.until("the operator crashed", lambda: crash.triggered, step=0.1)
     cluster.restart()
-    cluster.until("asked", lambda: cluster.commands() == ["on", "off"])
+    cluster.until("power-off sent", lambda: cluster.commands() == ["on", "off"])
     assert created_job_names(cluster, "shutdown") == ["m-shutdown-1"]
     assert cluster.refetch(claim).status.shutdown_attempts == 1
 
@@ -112,9 +103,9 @@ def test_shutdown_attempt_is_not_counted_twice_after_crash(cluster):
 @pytest.mark.requirement("CLAIM-123")
 def test_job_with_failure_target_counts_as_failed_after_thirty_seconds(cluster):
     """Kubernetes sets Failed only once the pods are gone, which never happens on an unreachable node."""
-    cluster.machine()
-    cluster.script("on", "m", hangs=True, sends=0)
-    claim = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", hangs=True, commands_sent=0)
+    claim = cluster.create_claim()
     cluster.until("running", lambda: any(job.status.start_time for job in cluster.jobs()))
     (job,) = cluster.jobs()
     stamp = format_time(cluster.clock.now())
@@ -130,7 +121,7 @@ def test_job_with_failure_target_counts_as_failed_after_thirty_seconds(cluster):
 
 @pytest.mark.requirement("CLAIM-70")
 def test_claims_of_slot_without_group_still_expire_supersede_and_delete(cluster):
-    cluster.machine(group="absent")
+    cluster.add_machine(group="absent")
     deadline = format_time(cluster.clock.now() + timedelta(seconds=300))
     old = cluster.create_manual_claim("old", group="absent")
     cluster.run(2)
@@ -143,33 +134,35 @@ def test_claims_of_slot_without_group_still_expire_supersede_and_delete(cluster)
     cluster.run(5)
     cluster.client.delete(type(brief), "brief", "lab")
     assert cluster.phase(brief) == "gone"
-    assert (cluster.jobs(), cluster.commands()) == ([], [])
+    assert cluster.jobs() == []
+    assert cluster.commands() == []
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-39", "CLAIM-89")
 def test_reclaimed_machine_is_reported_and_left_alone_whether_on_or_off(cluster):
     """The NodeReclaim is created manually."""
-    cluster.machine("a")
-    cluster.machine("b")
+    cluster.add_machine("a")
+    cluster.add_machine("b")
     for name in "ab":
         body = {"metadata": {"name": name}, "spec": {"slotRef": {"name": name}, "source": "Manual"}}
         cluster.client.create_json(NodeReclaim, body, "lab")
-    cluster.call_in_loop(lambda: cluster.at("b").press_button() and None)
+    cluster.call_in_loop(cluster.simulated_machine("b").press_button)
     claim = cluster.create_manual_claim("mine", "a")
     cluster.run(900)
     assert cluster.reason(claim) == "EmergencyReclaim", "a claim created after the reclaim also fails"
     assert [cluster.slot(name).status.phase for name in "ab"] == ["reclaimed", "reclaimed"]
     assert [cluster.power(name) for name in "ab"] == ["off", "up"]
-    assert (cluster.target(), cluster.jobs()) == (0, [])
-    assert not cluster.increase(), "neither is free"
+    assert cluster.target_size() == 0
+    assert cluster.jobs() == []
+    assert not cluster.increase_size(), "neither is free"
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-124", "CLAIM-140")
 def test_failed_shutdowns_without_claim_pause_and_reset_after_success(cluster):
-    cluster.machine(on=True, boot_seconds=10)
-    cluster.script("off", "m", sends=0, code=1)
+    cluster.add_machine(on=True, boot_seconds=10)
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
     cluster.until("attempt limit reached", lambda: "ShutdownAttemptLimitReached" in cluster.reasons("m"), step=5)
     assert len(created_job_names(cluster, "shutdown")) == 3
     assert cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
@@ -181,7 +174,7 @@ def test_failed_shutdowns_without_claim_pause_and_reset_after_success(cluster):
     cluster.until("off", lambda: is_off_and_idle(cluster))
     assert cluster.clock.now() - exhausted_at >= timedelta(seconds=cluster.settings.shutdown_pause - 200)
     assert len(created_job_names(cluster, "shutdown")) == 4
-    assert '"attempts"' not in cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_LEDGER]
+    assert '"attempts"' not in cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_RECORD]
     assert not cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
 
 
@@ -189,8 +182,9 @@ def test_failed_shutdowns_without_claim_pause_and_reset_after_success(cluster):
 @pytest.mark.requirement("CLAIM-141", "STATE-142")
 def test_flapping_machine_is_powered_off_at_most_six_times_per_hour(cluster):
     """The limit applies across all claims of the slot and to manual power-ons."""
-    cluster.machine(boot_seconds=10, stop_seconds=1)
-    cluster.delete_claim(cluster.ready())
+    cluster.add_machine(boot_seconds=10, stop_seconds=1)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(claim)
     while not cluster.condition(cluster.slot(), SlotCondition.POWER_FLAPPING):
         assert cluster.seconds < 3600
         if cluster.power() == "off" and is_off_and_idle(cluster):
@@ -199,23 +193,23 @@ def test_flapping_machine_is_powered_off_at_most_six_times_per_hour(cluster):
     began = cluster.seconds
     assert job_commands(cluster).count("off") == 6
     assert cluster.reasons("m").count("PowerFlapping") >= 1
-    cluster.until("it is switched off again", lambda: job_commands(cluster).count("off") == 7, step=10)
+    cluster.until("the seventh power-off", lambda: job_commands(cluster).count("off") == 7, step=10)
     assert cluster.seconds - began >= 1500, "half an hour after the sixth"
-    cluster.until("at rest", lambda: is_off_and_idle(cluster))
+    cluster.until("idle", lambda: is_off_and_idle(cluster))
     assert not cluster.condition(cluster.slot(), SlotCondition.POWER_FLAPPING)
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-136", "CLAIM-138")
 def test_needs_human_is_set_at_shutdown_limit_and_cleared_on_retry(cluster):
-    cluster.machine(boot_seconds=10)
-    claim = cluster.ready()
-    cluster.script("off", "m", sends=0, code=1)
+    cluster.add_machine(boot_seconds=10)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
     cluster.delete_claim(claim)
     cluster.until("NeedsHuman is set", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman"), step=5)
     assert cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
     assert cluster.refetch(claim).status.shutdown_attempts == 3
-    cluster.script("off", "m", sends=0, hangs=True)
+    cluster.set_power_script("off", "m", commands_sent=0, hangs=True)
     cluster.until("tried again", lambda: len(created_job_names(cluster, "shutdown")) == 4, step=10)
     assert cluster.refetch(claim).condition("NeedsHuman").reason == "ShutdownResumed"
     assert cluster.refetch(claim).status.shutdown_attempts == 1, "a new streak"
@@ -223,16 +217,16 @@ def test_needs_human_is_set_at_shutdown_limit_and_cleared_on_retry(cluster):
     assert not cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN)
     cluster.scripts.scripts.clear()
     cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=5)
-    again = cluster.claim()
-    cluster.until("numbered", lambda: cluster.refetch(again).status.attempt)
+    again = cluster.create_claim()
+    cluster.until("attempt number set", lambda: cluster.refetch(again).status.attempt)
     assert cluster.refetch(again).status.attempt == 1, "shutdown attempts do not count as startup attempts"
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-186", "CLAIM-222")
 def test_control_plane_node_is_powered_off_only_if_allowed_and_keeps_node_object(cluster):
-    cluster.machine(boot_seconds=10)
-    claim = cluster.ready()
+    cluster.add_machine(boot_seconds=10)
+    claim = cluster.claim_and_wait_until_ready()
     role = {"metadata": {"labels": {names.CONTROL_PLANE_LABELS[0]: ""}}}
     cluster.client.patch(CoreNode, "node-m", None, MergePatch(role))
     cluster.delete_claim(claim)
@@ -241,13 +235,16 @@ def test_control_plane_node_is_powered_off_only_if_allowed_and_keeps_node_object
     assert cluster.condition(cluster.slot(), SlotCondition.PROTECTED)
     assert cluster.condition(cluster.refetch(claim), "Protected")
     assert not cluster.node().spec.unschedulable
-    last = []
-    cluster.plane.server.writes.subscribe(
-        lambda write: write.name == claim.name and write.subresource == "status" and last.append(write.after["status"])
-    )
+    claim_statuses = []
+
+    def record_claim_status(write):
+        if write.name == claim.name and write.subresource == "status":
+            claim_statuses.append(write.after["status"])
+
+    cluster.plane.server.writes.subscribe(record_claim_status)
     cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"allowControlPlane": True}}))
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     assert job_commands(cluster) == ["on", "off"]
     assert cluster.node() is not None
-    assert {entry["type"]: entry["status"] for entry in last[-1]["conditions"]}["Protected"] == "False"
+    assert {entry["type"]: entry["status"] for entry in claim_statuses[-1]["conditions"]}["Protected"] == "False"
     assert not cluster.condition(cluster.slot(), SlotCondition.PROTECTED)

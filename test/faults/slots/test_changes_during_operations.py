@@ -19,8 +19,8 @@ PHASES = ("booting", "ready", "shutting down")
 
 def claim_in_phase(cluster, phase):
     """Create a machine, bring it to the given phase and return its claim."""
-    cluster.machine(boot_seconds=45, stop_seconds=45)
-    claim = cluster.claim()
+    cluster.add_machine(boot_seconds=45, stop_seconds=45)
+    claim = cluster.create_claim()
     if phase == "booting":
         cluster.until("booting", lambda: cluster.power() == "booting")
         return claim
@@ -36,7 +36,7 @@ def assert_clean_power_cycle(cluster, claim, phase):
     if phase != "shutting down":
         cluster.until("ready", lambda: cluster.phase(claim) == "ready")
         cluster.delete_claim(claim)
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
@@ -49,7 +49,7 @@ def test_deleted_group_remains_until_its_machines_are_off(cluster, phase):
     cluster.run(120)
     if phase != "shutting down":
         assert cluster.phase(claim) == "ready", "the Group remains while a machine needs it"
-        assert not cluster.increase()
+        assert not cluster.increase_size()
     assert_clean_power_cycle(cluster, claim, phase)
     cluster.until("the group is gone", lambda: cluster.get(Group, "pool") is None)
 
@@ -64,7 +64,7 @@ def test_force_deleting_and_recreating_group_only_delays_operations(cluster, pha
     cluster.until("condition is set", lambda: cluster.condition(cluster.slot(), "UnknownGroup"))
     cluster.run(90)
     sent = cluster.commands()
-    cluster.group()
+    cluster.apply_group()
     assert_clean_power_cycle(cluster, claim, phase)
     assert sent == (["on", "off"] if phase == "shutting down" else ["on"])
     assert cluster.condition(cluster.slot(), "UnknownGroup") is None
@@ -74,13 +74,14 @@ def test_force_deleting_and_recreating_group_only_delays_operations(cluster, pha
 @pytest.mark.requirement("FAULT-105")
 @pytest.mark.parametrize("phase", PHASES)
 def test_claim_follows_slot_to_another_group(cluster, phase):
-    cluster.group("other")
+    cluster.apply_group("other")
     claim = claim_in_phase(cluster, phase)
     label = {"metadata": {"labels": {names.LABEL_GROUP: "other"}}}
     cluster.client.patch(Node, "m", "lab", MergePatch(label))
     cluster.run(1)
     if phase != "shutting down":
-        assert (cluster.target("pool"), cluster.target("other")) == (0, 1)
+        assert cluster.target_size("pool") == 0
+        assert cluster.target_size("other") == 1
     assert_clean_power_cycle(cluster, claim, phase)
 
 
@@ -107,8 +108,9 @@ def test_renamed_slot_powers_off_under_old_name_first(cluster, phase):
     cluster.client.create_json(Node, body, "lab")
     cluster.until("the new one waits", lambda: "InvalidSlot" in cluster.reasons("renamed"))
     cluster.until("the old one is gone", lambda: cluster.slot("m") is None)
-    assert (cluster.power(), cluster.commands()) == ("off", ["on", "off"])
-    next_claim = cluster.ready("renamed")
+    assert cluster.power() == "off"
+    assert cluster.commands() == ["on", "off"]
+    next_claim = cluster.claim_and_wait_until_ready("renamed")
     assert cluster.commands() == ["on", "off", "on"]
     cluster.delete_claim(next_claim)
     cluster.until("off", lambda: cluster.phase(next_claim) == "gone")
@@ -116,8 +118,8 @@ def test_renamed_slot_powers_off_under_old_name_first(cluster, phase):
 
 @pytest.mark.requirement("FAULT-65")
 def test_deleting_duplicate_slot_keeps_machine_on(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     body = cluster.slot_body("m")
     body["metadata"]["name"] = "twin"
     cluster.client.create_json(Node, body, "lab")
@@ -125,38 +127,39 @@ def test_deleting_duplicate_slot_keeps_machine_on(cluster):
     cluster.client.delete(Node, "twin", "lab")
     cluster.until("it is gone", lambda: cluster.slot("twin") is None, within=60)
     cluster.run(300)
-    assert (cluster.phase(claim), cluster.commands()) == ("ready", ["on"])
+    assert cluster.phase(claim) == "ready"
+    assert cluster.commands() == ["on"]
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-94")
-@pytest.mark.parametrize("apart", [0.0, 0.2, 0.9])
-def test_claim_created_and_deleted_within_a_second_ends_off(cluster, apart):
-    cluster.machine()
+@pytest.mark.parametrize("gap_seconds", [0.0, 0.2, 0.9])
+def test_claim_created_and_deleted_within_a_second_ends_off(cluster, gap_seconds):
+    cluster.add_machine()
     cluster.run(1)
-    assert cluster.increase()
+    assert cluster.increase_size()
     (claim,) = cluster.claims()
-    cluster.run(apart)
+    cluster.run(gap_seconds)
     cluster.delete_claim(claim)
-    cluster.until("free", lambda: is_off_and_idle(cluster, by_us=bool(cluster.commands())))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster, expect_node_deleted=bool(cluster.commands())))
     assert cluster.commands() in ([], ["off"], ["on", "off"])
-    next_claim = cluster.ready()
+    next_claim = cluster.claim_and_wait_until_ready()
     assert cluster.refetch(next_claim).status.attempt == 1, "a cancelled claim is not a failed boot"
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-94")
-@pytest.mark.parametrize("apart", [0.0, 0.2, 0.9])
-def test_claim_deleted_and_recreated_within_a_second_ends_ready(cluster, apart):
-    cluster.machine(stop_seconds=5)
-    first = cluster.ready()
+@pytest.mark.parametrize("gap_seconds", [0.0, 0.2, 0.9])
+def test_claim_deleted_and_recreated_within_a_second_ends_ready(cluster, gap_seconds):
+    cluster.add_machine(stop_seconds=5)
+    first = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(first)
-    cluster.run(apart)
+    cluster.run(gap_seconds)
     second = cluster.create_manual_claim("again")
     cluster.until("ready", lambda: cluster.phase(second) == "ready")
     assert cluster.commands() in (["on"], ["on", "off", "on"])
     assert cluster.refetch(second).status.attempt == 1
-    assert cluster.target() == 1
+    assert cluster.target_size() == 1
 
 
 @pytest.mark.slow
@@ -165,7 +168,7 @@ def test_rapid_claim_churn_across_pool_ends_with_all_machines_ready(cluster):
     """Each of ten slots gets five claims per minute, and each claim replaces the previous one."""
     slots = [f"m{number}" for number in range(10)]
     for name in slots:
-        cluster.machine(name, boot_seconds=20)
+        cluster.add_machine(name, boot_seconds=20)
     cluster.run(1)
     newest = {}
     for tick in range(10):
@@ -177,10 +180,11 @@ def test_rapid_claim_churn_across_pool_ends_with_all_machines_ready(cluster):
     cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in newest.values()), step=10)
     for name in slots:
         sent = job_commands(cluster, name)
-        assert (sent[0], sent[-1]) == ("on", "on")
-        assert sent.count("on") <= 5, "one for each request at the most"
+        assert sent[0] == "on"
+        assert sent[-1] == "on"
+        assert sent.count("on") <= 5, "at most one power-on per claim"
         assert cluster.refetch(newest[name]).status.attempt == 1
-    assert cluster.target() == 10
+    assert cluster.target_size() == 10
 
 
 def delete_claim_if_present(cluster, claim):
@@ -190,18 +194,18 @@ def delete_claim_if_present(cluster, claim):
         return
 
 
-NOT_READY = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
+NOT_READY_TAINT = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-60")
 def test_permanent_startup_taint_fails_claim_once(cluster):
-    cluster.machine(startup_taints=(NOT_READY,), startup_taints_clear=None)
-    claim = cluster.claim()
+    cluster.add_machine(startup_taints=(NOT_READY_TAINT,), startup_taints_clear=None)
+    claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     assert cluster.reason(claim) == "ReadinessGateTimeout"
     assert "node.cilium.io/agent-not-ready:NoExecute" in cluster.refetch(claim).status.message
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
     assert cluster.reasons(claim.name).count("ClaimFailed") == 1
 
@@ -209,13 +213,14 @@ def test_permanent_startup_taint_fails_claim_once(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-61")
 def test_returning_startup_taint_changes_slot_phase_but_not_claim(cluster):
-    cluster.machine(startup_taints=(NOT_READY,), startup_taints_clear=20.0)
-    claim = cluster.ready()
+    cluster.add_machine(startup_taints=(NOT_READY_TAINT,), startup_taints_clear=20.0)
+    claim = cluster.claim_and_wait_until_ready()
     taints = [taint.to_json() for taint in cluster.node().spec.taints]
-    returned = MergePatch({"spec": {"taints": [*taints, NOT_READY]}})
+    returned = MergePatch({"spec": {"taints": [*taints, NOT_READY_TAINT]}})
     cluster.client.patch(type(cluster.node()), "node-m", None, returned)
     cluster.run(1200)
-    assert (cluster.phase(claim), cluster.slot().status.phase) == ("ready", "booting")
+    assert cluster.phase(claim) == "ready"
+    assert cluster.slot().status.phase == "booting"
     assert not cluster.node().spec.unschedulable
     cluster.client.patch(type(cluster.node()), "node-m", None, MergePatch({"spec": {"taints": taints}}))
     cluster.until("usable", lambda: cluster.slot().status.phase == "ready")
@@ -226,9 +231,9 @@ def test_returning_startup_taint_changes_slot_phase_but_not_claim(cluster):
 @pytest.mark.requirement("FAULT-43")
 def test_losing_lock_during_boot_causes_no_second_power_on(cluster):
     """Another operator takes the lock during a slow boot, after the power-on was sent."""
-    cluster.group(maxNodeProvisionTime="40m")
-    cluster.machine(boot_seconds=900)
-    assert cluster.increase()
+    cluster.apply_group(maxNodeProvisionTime="40m")
+    cluster.add_machine(boot_seconds=900)
+    assert cluster.increase_size()
     (claim,) = cluster.claims()
     cluster.until("booting", lambda: cluster.power() == "booting")
     cluster.run(200)
@@ -240,7 +245,7 @@ def test_losing_lock_during_boot_causes_no_second_power_on(cluster):
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     assert cluster.commands() == ["on"]
     cluster.delete_claim(claim)
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
@@ -248,13 +253,13 @@ def test_losing_lock_during_boot_causes_no_second_power_on(cluster):
 @pytest.mark.requirement("FAULT-44")
 def test_metadata_and_lock_from_newer_version_are_respected(cluster):
     """After a rollback, metadata from the newer version must be kept and must not block the operator."""
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
     newer = {
         "finalizers": [*cluster.slot().metadata.finalizers, "infra.homecluster.dev/of-a-newer-version"],
         "annotations": {
             "infra.homecluster.dev/of-a-newer-version": '{"v":2}',
-            names.ANNOTATION_SHUTDOWN_LEDGER: '{"v":2,"attempts":"many","more":{}}',
+            names.ANNOTATION_SHUTDOWN_RECORD: '{"v":2,"attempts":"many","more":{}}',
             names.ANNOTATION_LOCK: "firmware-update",
             names.ANNOTATION_LOCK_OWNER: "manager-of-a-newer-version/12",
             names.ANNOTATION_LOCK_TIMESTAMP: cluster.clock.now().isoformat(),
@@ -262,12 +267,12 @@ def test_metadata_and_lock_from_newer_version_are_respected(cluster):
         },
     }
     cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": newer}))
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(280)
     assert cluster.commands() == []
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     cluster.delete_claim(claim)
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
     kept = cluster.slot().metadata
     assert "infra.homecluster.dev/of-a-newer-version" in kept.finalizers

@@ -10,7 +10,7 @@ from virtual.cluster import VirtualCluster
 from virtual.queries import job_commands
 
 from homelab_api import names
-from homelab_api.v2alpha1 import Group, GroupCondition, NodeReclaim
+from homelab_api.v2alpha1 import Call, Group, GroupCondition, NodeReclaim
 from homelab_autoscaler.provider.state.pool import PoolState
 from homelab_autoscaler.runtime import MergePatch
 
@@ -27,13 +27,13 @@ def cluster():
 
 
 def restart_in_dry_run(cluster):
-    cluster.kill()
+    cluster.kill_operator()
     cluster.assembly = replace(cluster.assembly, dry_run=True)
     cluster.start()
 
 
 def restart_in_normal_mode(cluster):
-    cluster.kill()
+    cluster.kill_operator()
     cluster.assembly = replace(cluster.assembly, dry_run=False)
     cluster.start()
 
@@ -53,8 +53,8 @@ def forbidden_writes(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FREEZE-14", "FREEZE-15")
 def test_claim_stays_pending_in_dry_run_and_boots_afterwards(cluster):
-    cluster.machine()
-    claim = cluster.claim()
+    cluster.add_machine()
+    claim = cluster.create_claim()
     window = claim.spec.deadline_at - cluster.time.now()
     cluster.run(2000)
     assert cluster.phase(claim) == "pending"
@@ -80,9 +80,9 @@ def test_claim_stays_pending_in_dry_run_and_boots_afterwards(cluster):
     ],
 )
 def test_dry_run_leaves_running_machines_unchanged(cluster, adopts, text):
-    cluster.group(adoptRunningMachines=adopts)
-    cluster.machine(on=True)
-    cluster.pod("app")
+    cluster.apply_group(adoptRunningMachines=adopts)
+    cluster.add_machine(on=True)
+    cluster.create_pod("app")
     cluster.run(900)
     assert dry_run_message(cluster, cluster.slot()).startswith(text)
     assert cluster.power() == "up"
@@ -90,15 +90,15 @@ def test_dry_run_leaves_running_machines_unchanged(cluster, adopts, text):
     assert names.LABEL_NODE not in cluster.node().metadata.labels
     assert cluster.claims() == []
     assert forbidden_writes(cluster) == []
-    kept = [cluster.slot().metadata.finalizers, cluster.get(Group, "pool").metadata.finalizers]
-    assert kept == [[], []], "no finalizer may block an uninstall"
+    for obj in (cluster.slot(), cluster.get(Group, "pool")):
+        assert obj.metadata.finalizers == [], "no finalizer may block an uninstall"
 
 
 @pytest.mark.requirement("FREEZE-17")
 def test_deleted_claim_keeps_machine_on_until_dry_run_ends(cluster):
     restart_in_normal_mode(cluster)
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     restart_in_dry_run(cluster)
     cluster.delete_claim(claim)
     cluster.run(900)
@@ -116,8 +116,8 @@ def test_deleted_claim_keeps_machine_on_until_dry_run_ends(cluster):
 @pytest.mark.parametrize("seconds", [0.5, 20, 70])
 def test_dry_run_neither_fails_nor_continues_boot_in_progress(cluster, seconds):
     restart_in_normal_mode(cluster)
-    cluster.machine()
-    claim = cluster.claim()
+    cluster.add_machine()
+    claim = cluster.create_claim()
     cluster.run(seconds)
     restart_in_dry_run(cluster)
     before = cluster.phase(claim)
@@ -130,7 +130,7 @@ def test_dry_run_neither_fails_nor_continues_boot_in_progress(cluster, seconds):
 
 
 def test_dry_run_reports_reclaim_without_evicting(cluster):
-    cluster.machine(on=True, slot={"killIfCommands": ["game"]})
+    cluster.add_machine(on=True, slot={"killIfCommands": ["game"]})
     body = {"metadata": {"name": "m", "namespace": "lab"}, "spec": {"slotRef": {"name": "m"}, "reason": "game"}}
     cluster.client.create_json(NodeReclaim, body, "lab")
     cluster.run(60)
@@ -141,25 +141,35 @@ def test_dry_run_reports_reclaim_without_evicting(cluster):
 @pytest.mark.requirement("FREEZE-18")
 def test_dry_run_allows_scale_up_and_cancel_but_prevents_scale_down(cluster):
     restart_in_normal_mode(cluster)
-    cluster.group(minSize=0)
+    cluster.apply_group(minSize=0)
     for name in ("m", "n"):
-        cluster.machine(name)
-    cluster.ready("m")
+        cluster.add_machine(name)
+    cluster.claim_and_wait_until_ready("m")
     restart_in_dry_run(cluster)
-    assert cluster.increase(1)
+    assert cluster.increase_size(1)
     cluster.run(1)
     pool, scaler = cluster.provider()
     view = PoolState(pool.index, cluster.operator.clock, cluster.settings, "lab", dry_run=True).view("pool")
-    assert (view.min_size, view.target, view.max_size) == (1, 2, 2), "one request more than there are machines"
+    assert (view.min_size, view.target, view.max_size) == (1, 2, 2), "the minimum is the one running machine"
     scaler.decrease("pool", -1)
     cluster.run(1)
     assert [claim.slot_name for claim in cluster.claims()] == ["m"]
 
 
 def test_freeze_does_not_change_dry_run_message(cluster):
-    cluster.machine()
-    claim = cluster.claim()
+    cluster.add_machine()
+    claim = cluster.create_claim()
     metadata = {"annotations": {names.ANNOTATION_FREEZE: "nonsense"}}
     cluster.client.patch(Group, "pool", "lab", MergePatch({"metadata": metadata}))
     cluster.run(60)
     assert dry_run_message(cluster, cluster.refetch(claim)).startswith("would switch machine m on")
+
+
+def test_dry_run_predicts_adoption_of_running_workstation(cluster):
+    cluster.apply_group(adoptRunningMachines=True)
+    cluster.add_machine(on=True, slot={"killIfCommands": ["game"]}, boot_seconds=2, stop_seconds=1)
+    cluster.run(10)
+    assert "adoptRunningMachines" in cluster.condition(cluster.slot(), "Waiting").message
+    restart_in_normal_mode(cluster)
+    cluster.run(10)
+    assert [claim.spec.call for claim in cluster.claims()] == [Call.ADOPT]

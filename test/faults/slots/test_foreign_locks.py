@@ -64,14 +64,14 @@ def lock_annotations(cluster):
         ("manager-0/0", "uid-of-another-installations-lease"),
         ("node-controller", ""),
     ],
-    ids=["another tool's", "in the former format", "another installation's", "of the first version"],
+    ids=["another tool's", "in the former format", "another installation's", "from the first version"],
 )
 def test_foreign_lock_is_reported_and_respected_until_it_expires(cluster, owner, lease):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
     add_foreign_lock(cluster, "scale-down", 300, owner, lease=lease)
     until = format_time(cluster.clock.now() + timedelta(seconds=300))
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(290)
     assert cluster.commands() == []
     for condition in (locked_condition(cluster), cluster.condition(cluster.refetch(claim), ClaimCondition.LOCKED)):
@@ -87,20 +87,20 @@ def test_foreign_lock_is_reported_and_respected_until_it_expires(cluster, owner,
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-38", "FIELD-172")
-@pytest.mark.parametrize("broken", MALFORMED_LOCKS.values(), ids=MALFORMED_LOCKS)
-def test_malformed_lock_expires_one_timeout_after_first_seen_despite_restarts(cluster, broken):
-    cluster.machine()
+@pytest.mark.parametrize("malformed_annotations", MALFORMED_LOCKS.values(), ids=MALFORMED_LOCKS)
+def test_malformed_lock_expires_one_timeout_after_first_seen_despite_restarts(cluster, malformed_annotations):
+    cluster.add_machine()
     cluster.run(1)
     add_foreign_lock(cluster, "firmware", 300, "firmware-flow/0")
-    annotate(cluster, broken)
-    claim = cluster.claim()
+    annotate(cluster, malformed_annotations)
+    claim = cluster.create_claim()
     for _ in range(4):
         cluster.run(70)
         cluster.restart()
     assert cluster.commands() == []
     condition = locked_condition(cluster)
     assert condition.reason == "LockUnreadable"
-    assert next(iter(broken)) in condition.message
+    assert next(iter(malformed_annotations)) in condition.message
     warnings = [entry for entry in cluster.reported if entry.reason == "LockUnreadable"]
     assert len(warnings) == 1
     assert warnings[0].type == "Warning"
@@ -111,12 +111,12 @@ def test_malformed_lock_expires_one_timeout_after_first_seen_despite_restarts(cl
 
 @pytest.mark.requirement("FAULT-38")
 def test_lock_with_future_timestamp_counts_from_when_first_seen(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
     add_foreign_lock(cluster, "scale-down", 300, "firmware-flow/0")
     ahead = format_time(cluster.clock.now() + timedelta(days=365))
     annotate(cluster, {names.ANNOTATION_LOCK_TIMESTAMP: ahead})
-    cluster.claim()
+    cluster.create_claim()
     cluster.run(290)
     assert cluster.commands() == []
     cluster.until("on", lambda: cluster.commands() == ["on"], within=20)
@@ -125,7 +125,7 @@ def test_lock_with_future_timestamp_counts_from_when_first_seen(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-39")
 def test_huge_lock_timeout_is_capped_at_one_day_and_reported(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
     add_foreign_lock(cluster, "scale-down", 1e12, "firmware-flow/0")
     until = format_time(cluster.clock.now() + timedelta(days=1))
@@ -139,9 +139,9 @@ def test_huge_lock_timeout_is_capped_at_one_day_and_reported(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-38")
 def test_repeatedly_rewritten_malformed_lock_does_not_block_slot_forever(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     for minute in range(9):
         add_foreign_lock(cluster, "firmware", 300, "firmware-flow/0")
         annotate(cluster, {names.ANNOTATION_LOCK_TIMESTAMP: f"minute {minute}"})
@@ -153,7 +153,7 @@ def test_repeatedly_rewritten_malformed_lock_does_not_block_slot_forever(cluster
 
 
 def test_malformed_lock_on_idle_slot_causes_one_write_and_is_cleared_on_expiry(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
     add_foreign_lock(cluster, "firmware", 300, "firmware-flow/0")
     annotate(cluster, {names.ANNOTATION_LOCK_TIMEOUT: "5m"})
@@ -169,42 +169,44 @@ class TestClaimBlockedByLock:
     @pytest.mark.slow
     @pytest.mark.requirement("FAULT-40", "FIELD-173")
     def test_claim_fails_as_slot_locked_and_does_not_count_as_failed_boot(self, cluster):
-        cluster.machine()
+        cluster.add_machine()
         cluster.run(1)
         add_foreign_lock(cluster, "scale-down", 7200, "firmware-flow/0")
         for _ in range(4):
-            claim = cluster.claim()
+            claim = cluster.create_claim()
             cluster.until("failed", lambda claim=claim: cluster.phase(claim) == "failed", within=1000)
             assert cluster.reason(claim) == "SlotLocked"
             assert "firmware-flow/0" in cluster.refetch(claim).status.message
             assert cluster.refetch(claim).status.attempt == 1
             cluster.run(1)
             last = cluster.slot().status.last_claim
-            assert (last.reason, last.attempt, last.streak_at) == ("SlotLocked", 0, None)
+            assert last.reason == "SlotLocked"
+            assert last.attempt == 0
+            assert last.streak_at is None
         assert cluster.condition(cluster.slot(), SlotCondition.EXHAUSTED) is None
         assert cluster.commands() == []
 
     @pytest.mark.requirement("FAULT-40")
     def test_claim_fails_as_slot_locked_if_lock_leaves_too_little_time(self, cluster):
-        cluster.machine(boot_seconds=400)
+        cluster.add_machine(boot_seconds=400)
         cluster.run(1)
         add_foreign_lock(cluster, "scale-down", 600, "firmware-flow/0")
-        claim = cluster.claim()
+        claim = cluster.create_claim()
         cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=1000)
         assert cluster.reason(claim) == "SlotLocked"
         assert "firmware-flow/0" in cluster.refetch(claim).status.message
-        cluster.until("free", lambda: is_off_and_idle(cluster), within=1800)
+        cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=1800)
         assert cluster.commands() == ["on", "off"]
         assert cluster.slot().status.last_claim.streak_at is None
 
     @pytest.mark.slow
     def test_boot_failure_after_brief_lock_counts_as_failed_boot(self, cluster):
-        cluster.machine()
+        cluster.add_machine()
         cluster.set_behaviour("m", join_refused=True)
-        cluster.script("on", "m", seconds=250)
+        cluster.set_power_script("on", "m", seconds=250)
         cluster.run(1)
         add_foreign_lock(cluster, "scale-down", 5, "firmware-flow/0")
-        claim = cluster.claim()
+        claim = cluster.create_claim()
         cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=1000)
         assert cluster.reason(claim) == "ReadinessGateTimeout"
         cluster.run(1)
@@ -215,8 +217,8 @@ class TestShutdownBlockedByLock:
     @pytest.mark.slow
     @pytest.mark.requirement("STATE-113")
     def test_shutdown_waits_for_foreign_lock_and_reports_it(self, cluster):
-        cluster.machine()
-        claim = cluster.ready()
+        cluster.add_machine()
+        claim = cluster.claim_and_wait_until_ready()
         add_foreign_lock(cluster, "scale-up", 300, "firmware-flow/0")
         cluster.delete_claim(claim)
         cluster.run(280)
@@ -224,24 +226,24 @@ class TestShutdownBlockedByLock:
         assert not cluster.node().spec.unschedulable
         assert "firmware-flow/0" in locked_condition(cluster).message
         assert cluster.condition(cluster.refetch(claim), ClaimCondition.LOCKED)
-        cluster.until("free", lambda: is_off_and_idle(cluster), within=600)
+        cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=600)
         assert cluster.commands() == ["on", "off"]
         assert locked_condition(cluster) is None
 
     @pytest.mark.slow
     def test_drain_resumes_when_foreign_lock_expires(self, cluster):
-        cluster.group(drain={"timeout": "20m", "force": True})
-        cluster.machine()
-        claim = cluster.ready()
-        cluster.pod("stays", labels={"app": "stays"})
+        cluster.apply_group(drain={"timeout": "20m", "force": True})
+        cluster.add_machine()
+        claim = cluster.claim_and_wait_until_ready()
+        cluster.create_pod("stays", labels={"app": "stays"})
         cluster.create_pdb("stays", {"app": "stays"})
         cluster.delete_claim(claim)
-        cluster.until("drains", lambda: cluster.node().spec.unschedulable, within=60)
+        cluster.until("drain started", lambda: cluster.node().spec.unschedulable, within=60)
         add_foreign_lock(cluster, "firmware", 300, "firmware-flow/0")
         cluster.run(60)
         assert "firmware-flow/0" in locked_condition(cluster).message
         assert cluster.commands() == ["on"]
-        cluster.until("free", lambda: is_off_and_idle(cluster), within=2400)
+        cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=2400)
         assert cluster.commands() == ["on", "off"]
 
 
@@ -253,10 +255,10 @@ class TestOldLockFormat:
     @pytest.mark.slow
     @pytest.mark.requirement("FAULT-41")
     def test_upgrade_during_boot_sends_one_power_on(self, cluster):
-        cluster.machine(boot_seconds=120)
-        claim = cluster.claim()
+        cluster.add_machine(boot_seconds=120)
+        claim = cluster.create_claim()
         cluster.until("booting", lambda: cluster.power() == "booting", within=60)
-        cluster.kill()
+        cluster.kill_operator()
         self.convert_to_old_format(cluster)
         cluster.start()
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
@@ -266,12 +268,12 @@ class TestOldLockFormat:
 
     @pytest.mark.slow
     def test_upgrade_between_lock_and_job_waits_one_lock_timeout(self, cluster):
-        cluster.machine()
+        cluster.add_machine()
         cluster.run(1)
-        cluster.kill()
+        cluster.kill_operator()
         add_foreign_lock(cluster, "scale-up", 300, "manager-1/1")
         cluster.start()
-        claim = cluster.claim()
+        claim = cluster.create_claim()
         cluster.run(290)
         assert cluster.commands() == []
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
@@ -279,25 +281,25 @@ class TestOldLockFormat:
 
     @pytest.mark.slow
     @pytest.mark.requirement("FAULT-41")
-    @pytest.mark.parametrize("after", [0, 5])
-    def test_upgrade_during_shutdown_sends_one_power_off(self, cluster, after):
-        cluster.machine()
-        claim = cluster.ready()
-        cluster.script("off", "m", seconds=60)
+    @pytest.mark.parametrize("seconds_after_lock", [0, 5])
+    def test_upgrade_during_shutdown_sends_one_power_off(self, cluster, seconds_after_lock):
+        cluster.add_machine()
+        claim = cluster.claim_and_wait_until_ready()
+        cluster.set_power_script("off", "m", seconds=60)
         cluster.delete_claim(claim)
         cluster.until("locked", lambda: lock_annotations(cluster), within=60, step=0.1)
-        cluster.run(after)
-        cluster.kill()
+        cluster.run(seconds_after_lock)
+        cluster.kill_operator()
         self.convert_to_old_format(cluster)
         cluster.start()
-        cluster.until("free", lambda: is_off_and_idle(cluster), within=1200)
+        cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=1200)
         assert cluster.commands() == ["on", "off"]
         cluster.run(400)
         assert lock_annotations(cluster) == set()
 
     def test_lock_annotations_stay_readable_after_rollback(self, cluster):
-        cluster.machine(boot_seconds=120)
-        cluster.claim()
+        cluster.add_machine(boot_seconds=120)
+        cluster.create_claim()
         cluster.until("booting", lambda: cluster.power() == "booting", within=60)
         found = {
             key.partition("/")[2]: value
@@ -311,33 +313,33 @@ class TestOldLockFormat:
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-42")
 def test_recreated_lease_causes_no_duplicate_power_command(cluster):
-    cluster.machine(boot_seconds=120)
-    claim = cluster.claim()
+    cluster.add_machine(boot_seconds=120)
+    claim = cluster.create_claim()
     cluster.until("booting", lambda: cluster.power() == "booting", within=60)
-    cluster.kill()
+    cluster.kill_operator()
     cluster.start()
-    cluster.operator.leadership.lease_uid = "the-lease-that-was-made-anew"
+    cluster.operator.leadership.lease_uid = "recreated-lease"
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
     cluster.delete_claim(claim)
-    cluster.until("free", lambda: is_off_and_idle(cluster), within=1200)
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=1200)
     assert cluster.commands() == ["on", "off"]
 
 
 @pytest.mark.slow
 def test_restart_without_leader_election_waits_for_own_old_lock(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.operator.leadership.lease_uid = ""
-    claim = cluster.ready()
-    cluster.group(drain={"timeout": "10m"})
-    cluster.pod("stays", labels={"app": "stays"})
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.apply_group(drain={"timeout": "10m"})
+    cluster.create_pod("stays", labels={"app": "stays"})
     cluster.create_pdb("stays", {"app": "stays"})
     cluster.delete_claim(claim)
-    cluster.until("drains", lambda: cluster.node().spec.unschedulable, within=60)
+    cluster.until("drain started", lambda: cluster.node().spec.unschedulable, within=60)
     cluster.restart()
     cluster.operator.leadership.lease_uid = ""
     cluster.run(30)
     assert locked_condition(cluster)
-    cluster.until("free", lambda: is_off_and_idle(cluster), within=1800)
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=1800)
     assert cluster.commands() == ["on", "off"]
 
 
@@ -348,11 +350,11 @@ class TestWaitingCondition:
 
     @pytest.mark.requirement("STATE-113", "FIELD-174")
     def test_job_name_conflict_is_reported_on_slot_and_claim_until_resolved(self, cluster):
-        cluster.machine()
+        cluster.add_machine()
         cluster.run(1)
         claim = cluster.create_manual_claim("mine")
         create_foreign_job(cluster, "mine-startup")
-        cluster.until("waits", lambda: self.waiting_reason(cluster) == "JobNameTaken", within=60)
+        cluster.until("waiting", lambda: self.waiting_reason(cluster) == "JobNameTaken", within=60)
         assert cluster.condition(cluster.refetch(claim), ClaimCondition.WAITING)
         cluster.client.delete(Job, "mine-startup", "lab")
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
@@ -361,58 +363,58 @@ class TestWaitingCondition:
 
     @pytest.mark.requirement("FIELD-174")
     def test_job_name_conflict_prevents_drain(self, cluster):
-        cluster.machine()
-        claim = cluster.ready()
+        cluster.add_machine()
+        claim = cluster.claim_and_wait_until_ready()
         create_foreign_job(cluster, "m-shutdown-1")
         cluster.delete_claim(claim)
-        cluster.until("waits", lambda: self.waiting_reason(cluster) == "JobNameTaken", within=60)
+        cluster.until("waiting", lambda: self.waiting_reason(cluster) == "JobNameTaken", within=60)
         cluster.run(60)
         assert not cluster.node().spec.unschedulable
         assert lock_annotations(cluster) == set()
         cluster.client.delete(Job, "m-shutdown-1", "lab")
-        cluster.until("free", lambda: is_off_and_idle(cluster), within=300)
+        cluster.until("off and idle", lambda: is_off_and_idle(cluster), within=300)
         assert cluster.commands() == ["on", "off"]
 
     def test_running_machine_that_was_never_claimed_reports_never_used(self, cluster):
-        cluster.machine(boot_seconds=5)
-        cluster.call_in_loop(cluster.at("m").press_button)
-        cluster.until("seen", lambda: self.waiting_reason(cluster) == "NeverUsed", within=120)
+        cluster.add_machine(boot_seconds=5)
+        cluster.call_in_loop(cluster.simulated_machine("m").press_button)
+        cluster.until("observed", lambda: self.waiting_reason(cluster) == "NeverUsed", within=120)
 
     @pytest.mark.slow
     def test_claim_for_already_running_machine_reports_lock_window(self, cluster):
-        cluster.machine(boot_seconds=5)
-        claim = cluster.ready()
+        cluster.add_machine(boot_seconds=5)
+        claim = cluster.claim_and_wait_until_ready()
         cluster.delete_claim(claim)
-        cluster.until("free", lambda: is_off_and_idle(cluster))
-        cluster.kill()
-        cluster.call_in_loop(cluster.at("m").press_button)
+        cluster.until("off and idle", lambda: is_off_and_idle(cluster))
+        cluster.kill_operator()
+        cluster.call_in_loop(cluster.simulated_machine("m").press_button)
         cluster.run(60)
-        claim = cluster.claim(call=Call.MANUAL)
+        claim = cluster.create_claim(call=Call.MANUAL)
         cluster.start()
-        cluster.until("waits", lambda: self.waiting_reason(cluster) == "LockWindow", within=60)
+        cluster.until("waiting", lambda: self.waiting_reason(cluster) == "LockWindow", within=60)
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
         assert self.waiting_reason(cluster) == ""
 
     @pytest.mark.requirement("STATE-113")
     def test_returned_machine_reports_return_grace(self, cluster):
-        cluster.machine()
-        claim = cluster.ready()
+        cluster.add_machine()
+        claim = cluster.claim_and_wait_until_ready()
         until = format_time(cluster.clock.now() + timedelta(minutes=10))
         annotate(cluster, {names.ANNOTATION_RETURN_UNTIL: until})
-        cluster.kill()
+        cluster.kill_operator()
         cluster.delete_claim(claim)
         metadata = {"finalizers": None}
         cluster.client.patch(type(claim), claim.name, "lab", MergePatch({"metadata": metadata}))
         cluster.start()
-        cluster.until("waits", lambda: self.waiting_reason(cluster) == "ReturnGrace", within=60)
+        cluster.until("waiting", lambda: self.waiting_reason(cluster) == "ReturnGrace", within=60)
         assert cluster.commands() == ["on"]
 
 
 def test_expired_startup_lock_without_owner_does_not_delay_shutdown(cluster):
-    cluster.machine(boot_seconds=15)
-    claim = cluster.ready()
+    cluster.add_machine(boot_seconds=15)
+    claim = cluster.claim_and_wait_until_ready()
     assert [job.succeeded for job in cluster.jobs()] == [True]
-    cluster.kill()
+    cluster.kill_operator()
     add_foreign_lock(cluster, "scale-up", 300, "firmware-flow/0")
     annotate(cluster, {names.ANNOTATION_LOCK_OWNER: None})
     cluster.delete_claim(claim)

@@ -28,15 +28,13 @@ STRIP_POINTS = {
 @pytest.mark.parametrize("when", STRIP_POINTS)
 def test_stripping_slot_annotations_does_not_change_power_commands(cluster, when):
     """The lock, sequence number and shutdown record are lost. Job names and the uncached check suffice."""
-    cluster.machine()
-    claim = cluster.claim()
+    cluster.add_machine()
+    claim = cluster.create_claim()
     stripped = False
+    # Run one power cycle in small steps, and strip the annotations once at the chosen point.
     for _ in range(4000):
-        if (
-            cluster.phase(claim) == "ready"
-            and not is_claim_deleting(cluster, claim)
-            and (when != "while it is ready" or stripped)
-        ):
+        must_stay_ready = when == "while it is ready" and not stripped
+        if cluster.phase(claim) == "ready" and not is_claim_deleting(cluster, claim) and not must_stay_ready:
             cluster.delete_claim(claim)
         if not stripped and STRIP_POINTS[when](cluster, claim):
             strip_annotations(cluster)
@@ -45,7 +43,7 @@ def test_stripping_slot_annotations_does_not_change_power_commands(cluster, when
             break
         cluster.run(0.5)
     assert stripped
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert cluster.commands() == ["on", "off"]
 
 
@@ -62,10 +60,10 @@ def strip_annotations(cluster):
 
 @pytest.mark.requirement("CLAIM-7", "FAULT-99")
 def test_reapplying_slot_manifest_every_30_seconds_changes_nothing(cluster):
-    cluster.machine()
+    cluster.add_machine()
     body = cluster.slot_body("m")
     original_spec = cluster.slot().spec.to_json()
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     for _ in range(20):
         apply(cluster, body)
         cluster.run(30)
@@ -94,14 +92,15 @@ def apply(cluster, body):
 @pytest.mark.requirement("CLAIM-68", "FAULT-102")
 @pytest.mark.parametrize("on", [False, True])
 def test_slot_and_claim_applied_before_group_wait_for_it(cluster, on):
-    cluster.machine(on=on, group="late", boot_seconds=30)
+    cluster.add_machine(on=on, group="late", boot_seconds=30)
     claim = cluster.create_manual_claim("early", group="late")
     cluster.run(600)
     assert cluster.condition(cluster.slot(), "UnknownGroup").reason == "GroupNotFound"
     assert cluster.phase(claim) == "pending"
-    assert (cluster.commands(), cluster.jobs()) == ([], [])
+    assert cluster.commands() == []
+    assert cluster.jobs() == []
     assert cluster.power() == ("up" if on else "off")
-    cluster.group("late")
+    cluster.apply_group("late")
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     assert cluster.commands() == ([] if on else ["on"])
     assert cluster.condition(cluster.slot(), "UnknownGroup") is None
@@ -110,8 +109,8 @@ def test_slot_and_claim_applied_before_group_wait_for_it(cluster, on):
 @pytest.mark.requirement("CLAIM-167", "FAULT-114")
 def test_namespace_deletion_with_running_machine_needs_human_until_abandoned(cluster):
     """Jobs cannot be created in a terminating namespace, so the user has to step in."""
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
     elapsed = cluster.until(
         "the claim reports NeedsHuman", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman")
@@ -119,53 +118,55 @@ def test_namespace_deletion_with_running_machine_needs_human_until_abandoned(clu
     assert elapsed <= 120
     assert cluster.condition(cluster.refetch(claim), "NeedsHuman").reason == "NamespaceTerminating"
     cluster.until("the slot reports NeedsHuman", lambda: cluster.condition(cluster.slot(), "NeedsHuman"))
-    assert (cluster.commands(), cluster.power()) == (["on"], "up")
+    assert cluster.commands() == ["on"]
+    assert cluster.power() == "up"
     cluster.run(120)
-    assert (cluster.phase(claim), is_claim_deleting(cluster, claim)) == ("ready", True)
+    assert cluster.phase(claim) == "ready"
+    assert is_claim_deleting(cluster, claim)
     for found in (cluster.refetch(claim), cluster.slot()):
         patch = {"metadata": {"annotations": {names.ANNOTATION_ABANDON: found.uid}}}
         cluster.client.patch(type(found), found.name, "lab", MergePatch(patch))
-    cluster.until("all is gone", lambda: cluster.slot() is None and cluster.claims() == [])
+    cluster.until("all objects are gone", lambda: cluster.slot() is None and cluster.claims() == [])
     assert cluster.node() is not None, "the node of a machine that may be on is left alone"
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-114")
 def test_namespace_deletion_completes_after_manual_power_off(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
     cluster.until("the claim reports NeedsHuman", lambda: cluster.condition(cluster.refetch(claim), "NeedsHuman"))
-    cluster.call_in_loop(lambda: cluster.at("m").press_button() and None)
-    cluster.until("all is gone", lambda: cluster.slot() is None and cluster.claims() == [])
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
+    cluster.until("all objects are gone", lambda: cluster.slot() is None and cluster.claims() == [])
     assert (cluster.commands(), cluster.power()) == (["on", "off"], "off"), "the power-off is the button press"
 
 
 @pytest.mark.requirement("FAULT-115")
 def test_running_machines_can_be_listed_at_every_uninstall_step(cluster):
     """Delete the namespace, the slots and then the CRDs. The listing falls back to node labels."""
-    for name in ("on", "silent", "off"):
-        cluster.machine(name)
-    claims = {name: cluster.ready(name) for name in ("on", "silent", "off")}
+    for name in ("on", "hung", "off"):
+        cluster.add_machine(name)
+    claims = {name: cluster.claim_and_wait_until_ready(name) for name in ("on", "hung", "off")}
     cluster.delete_claim(claims["off"])
     cluster.until("off", lambda: is_off_and_idle(cluster, "off"))
-    cluster.set_behaviour("silent", kubelet_hung=True)
+    cluster.set_behaviour("hung", kubelet_hung=True)
     cluster.run(120)
-    assert machines_still_on(cluster) == {"node-on": "on", "node-silent": "maybe"}
-    cluster.kill()
+    assert machines_still_on(cluster) == {"node-on": "on", "node-hung": "maybe"}
+    cluster.kill_operator()
     cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
-    assert machines_still_on(cluster) == {"node-on": "on", "node-silent": "maybe"}
+    assert machines_still_on(cluster) == {"node-on": "on", "node-hung": "maybe"}
     for kind in (Group, Node, NodeClaim):
         for found in cluster.client.list(kind, "lab").items:
             cluster.client.patch(kind, found.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
     cluster.run(30)
     assert cluster.slot("on") is None
-    assert machines_still_on(cluster) == {"node-on": "on", "node-silent": "maybe"}
+    assert machines_still_on(cluster) == {"node-on": "on", "node-hung": "maybe"}
     for kind in (Group, Node, NodeClaim, NodeReclaim):
         target = resources.path(resources.CRDS, name=f"{kind.resource.plural}.{names.GROUP}")
         cluster.call_in_loop(lambda target=target: run_sync(cluster.plane.server.local().delete(target)))
     cluster.run(30)
-    assert machines_still_on(cluster) == {"node-on": "on", "node-silent": "maybe"}
+    assert machines_still_on(cluster) == {"node-on": "on", "node-hung": "maybe"}
 
 
 def machines_still_on(cluster):

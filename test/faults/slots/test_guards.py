@@ -1,4 +1,10 @@
-"""Every guard has a scenario that fails without it, and a new guard needs no other change to be reported."""
+"""Every guard has a scenario that fails without it, and a new guard needs no other change to be reported.
+
+A guard delays or forbids a startup or a shutdown (see docs/design/state-machine.md#guards). The scenario for the guard
+`x` is `check_x(cluster, operation)`, where `operation` is "startup" or "shutdown". It creates a situation in which the
+guard must block that operation, and asserts that it does. The tests below `SCENARIOS` run each scenario twice: it must
+pass with all guards and fail when its own guard is removed.
+"""
 
 from contextlib import nullcontext
 from dataclasses import replace
@@ -17,6 +23,7 @@ from homelab_api.v2alpha1 import Call, Group, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.commands import explain as cli_explain
 from homelab_autoscaler.lifecycle import guards
 from homelab_autoscaler.lifecycle.guard_types import Blocked
+from homelab_autoscaler.power.request import UNREACHABLE_CODE
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.views.detail import MachineDetailReader
@@ -28,63 +35,71 @@ pytestmark = pytest.mark.faults
 
 GUARD_LISTS = {"startup": "STARTUP_GUARDS", "shutdown": "SHUTDOWN_GUARDS"}
 HARDWARE_IDS = ("aaaaaaaa-1111-2222-3333-444444444444", "a" * 31 + "1")
+"""The system UUID and machine ID that a kubelet reports."""
 FAST = {"boot_seconds": 2, "stop_seconds": 1}
 WORKSTATION = {"killIfCommands": ["game"]}
+"""The slot spec of a machine that its owner can reclaim."""
 
 
 def restart_with(cluster, *, dry_run=False, **settings):
-    cluster.kill()
+    cluster.kill_operator()
     cluster.settings = cluster.settings.model_copy(update=settings)
     cluster.assembly = replace(cluster.assembly, dry_run=dry_run)
     cluster.start()
 
 
-def prepare(cluster, kind, **machine):
-    """Add machine m. Return a function that requests its startup or its shutdown."""
-    cluster.machine(**FAST, **machine)
-    if kind == "startup":
-        return cluster.claim
-    claim = cluster.ready()
+def prepare_operation(cluster, operation, **machine):
+    """Add machine m, and boot it if `operation` is a shutdown. Return a function that triggers the operation."""
+    cluster.add_machine(**FAST, **machine)
+    if operation == "startup":
+        return cluster.create_claim
+    claim = cluster.claim_and_wait_until_ready()
     return lambda: cluster.delete_claim(claim)
 
 
-def job_writes(cluster, kind):
-    return [write for write in cluster.writes() if write.resource == "jobs" and kind in write.name and write.after]
+def job_writes(cluster, operation):
+    return [write for write in cluster.writes() if write.resource == "jobs" and operation in write.name and write.after]
 
 
-def created_jobs(cluster, kind):
-    return [write.name for write in job_writes(cluster, kind) if write.verb == "create"]
+def created_jobs(cluster, operation):
+    return [write.name for write in job_writes(cluster, operation) if write.verb == "create"]
 
 
-def unsuspended_jobs(cluster, kind):
+def unsuspended_jobs(cluster, operation):
     """Return the names of the Jobs that were ever unsuspended, including those that were deleted right away."""
-    return {write.name for write in job_writes(cluster, kind) if not write.after["spec"].get("suspend")}
+    return {write.name for write in job_writes(cluster, operation) if not write.after["spec"].get("suspend")}
 
 
 def sets_phase_booting(_method, target, body):
     return "/nodeclaims/" in target and b'"booting"' in body
 
 
-def expect_uncached_check_to_block(cluster, kind, request, change):
-    """Make the change just before the uncached check, so that only that check can notice it."""
-    hook = RequestHook(cluster, sets_phase_booting if kind == "startup" else is_job_creation, action=change)
-    request()
+def expect_uncached_check_to_block(cluster, operation, trigger, change):
+    """Call `trigger` to start the operation, and assert that its Job stays suspended because of `change`.
+
+    The operator creates a Job suspended, and evaluates the guards again with uncached reads before unsuspending it.
+    `change` is called just before those reads, so that only they can notice it.
+    """
+    is_last_write_before_check = sets_phase_booting if operation == "startup" else is_job_creation
+    hook = RequestHook(cluster, is_last_write_before_check, action=change)
+    trigger()
     cluster.run(3)
     assert hook.triggered
-    assert created_jobs(cluster, kind)[0] not in unsuspended_jobs(cluster, kind)
+    first_job = created_jobs(cluster, operation)[0]
+    assert first_job not in unsuspended_jobs(cluster, operation)
 
 
-def waiting(cluster, obj):
+def waiting_text(cluster, obj):
     condition = cluster.condition(obj, "Waiting")
     return f"{condition.reason}: {condition.message}" if condition else ""
 
 
-def in_seconds(cluster, seconds):
+def timestamp_in(cluster, seconds):
     return format_time(cluster.time.now() + timedelta(seconds=seconds))
 
 
 def freeze_pool(cluster):
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: in_seconds(cluster, 3600)})
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: timestamp_in(cluster, 3600)})
 
 
 def patch_claim(cluster, body, **options):
@@ -95,249 +110,298 @@ def label_node(cluster, key, value):
     cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"labels": {key: value}}}))
 
 
-def reclaimed(cluster, kind):
-    """Without this guard, `no_longer_requested` blocks the Job too, but the event does not name the cause."""
+def check_reclaimed(cluster, operation):
+    """No Job runs for a machine that its owner has reclaimed, and an event names the cause.
+
+    Without this guard, `no_longer_requested` blocks the Job too, so only the event shows the difference.
+    """
     body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "reason": "game"}}
-    request = prepare(cluster, kind, slot=WORKSTATION)
+    trigger = prepare_operation(cluster, operation, slot=WORKSTATION)
     expect_uncached_check_to_block(
-        cluster, kind, request, lambda: cluster.client.create_json(NodeReclaim, body, NAMESPACE)
+        cluster, operation, trigger, lambda: cluster.client.create_json(NodeReclaim, body, NAMESPACE)
     )
     assert any("owner" in event.message for event in cluster.reported if event.reason.endswith("Deferred"))
 
 
-def invalid_slot(cluster, kind):
+def check_invalid_slot(cluster, operation):
+    """No Job runs for a slot whose Node belongs to another namespace."""
+
     def give_node_to_another_namespace():
         if cluster.node() is None:
             cluster.client.create_json(CoreNode, {"metadata": {"name": "node-m"}}, None)
         label_node(cluster, names.LABEL_NAMESPACE, "other")
 
-    expect_uncached_check_to_block(cluster, kind, prepare(cluster, kind), give_node_to_another_namespace)
+    trigger = prepare_operation(cluster, operation)
+    expect_uncached_check_to_block(cluster, operation, trigger, give_node_to_another_namespace)
 
 
-def no_longer_requested(cluster, kind):
+def check_no_longer_requested(cluster, operation):
+    """No Job runs once the claim for a startup is deleted, or a new claim arrives during a shutdown."""
+
     def reverse_request():
-        cluster.delete_claim(cluster.claims()[0]) if kind == "startup" else cluster.create_manual_claim("newer")
+        if operation == "startup":
+            cluster.delete_claim(cluster.claims()[0])
+        else:
+            cluster.create_manual_claim("newer")
 
-    expect_uncached_check_to_block(cluster, kind, prepare(cluster, kind), reverse_request)
+    trigger = prepare_operation(cluster, operation)
+    expect_uncached_check_to_block(cluster, operation, trigger, reverse_request)
 
 
-def frozen(cluster, kind):
-    expect_uncached_check_to_block(cluster, kind, prepare(cluster, kind), lambda: freeze_pool(cluster))
+def check_frozen(cluster, operation):
+    """No Job runs in a frozen pool."""
+    trigger = prepare_operation(cluster, operation)
+    expect_uncached_check_to_block(cluster, operation, trigger, lambda: freeze_pool(cluster))
 
 
-def api_denied(cluster, kind):
-    request = prepare(cluster, kind)
+def check_api_denied(cluster, operation):
+    """A Job whose pod the API server denies is not created again immediately."""
+    trigger = prepare_operation(cluster, operation)
     denial = Fault(kind="error", code=403, verb="create", resource="/pods", subresource="", message="exceeded quota")
     cluster.plane.server.faults.add(denial)
-    request()
+    trigger()
     cluster.until(
         "the Job is deleted",
         lambda: any(w.verb == "delete" for w in cluster.writes() if w.resource == "jobs"),
         within=60,
     )
     cluster.run(2)
-    assert len(created_jobs(cluster, kind)) == 1
+    assert len(created_jobs(cluster, operation)) == 1, "only the denied Job"
 
 
-def locked(cluster, kind):
-    """A real run also fails to acquire the lock. Dry run acquires nothing, so it relies on the guard."""
-    request = prepare(cluster, kind)
+def check_locked(cluster, operation):
+    """The operation waits for another tool's lock.
+
+    The scenario uses dry run, which never acquires the lock and so relies on the guard alone.
+    """
+    trigger = prepare_operation(cluster, operation)
     restart_with(cluster, dry_run=True)
     lock = {
         names.ANNOTATION_LOCK: "firmware-update",
         names.ANNOTATION_LOCK_OWNER: "another-tool",
-        names.ANNOTATION_LOCK_TIMESTAMP: in_seconds(cluster, 0),
+        names.ANNOTATION_LOCK_TIMESTAMP: timestamp_in(cluster, 0),
         names.ANNOTATION_LOCK_TIMEOUT: "300",
     }
     cluster.annotate(cluster.slot(), lock)
-    request()
+    trigger()
     cluster.run(2)
-    assert "another-tool" in waiting(cluster, cluster.slot())
+    assert "another-tool" in waiting_text(cluster, cluster.slot())
 
 
-def device_cooling_down(cluster, kind):
-    request = prepare(cluster, kind, slot=redfish_slot_spec("m"))
-    cluster.machine("n", slot=redfish_slot_spec("n"))
-    other = cluster.claim("n")
+def check_device_cooling_down(cluster, operation):
+    """A Job waits a few seconds after another Job has used the same BMC."""
+    trigger = prepare_operation(cluster, operation, slot=redfish_slot_spec("m"))
+    cluster.add_machine("n", slot=redfish_slot_spec("n"))
+    other = cluster.create_claim("n")
     cluster.until("the other Job ends", lambda: any(job.finished for job in cluster.jobs() if other.name in job.name))
-    before = unsuspended_jobs(cluster, kind)
-    request()
+    before = unsuspended_jobs(cluster, operation)
+    trigger()
     cluster.run(2)
-    assert unsuspended_jobs(cluster, kind) == before
-    cluster.until("the pause ends", lambda: unsuspended_jobs(cluster, kind) != before, within=10)
+    assert unsuspended_jobs(cluster, operation) == before
+    cluster.until("the pause ends", lambda: unsuspended_jobs(cluster, operation) != before, within=10)
 
 
-def claim_expired(cluster, kind):
-    cluster.machine()
+def check_claim_expired(cluster, operation):
+    """An expired claim starts no machine."""
+    cluster.add_machine()
     expect_uncached_check_to_block(
         cluster,
-        kind,
-        lambda: cluster.claim(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(hours=1)),
-        lambda: patch_claim(cluster, {"spec": {"expiresAt": in_seconds(cluster, -1)}}),
+        operation,
+        lambda: cluster.create_claim(call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(hours=1)),
+        lambda: patch_claim(cluster, {"spec": {"expiresAt": timestamp_in(cluster, -1)}}),
     )
 
 
-def claim_not_admitted(cluster, kind):
+def check_claim_not_admitted(cluster, operation):
+    """A claim over the attempt limit starts no machine."""
     status = {"status": {"attempt": cluster.settings.max_attempts + 1}}
-    request = prepare(cluster, kind)
-    expect_uncached_check_to_block(cluster, kind, request, lambda: patch_claim(cluster, status, subresource="status"))
+    trigger = prepare_operation(cluster, operation)
+    expect_uncached_check_to_block(
+        cluster, operation, trigger, lambda: patch_claim(cluster, status, subresource="status")
+    )
 
 
-def schedule_closed(cluster, kind):
-    """When the window closes, each released claim frees the circuit for a machine whose claim is not released yet."""
+def check_schedule_closed(cluster, operation):
+    """No queued machine starts after its window has closed.
+
+    Four machines share a circuit that allows one boot at a time. When the window closes, the claims are deleted one by
+    one, and each deletion frees the circuit for a machine whose claim still exists.
+    """
     for name in "abcd":
-        cluster.machine(name, slot={"circuit": {"name": "garage", "maxBooting": 1}}, boot_seconds=80)
-        cluster.schedule(name, name, schedule={"windows": [{"from": "08:00", "to": "09:01"}]})
+        cluster.add_machine(name, slot={"circuit": {"name": "garage", "maxBooting": 1}}, boot_seconds=80)
+        cluster.apply_schedule(name, name, schedule={"windows": [{"from": "08:00", "to": "09:01"}]})
     cluster.advance_to("09:01")
     cluster.run(20)
-    assert len(unsuspended_jobs(cluster, kind)) == 1
+    assert len(unsuspended_jobs(cluster, operation)) == 1, "only the Job of the first machine"
 
 
-def node_renamed(cluster, kind):
-    cluster.ready(cluster.machine(says=HARDWARE_IDS, **FAST))
+def check_node_renamed(cluster, operation):
+    """A machine that is running under another Node name is not powered on again."""
+    cluster.add_machine(hardware_ids=HARDWARE_IDS, **FAST)
+    cluster.claim_and_wait_until_ready()
     cluster.rename_node("m", "node-new")
-    cluster.call_in_loop(cluster.at("m").reboot)
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
     cluster.until("the old Node is not Ready", lambda: cluster.node().condition("Ready").status == "Unknown", within=90)
     cluster.create_manual_claim("newer")
     cluster.run(5)
-    assert len(created_jobs(cluster, kind)) == 1
+    assert len(created_jobs(cluster, operation)) == 1, "only the Job of the first claim"
 
 
-def startup_throttled(cluster, kind):
+def check_startup_throttled(cluster, operation):
+    """Only one of two machines starts on a circuit that allows one boot at a time."""
     for name in "ab":
-        cluster.claim(cluster.machine(name, slot={"circuit": {"name": "garage", "maxBooting": 1}}))
+        cluster.add_machine(name, slot={"circuit": {"name": "garage", "maxBooting": 1}})
+        cluster.create_claim(name)
     cluster.run(3)
-    assert len(unsuspended_jobs(cluster, kind)) == 1
+    assert len(unsuspended_jobs(cluster, operation)) == 1, "only the Job of the first machine"
 
 
-def adoptable(cluster, _kind):
-    cluster.group(adoptRunningMachines=True)
-    cluster.machine(on=True, **FAST)
+def check_adoptable(cluster, _operation):
+    """A running machine in a pool with `adoptRunningMachines` gets a claim instead of a shutdown."""
+    cluster.apply_group(adoptRunningMachines=True)
+    cluster.add_machine(on=True, **FAST)
     cluster.run(10)
     assert [claim.spec.call for claim in cluster.claims()] == [Call.ADOPT]
 
 
-def never_used(cluster, kind):
-    cluster.machine(on=True, **FAST)
+def check_never_used(cluster, operation):
+    """A running machine whose slot is new is not shut down immediately."""
+    cluster.add_machine(on=True, **FAST)
     cluster.run(20)
-    assert created_jobs(cluster, kind) == []
+    assert created_jobs(cluster, operation) == []
 
 
 def expect_running_machine_to_stay_on(cluster, **machine):
-    cluster.machine(on=True, **FAST, **machine)
+    cluster.add_machine(on=True, **FAST, **machine)
     cluster.run(cluster.settings.never_used_wait + 10)
     assert created_jobs(cluster, "shutdown") == []
 
 
-def powered_on_by_owner(cluster, _kind):
+def check_powered_on_by_owner(cluster, _operation):
+    """A workstation that its owner powered on is not shut down."""
     expect_running_machine_to_stay_on(cluster, slot=WORKSTATION)
 
 
-def mass_failure(cluster, _kind):
-    claims = [cluster.claim(cluster.machine(name, **FAST)) for name in "abc"]
+def check_mass_failure(cluster, _operation):
+    """An unclaimed machine is not shut down just after most machines of its pool went off at once."""
+    claims = []
+    for name in "abc":
+        cluster.add_machine(name, **FAST)
+        claims.append(cluster.create_claim(name))
     cluster.until("ready", lambda: all(cluster.phase(claim) == "ready" for claim in claims))
     for name in "abc":
-        cluster.call_in_loop(cluster.at(name).cut_power)
+        cluster.call_in_loop(cluster.simulated_machine(name).cut_power)
     cluster.until("suspect", lambda: cluster.condition(cluster.get(Group, "pool"), "PoolSuspect"), step=10)
     expect_running_machine_to_stay_on(cluster)
 
 
-def return_grace(cluster, kind):
-    cluster.machine(on=True, **FAST)
-    cluster.annotate(cluster.slot(), {names.ANNOTATION_RETURN_UNTIL: in_seconds(cluster, 300)})
+def check_return_grace(cluster, operation):
+    """A machine is not shut down during the grace period that follows its return by the owner."""
+    cluster.add_machine(on=True, **FAST)
+    cluster.annotate(cluster.slot(), {names.ANNOTATION_RETURN_UNTIL: timestamp_in(cluster, 300)})
     cluster.run(cluster.settings.never_used_wait + 10)
-    assert created_jobs(cluster, kind) == []
+    assert created_jobs(cluster, operation) == []
 
 
-def never_booted(cluster, kind):
+def check_never_booted(cluster, operation):
+    """The shutdown of a machine that never booted and is unreachable is not retried."""
     restart_with(cluster, off_settle=5)
-    cluster.machine(slot=redfish_slot_spec("m"), dead=True)
-    cluster.script("off", "m", sends=0, code=15, seconds=2, says="unreachable")
-    claim = cluster.claim()
+    cluster.add_machine(slot=redfish_slot_spec("m"), never_boots=True)
+    cluster.set_power_script(
+        "off", "m", commands_sent=0, code=UNREACHABLE_CODE, seconds=2, termination_message="unreachable"
+    )
+    claim = cluster.create_claim()
     cluster.until("the startup Job ends", lambda: any(job.finished for job in cluster.jobs()))
     cluster.delete_claim(claim)
-    cluster.until("the shutdown Job runs", lambda: unsuspended_jobs(cluster, kind), step=0.1, within=10)
+    cluster.until("the shutdown Job runs", lambda: unsuspended_jobs(cluster, operation), step=0.1, within=10)
     # Keep the claim from ending, as a slow claim controller would.
     cluster.intercept_requests(
         lambda method, target: (503, b"{}") if method == "PATCH" and "/nodeclaims/" in target else None
     )
     cluster.run(20)
-    assert len(created_jobs(cluster, kind)) == 1
+    assert len(created_jobs(cluster, operation)) == 1, "only the Job that found the machine unreachable"
 
 
-def wrong_machine(cluster, kind):
-    cluster.ready(cluster.machine("b", says=HARDWARE_IDS, **FAST))
-    cluster.machine()
+def check_wrong_machine(cluster, operation):
+    """No shutdown Job is created while another slot's machine uses this slot's Node name."""
+    cluster.add_machine("b", hardware_ids=HARDWARE_IDS, **FAST)
+    cluster.claim_and_wait_until_ready("b")
+    cluster.add_machine()
     cluster.rename_node("b", "node-m")
-    cluster.call_in_loop(cluster.at("b").reboot)
+    cluster.call_in_loop(cluster.simulated_machine("b").reboot)
     cluster.until("WrongMachine", lambda: cluster.condition(cluster.slot(), "WrongMachine"), within=120)
     cluster.run(5)
-    assert created_jobs(cluster, kind) == []
+    assert created_jobs(cluster, operation) == []
     assert cluster.condition(cluster.slot(), "NeedsHuman")
 
 
-def protected_node(cluster, kind):
-    request = prepare(cluster, kind)
+def check_protected_node(cluster, operation):
+    """A control plane node is not shut down."""
+    trigger = prepare_operation(cluster, operation)
     label_node(cluster, "node-role.kubernetes.io/control-plane", "")
-    request()
+    trigger()
     cluster.run(3)
-    assert created_jobs(cluster, kind) == []
+    assert created_jobs(cluster, operation) == []
 
 
-def flapping(cluster, kind):
+def check_flapping(cluster, operation):
+    """With a limit of one shutdown per hour, the second shutdown waits."""
     restart_with(cluster, flapping_limit=1, off_settle=60)
-    prepare(cluster, kind)()
+    trigger = prepare_operation(cluster, operation)
+    trigger()
     cluster.until("the claim is gone", lambda: not cluster.claims(), step=5)
-    cluster.delete_claim(cluster.ready())
+    second_claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(second_claim)
     cluster.run(cluster.settings.off_settle + 5)
     assert job_commands(cluster) == ["on", "off", "on"]
 
 
-def attempts_exhausted(cluster, kind):
+def check_attempts_exhausted(cluster, operation):
+    """With a limit of one attempt, a failed shutdown is not retried immediately."""
     restart_with(cluster, max_attempts=1, off_settle=5)
-    cluster.script("off", "m", sends=0, code=1)
-    prepare(cluster, kind)()
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
+    trigger = prepare_operation(cluster, operation)
+    trigger()
     cluster.run(30)
-    assert len(created_jobs(cluster, kind)) == 1
+    assert len(created_jobs(cluster, operation)) == 1, "only the Job that failed"
 
 
 SCENARIOS = {
-    guards.reclaimed: reclaimed,
-    guards.invalid_slot: invalid_slot,
-    guards.no_longer_requested: no_longer_requested,
-    guards.frozen: frozen,
-    guards.api_denied: api_denied,
-    guards.locked: locked,
-    guards.device_cooling_down: device_cooling_down,
-    guards.claim_expired: claim_expired,
-    guards.claim_not_admitted: claim_not_admitted,
-    guards.schedule_closed: schedule_closed,
-    guards.node_renamed: node_renamed,
-    guards.startup_throttled: startup_throttled,
-    guards.adoptable: adoptable,
-    guards.never_used: never_used,
-    guards.powered_on_by_owner: powered_on_by_owner,
-    guards.mass_failure: mass_failure,
-    guards.return_grace: return_grace,
-    guards.never_booted: never_booted,
-    guards.wrong_machine: wrong_machine,
-    guards.protected_node: protected_node,
-    guards.flapping: flapping,
-    guards.attempts_exhausted: attempts_exhausted,
+    guards.reclaimed: check_reclaimed,
+    guards.invalid_slot: check_invalid_slot,
+    guards.no_longer_requested: check_no_longer_requested,
+    guards.frozen: check_frozen,
+    guards.api_denied: check_api_denied,
+    guards.locked: check_locked,
+    guards.device_cooling_down: check_device_cooling_down,
+    guards.claim_expired: check_claim_expired,
+    guards.claim_not_admitted: check_claim_not_admitted,
+    guards.schedule_closed: check_schedule_closed,
+    guards.node_renamed: check_node_renamed,
+    guards.startup_throttled: check_startup_throttled,
+    guards.adoptable: check_adoptable,
+    guards.never_used: check_never_used,
+    guards.powered_on_by_owner: check_powered_on_by_owner,
+    guards.mass_failure: check_mass_failure,
+    guards.return_grace: check_return_grace,
+    guards.never_booted: check_never_booted,
+    guards.wrong_machine: check_wrong_machine,
+    guards.protected_node: check_protected_node,
+    guards.flapping: check_flapping,
+    guards.attempts_exhausted: check_attempts_exhausted,
 }
-"""A scenario takes a cluster and "startup" or "shutdown". It runs once for each list that contains its guard."""
 
-LIST_ENTRIES = [
-    pytest.param(kind, guard, id=f"{kind}-{guard.__name__}")
-    for kind, name in GUARD_LISTS.items()
+OPERATIONS_AND_GUARDS = [
+    pytest.param(operation, guard, id=f"{operation}-{guard.__name__}")
+    for operation, name in GUARD_LISTS.items()
     for guard in getattr(guards, name)
 ]
 
 
-def run_scenario(scenario, kind):
+def run_scenario(scenario, operation):
     with VirtualCluster() as cluster:
         cluster.start()
-        scenario(cluster, kind)
+        scenario(cluster, operation)
 
 
 @pytest.mark.requirement("CHANGE-16")
@@ -345,18 +409,19 @@ def test_every_guard_has_scenario():
     assert set(SCENARIOS) == {*guards.STARTUP_GUARDS, *guards.SHUTDOWN_GUARDS}
 
 
-@pytest.mark.parametrize(("kind", "guard"), LIST_ENTRIES)
-def test_scenario_passes_with_all_guards(kind, guard):
-    run_scenario(SCENARIOS[guard], kind)
+@pytest.mark.parametrize(("operation", "guard"), OPERATIONS_AND_GUARDS)
+def test_scenario_passes_with_all_guards(operation, guard):
+    run_scenario(SCENARIOS[guard], operation)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("kind", "guard"), LIST_ENTRIES)
-def test_scenario_fails_without_its_guard(kind, guard, monkeypatch):
-    scenario, name = SCENARIOS[guard], GUARD_LISTS[kind]
+@pytest.mark.parametrize(("operation", "guard"), OPERATIONS_AND_GUARDS)
+def test_scenario_fails_without_its_guard(operation, guard, monkeypatch):
+    scenario = SCENARIOS[guard]
+    name = GUARD_LISTS[operation]
     monkeypatch.setattr(guards, name, tuple(other for other in getattr(guards, name) if other is not guard))
     with pytest.raises(AssertionError):
-        run_scenario(scenario, kind)
+        run_scenario(scenario, operation)
 
 
 def on_battery(inputs):
@@ -370,22 +435,22 @@ def set_on_battery(cluster, value="true"):
 
 
 @pytest.fixture(params=GUARD_LISTS)
-def kind(request, monkeypatch):
-    """The operation whose list has `on_battery` as an additional guard."""
+def operation(request, monkeypatch):
+    """Add the guard `on_battery` to the startup or the shutdown guards, and return which of the two."""
     name = GUARD_LISTS[request.param]
     monkeypatch.setattr(guards, name, (*getattr(guards, name), on_battery))
     return request.param
 
 
 @pytest.mark.requirement("CHANGE-16")
-def test_new_guard_is_shown_in_conditions_explain_web_ui_and_dry_run(cluster, kind, monkeypatch, capsys):
-    request = prepare(cluster, kind)
+def test_new_guard_is_shown_in_conditions_explain_web_ui_and_dry_run(cluster, operation, monkeypatch, capsys):
+    trigger = prepare_operation(cluster, operation)
     set_on_battery(cluster)
-    request()
+    trigger()
     cluster.run(3)
-    assert created_jobs(cluster, kind) == []
-    assert waiting(cluster, cluster.slot()) == "OnBattery: the UPS is on battery"
-    assert waiting(cluster, cluster.claims()[0]) == "OnBattery: the UPS is on battery"
+    assert created_jobs(cluster, operation) == []
+    assert waiting_text(cluster, cluster.slot()) == "OnBattery: the UPS is on battery"
+    assert waiting_text(cluster, cluster.claims()[0]) == "OnBattery: the UPS is on battery"
 
     monkeypatch.setenv("COLUMNS", "200")
     monkeypatch.setattr(cli_explain, "connected", lambda *_: nullcontext((cluster.client, NAMESPACE, cluster.clock)))
@@ -394,42 +459,18 @@ def test_new_guard_is_shown_in_conditions_explain_web_ui_and_dry_run(cluster, ki
 
     pool = replace(read_pool_snapshot(cluster.client, NAMESPACE, cluster.clock), unread=frozenset())
     reader = MachineDetailReader(cluster.client, cluster.clock, cluster.settings, ScheduleStateCache(), ())
-    facts = reader.read(find_machine(pool, NAMESPACE, "m"), pool).facts
-    assert any("is blocked: the UPS is on battery" in line.text for line in facts)
+    web_ui_lines = reader.read(find_machine(pool, NAMESPACE, "m"), pool).facts
+    assert any("is blocked: the UPS is on battery" in line.text for line in web_ui_lines)
 
     restart_with(cluster, dry_run=True)
     cluster.run(2)
-    assert "(but not yet: the UPS is on battery)" in waiting(cluster, cluster.slot())
+    assert "(but not yet: the UPS is on battery)" in waiting_text(cluster, cluster.slot())
 
 
-def test_new_guard_blocks_uncached_check_until_it_passes(cluster, kind):
-    expect_uncached_check_to_block(cluster, kind, prepare(cluster, kind), lambda: set_on_battery(cluster))
-    assert unsuspended_jobs(cluster, kind) == set()
+def test_new_guard_blocks_uncached_check_until_it_passes(cluster, operation):
+    trigger = prepare_operation(cluster, operation)
+    expect_uncached_check_to_block(cluster, operation, trigger, lambda: set_on_battery(cluster))
+    assert unsuspended_jobs(cluster, operation) == set()
     set_on_battery(cluster, None)
     cluster.run(10)
-    assert job_commands(cluster) == (["on"] if kind == "startup" else ["on", "off"])
-
-
-def test_frozen_pool_adopts_running_workstation_afterwards_and_keeps_its_pods(cluster):
-    cluster.group(adoptRunningMachines=True)
-    freeze_pool(cluster)
-    cluster.machine(on=True, slot=WORKSTATION, **FAST)
-    cluster.until("the Node registers", cluster.node, within=10)
-    cluster.pod("app")
-    cluster.run(90)
-    assert (cluster.get(NodeReclaim, "m"), cluster.claims()) == (None, [])
-    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: None})
-    cluster.run(10)
-    assert [claim.spec.call for claim in cluster.claims()] == [Call.ADOPT]
-    assert [(pod.name, pod.deleting) for pod in cluster.pods()] == [("app", False)]
-
-
-def test_dry_run_predicts_adoption_of_running_workstation(cluster):
-    restart_with(cluster, dry_run=True)
-    cluster.group(adoptRunningMachines=True)
-    cluster.machine(on=True, slot=WORKSTATION, **FAST)
-    cluster.run(10)
-    assert "adoptRunningMachines" in waiting(cluster, cluster.slot())
-    restart_with(cluster, dry_run=False)
-    cluster.run(10)
-    assert [claim.spec.call for claim in cluster.claims()] == [Call.ADOPT]
+    assert job_commands(cluster) == (["on"] if operation == "startup" else ["on", "off"])

@@ -13,16 +13,19 @@ pytestmark = pytest.mark.faults
 @pytest.mark.requirement("CLAIM-40", "CLAIM-46", "CLAIM-124", "STATE-28", "STATE-30", "FAULT-116")
 def test_idle_cluster_causes_no_writes_for_thirty_minutes(cluster):
     """Covers a ready machine, one that was shut down, one that failed to boot and one never used."""
-    for name in ("serves", "off", "failed", "fresh"):
-        cluster.machine(name)
-    kept = cluster.claim("serves")
-    used = cluster.claim("off")
-    cluster.set_behaviour("failed", dead=True)
-    lost = cluster.claim("failed")
-    cluster.until("ready", lambda: cluster.phase(kept) == cluster.phase(used) == "ready")
-    cluster.delete_claim(used)
-    cluster.until("over", lambda: cluster.phase(used) == "gone" and cluster.phase(lost) == "failed")
-    cluster.until("free", lambda: cluster.slot("failed").status.phase == "off" and not cluster.refetch(lost).committed)
+    for name in ("ready", "off", "failed", "fresh"):
+        cluster.add_machine(name)
+    ready_claim = cluster.create_claim("ready")
+    deleted_claim = cluster.create_claim("off")
+    cluster.make_unbootable("failed")
+    failed_claim = cluster.create_claim("failed")
+    cluster.until("ready", lambda: cluster.phase(ready_claim) == cluster.phase(deleted_claim) == "ready")
+    cluster.delete_claim(deleted_claim)
+    cluster.until("ended", lambda: cluster.phase(deleted_claim) == "gone" and cluster.phase(failed_claim) == "failed")
+    cluster.until(
+        "off and idle",
+        lambda: cluster.slot("failed").status.phase == "off" and not cluster.refetch(failed_claim).committed,
+    )
     cluster.run(600)
     before, reconciles_before = cluster.plane.server.store.revision, dict(cluster.operator.reconcile_counts)
     jobs = [job.uid for job in cluster.jobs()]
@@ -43,9 +46,10 @@ def test_history_expiry_writes_only_slot_status():
     """The history window is one hour here. The default is one day."""
     with VirtualCluster(settings=Settings(history_window=3600)) as cluster:
         cluster.start()
-        cluster.machine()
-        cluster.delete_claim(cluster.ready())
-        cluster.until("free", lambda: is_off_and_idle(cluster))
+        cluster.add_machine()
+        claim = cluster.claim_and_wait_until_ready()
+        cluster.delete_claim(claim)
+        cluster.until("off and idle", lambda: is_off_and_idle(cluster))
         cluster.run(600)
         before = cluster.plane.server.store.revision
         assert cluster.slot().status.activations_last24_h == 1
@@ -59,14 +63,14 @@ def test_history_expiry_writes_only_slot_status():
 
 @pytest.mark.slow
 def test_finished_claims_are_not_reconciled_on_slot_change_but_still_expire(cluster):
-    """Otherwise every claim from the last hour would add latency to a reclaim."""
-    cluster.machine()
-    finished = [cluster.ready()]
+    """A slot change skips finished claims, because every claim of the last hour would otherwise delay a reclaim."""
+    cluster.add_machine()
+    finished = [cluster.claim_and_wait_until_ready()]
     for number in range(5):
         finished.append(cluster.create_manual_claim(f"newer-{number}"))
         cluster.run(10)
     cluster.delete_claim(finished.pop())
-    cluster.until("free", lambda: is_off_and_idle(cluster))
+    cluster.until("off and idle", lambda: is_off_and_idle(cluster))
     assert {cluster.phase(claim) for claim in finished} == {"failed"}
     before = cluster.operator.reconcile_counts["claim"]
     cluster.annotate(cluster.slot(), {"note": "touched"})

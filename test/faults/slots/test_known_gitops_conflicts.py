@@ -42,10 +42,10 @@ class GitOpsTool:
 @pytest.mark.parametrize("every", [1, 30])
 @pytest.mark.parametrize("prune", [False, True], ids=["keeps annotations", "removes unknown annotations"])
 def test_self_heal_does_not_affect_startup_and_shutdown(cluster, prune, every):
-    cluster.machine()
+    cluster.add_machine()
     git = GitOpsTool(cluster, prune_annotations=prune)
     for _ in range(2):
-        claim = cluster.claim()
+        claim = cluster.create_claim()
         git.sync_until(lambda claim=claim: cluster.phase(claim) == "ready", every=every)
         cluster.delete_claim(claim)
         git.sync_until(lambda claim=claim: cluster.phase(claim) == "gone", every=every)
@@ -59,9 +59,9 @@ def test_self_heal_does_not_affect_startup_and_shutdown(cluster, prune, every):
 @pytest.mark.requirement("STATE-16", "FIELD-123")
 def test_operator_never_changes_defaulted_spec_fields(cluster):
     cluster.client.create_json(Group, {"metadata": {"name": "least", "namespace": "lab"}, "spec": {}}, "lab")
-    cluster.machine(group="least")
+    cluster.add_machine(group="least")
     before = cluster.slot().spec, cluster.get(Group, "least").spec
-    claim = cluster.ready()
+    claim = cluster.claim_and_wait_until_ready()
     cluster.run(3600)
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
@@ -71,12 +71,12 @@ def test_operator_never_changes_defaulted_spec_fields(cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-6", "STATE-5", "FIELD-121")
-@pytest.mark.parametrize("wish", ["on", "off"])
-def test_legacy_desired_power_state_field_is_ignored(cluster, wish):
-    cluster.machine()
-    claim = cluster.ready() if wish == "off" else None
+@pytest.mark.parametrize("desired_state", ["on", "off"])
+def test_legacy_desired_power_state_field_is_ignored(cluster, desired_state):
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready() if desired_state == "off" else None
     for _ in range(20):
-        cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"desiredPowerState": wish}}))
+        cluster.client.patch(Node, "m", "lab", MergePatch({"spec": {"desiredPowerState": desired_state}}))
         cluster.run(30)
     assert cluster.commands() == (["on"] if claim else [])
     assert cluster.slot().metadata.generation == 1, "the field is not kept"
@@ -84,12 +84,12 @@ def test_legacy_desired_power_state_field_is_ignored(cluster, wish):
 
 @pytest.mark.requirement("FIELD-122")
 def test_next_shutdown_uses_script_updated_in_git(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     git = GitOpsTool(cluster)
     git.body["spec"]["shutdownPodSpec"] = {"image": "power-2", "command": ["off", "m"]}
     git.sync()
     cluster.delete_claim(claim)
-    cluster.until("it runs", lambda: "off" in cluster.commands())
+    cluster.until("running", lambda: "off" in cluster.commands())
     job = next(entry for entry in cluster.jobs() if "shutdown" in entry.name)
     assert cluster.raw("batch", "jobs", job.name)["spec"]["template"]["spec"]["containers"][0]["image"] == "power-2"

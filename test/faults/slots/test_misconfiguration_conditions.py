@@ -17,8 +17,8 @@ def patch_spec(cluster, kind, name, **spec):
 
 @pytest.mark.requirement("FIELD-31")
 def test_pool_reports_no_capacity_until_cpu_and_memory_are_set(cluster):
-    cluster.group("bare")
-    cluster.machine(group="bare")
+    cluster.apply_group("bare")
+    cluster.add_machine(group="bare")
     cluster.run(5)
     condition = cluster.condition(cluster.get(Group, "bare"), "NoCapacity")
     assert (condition.status, condition.reason) == ("True", "NotDeclared")
@@ -32,15 +32,17 @@ def test_pool_reports_no_capacity_until_cpu_and_memory_are_set(cluster):
 @pytest.mark.requirement("FIELD-32")
 def test_slot_that_adds_readiness_taint_does_not_boot_until_corrected(cluster):
     """The webhook did not catch this. Every boot would fail at the readiness gate with a misleading error."""
-    cluster.group("waiting", nodeReadinessTaints=[STARTING_TAINT])
-    cluster.machine(group="waiting")
+    cluster.apply_group("waiting", nodeReadinessTaints=[STARTING_TAINT])
+    cluster.add_machine(group="waiting")
     patch_spec(cluster, Node, "m", nodeTaints=[STARTING_TAINT])
     claim = cluster.create_manual_claim("early", group="waiting")
     cluster.run(60)
     condition = cluster.condition(cluster.slot(), "InvalidSlot")
     assert (condition.status, condition.reason) == ("True", "TaintStays")
     assert 'spec.nodeTaints[0]: "example.com/starting:NoSchedule" is in nodeReadinessTaints' in condition.message
-    assert (cluster.reason(claim), cluster.commands(), cluster.jobs()) == ("InvalidSlot", [], [])
+    assert cluster.reason(claim) == "InvalidSlot"
+    assert cluster.commands() == []
+    assert cluster.jobs() == []
     patch_spec(cluster, Node, "m", nodeTaints=[])
     next_claim = cluster.create_manual_claim("again", group="waiting")
     cluster.until("ready", lambda: cluster.phase(next_claim) == "ready")
@@ -49,7 +51,7 @@ def test_slot_that_adds_readiness_taint_does_not_boot_until_corrected(cluster):
 
 @pytest.mark.requirement("FIELD-191")
 def test_slot_reports_unmounted_service_account_token(cluster):
-    cluster.machine()
+    cluster.add_machine()
     patch_spec(cluster, Node, "m", shutdownPodSpec={"serviceAccount": "power"})
     condition = cluster.condition(cluster.slot(), "TokenNotMounted")
     assert (condition.status, condition.reason) == ("True", "AccountNotNamed")

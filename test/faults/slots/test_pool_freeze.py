@@ -5,14 +5,13 @@ from datetime import timedelta
 
 import pytest
 from virtual.queries import is_off_and_idle, job_commands
-from virtual.request_hooks import RequestHook
+from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Group, GroupCondition, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Call, Group, GroupCondition, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.commands import freeze as cli_freeze
-from homelab_autoscaler.cli.commands import freeze as cli_thaw
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.provider.errors import CallError
 from homelab_autoscaler.provider.state.pool import NodeRef
@@ -58,7 +57,11 @@ def seconds_to_deadline(cluster, claim):
 def drain_state(cluster):
     """Return whether the node is cordoned, its taint keys and the number of workload pods."""
     node = cluster.node()
-    return node.spec.unschedulable, sorted(taint.key for taint in node.spec.taints), len(workloads(cluster))
+    return {
+        "cordoned": node.spec.unschedulable,
+        "taints": sorted(taint.key for taint in node.spec.taints),
+        "pods": len(workloads(cluster)),
+    }
 
 
 def workloads(cluster):
@@ -69,11 +72,11 @@ def workloads(cluster):
 @pytest.mark.requirement("FREEZE-4")
 @pytest.mark.parametrize("restarted", [False, True])
 def test_claim_waits_during_freeze_and_boots_afterwards_with_full_deadline(cluster, restarted):
-    cluster.machine()
+    cluster.add_machine()
     freeze(cluster, 2400)
     cluster.run(1)
-    claim = cluster.claim()
-    window = seconds_to_deadline(cluster, claim)
+    claim = cluster.create_claim()
+    time_to_boot = seconds_to_deadline(cluster, claim)
     cluster.run(1200)
     if restarted:
         cluster.restart()
@@ -83,15 +86,15 @@ def test_claim_waits_during_freeze_and_boots_afterwards_with_full_deadline(clust
     assert is_waiting_for_freeze(cluster, cluster.slot())
     assert cluster.jobs() == []
     cluster.until("the end of the freeze", lambda: frozen_condition(cluster) is None, within=30)
-    assert seconds_to_deadline(cluster, claim) == pytest.approx(window, abs=12)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=window)
+    assert seconds_to_deadline(cluster, claim) == pytest.approx(time_to_boot, abs=12)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=time_to_boot)
     assert cluster.refetch(claim).status.attempt == 1
     assert job_commands(cluster) == ["on"]
 
 
 @pytest.mark.requirement("FREEZE-11")
 def test_frozen_pool_reports_end_time_reason_and_unfreeze(cluster):
-    cluster.machine()
+    cluster.add_machine()
     freeze(cluster, 600)
     cluster.run(1)
     text = frozen_condition(cluster).message
@@ -110,9 +113,9 @@ def test_frozen_pool_reports_end_time_reason_and_unfreeze(cluster):
 @pytest.mark.requirement("FREEZE-5")
 @pytest.mark.parametrize("end", ["thaw", "removed", "removed while no manager runs"])
 def test_ending_freeze_early_restores_remaining_time_of_claim(cluster, end):
-    cluster.machine(boot_seconds=400)
-    cluster.script("on", "m", seconds=1)
-    claim = cluster.claim()
+    cluster.add_machine(boot_seconds=400)
+    cluster.set_power_script("on", "m", seconds=1)
+    claim = cluster.create_claim()
     cluster.run(100)
     assert cluster.phase(claim) == "booting"
     before = seconds_to_deadline(cluster, claim)
@@ -120,8 +123,11 @@ def test_ending_freeze_early_restores_remaining_time_of_claim(cluster, end):
     cluster.run(100)
     assert seconds_to_deadline(cluster, claim) > 36000 - 200
     if end == "removed while no manager runs":
-        cluster.kill()
-    unfreeze(cluster) if end == "thaw" else set_freeze_annotation(cluster, None)
+        cluster.kill_operator()
+    if end == "thaw":
+        unfreeze(cluster)
+    else:
+        set_freeze_annotation(cluster, None)
     if cluster.operator is None:
         cluster.run(60)
         cluster.start()
@@ -131,10 +137,10 @@ def test_ending_freeze_early_restores_remaining_time_of_claim(cluster, end):
 
 @pytest.mark.requirement("FREEZE-5")
 def test_freeze_during_operator_downtime_still_extends_claim_deadline(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.operator.paused_kinds.add(NodeClaim)
-    claim = cluster.claim()
-    cluster.kill()
+    claim = cluster.create_claim()
+    cluster.kill_operator()
     freeze(cluster, 1800)
     cluster.run(1900)
     cluster.start()
@@ -144,39 +150,39 @@ def test_freeze_during_operator_downtime_still_extends_claim_deadline(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FREEZE-5")
 def test_changing_end_of_freeze_preserves_remaining_time_of_claim(cluster):
-    cluster.machine()
+    cluster.add_machine()
     freeze(cluster, 600)
     cluster.run(1)
-    claim = cluster.claim()
-    window = seconds_to_deadline(cluster, claim)
+    claim = cluster.create_claim()
+    time_to_boot = seconds_to_deadline(cluster, claim)
     cluster.run(500)
     freeze(cluster, 1500)
     cluster.run(1495)
     assert frozen_condition(cluster)
     freeze(cluster, 100)
     cluster.run(90)
-    assert seconds_to_deadline(cluster, claim) == pytest.approx(window + 10, abs=5)
-    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=window)
+    assert seconds_to_deadline(cluster, claim) == pytest.approx(time_to_boot + 10, abs=5)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=time_to_boot)
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("FREEZE-3")
 def test_freeze_pauses_drain_and_restarts_its_timeout(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     for number in range(3):
-        cluster.pod(f"app{number}", labels={"app": "web"})
+        cluster.create_pod(f"app{number}", labels={"app": "web"})
     cluster.create_pdb("web", {"app": "web"})
     cluster.delete_claim(claim)
     cluster.run(200)
     before = drain_state(cluster)
-    assert before == (True, [names.TAINT_DRAINING, "node.kubernetes.io/unschedulable"], 3)
+    assert before == {"cordoned": True, "taints": [names.TAINT_DRAINING, "node.kubernetes.io/unschedulable"], "pods": 3}
     freeze(cluster, 900)
     cluster.run(890)
     assert drain_state(cluster) == before
     assert is_waiting_for_freeze(cluster, cluster.slot())
     assert job_commands(cluster) == ["on"]
-    cluster.run(10 + 290)
+    cluster.run(10 + 290)  # The rest of the freeze, and then just under the drain timeout of 300 seconds.
     assert cluster.power() == "up", "the drain timeout restarts after the freeze"
     assert len(workloads(cluster)) == 3
     cluster.until("off", lambda: is_off_and_idle(cluster), within=900)
@@ -185,59 +191,53 @@ def test_freeze_pauses_drain_and_restarts_its_timeout(cluster):
 
 @pytest.mark.requirement("FREEZE-2")
 def test_deleting_claim_during_freeze_does_not_cordon_node(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("app")
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     freeze(cluster, 3600)
     cluster.run(1)
     cluster.delete_claim(claim)
     cluster.run(900)
-    assert drain_state(cluster) == (False, [], 1)
+    assert drain_state(cluster) == {"cordoned": False, "taints": [], "pods": 1}
     unfreeze(cluster)
     cluster.until("off", lambda: is_off_and_idle(cluster), within=900)
 
 
-def creates_job(method, target, body):
-    """Return True for a request that creates a Job. The uncached check follows that request."""
-    del body
-    return method == "POST" and target.partition("?")[0].endswith("/jobs") and "dryRun" not in target
-
-
 @pytest.mark.slow
 @pytest.mark.requirement("FREEZE-1")
-@pytest.mark.parametrize("kills", [False, True])
-@pytest.mark.parametrize("kind", ["startup", "shutdown"])
-def test_job_created_just_before_freeze_stays_suspended_until_freeze_ends(cluster, kind, kills):
-    cluster.machine()
-    claim = cluster.claim() if kind == "startup" else cluster.ready()
-    injection = RequestHook(cluster, creates_job, action=lambda: freeze(cluster, 1200), kills=kills)
-    if kind == "shutdown":
+@pytest.mark.parametrize("operator_crashes", [False, True])
+@pytest.mark.parametrize("operation", ["startup", "shutdown"])
+def test_job_created_just_before_freeze_stays_suspended_until_freeze_ends(cluster, operation, operator_crashes):
+    cluster.add_machine()
+    claim = cluster.create_claim() if operation == "startup" else cluster.claim_and_wait_until_ready()
+    hook = RequestHook(cluster, is_job_creation, action=lambda: freeze(cluster, 1200), kills_operator=operator_crashes)
+    if operation == "shutdown":
         cluster.delete_claim(claim)
-    cluster.until("the freeze", lambda: injection.triggered, within=60)
-    if kills:
+    cluster.until("the freeze", lambda: hook.triggered, within=60)
+    if operator_crashes:
         cluster.restart()
     cluster.run(1100)
     [job] = [job for job in cluster.jobs() if not job.finished]
     assert job.suspended
     before = job_commands(cluster)
-    assert before == ([] if kind == "startup" else ["on"])
+    assert before == ([] if operation == "startup" else ["on"])
     cluster.run(200)
-    if kind == "startup":
+    if operation == "startup":
         cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=600)
         assert cluster.refetch(claim).status.attempt == 1
     else:
         cluster.until("off", lambda: is_off_and_idle(cluster), within=600)
-    assert job_commands(cluster) == [*before, "on" if kind == "startup" else "off"]
+    assert job_commands(cluster) == [*before, "on" if operation == "startup" else "off"]
 
 
 @pytest.mark.requirement("FREEZE-8")
 def test_claim_with_suspended_job_can_be_deleted_during_freeze(cluster):
-    cluster.machine()
-    claim = cluster.claim()
-    RequestHook(cluster, creates_job, action=lambda: freeze(cluster, 36000))
+    cluster.add_machine()
+    claim = cluster.create_claim()
+    RequestHook(cluster, is_job_creation, action=lambda: freeze(cluster, 36000))
     cluster.run(100)
     cluster.delete_claim(claim)
-    cluster.until("it ended", lambda: cluster.phase(claim) in {"completed", "gone"}, within=300)
+    cluster.until("ended", lambda: cluster.phase(claim) in {"completed", "gone"}, within=300)
     assert job_commands(cluster) == []
     assert cluster.client.list(Job, "lab").items == []
 
@@ -245,9 +245,9 @@ def test_claim_with_suspended_job_can_be_deleted_during_freeze(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FREEZE-7")
 def test_reclaim_works_during_freeze(cluster):
-    cluster.machine(slot={"killIfCommands": ["game"]})
-    claim = cluster.ready()
-    cluster.pod("app")
+    cluster.add_machine(slot={"killIfCommands": ["game"]})
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
     freeze(cluster, 3600)
     cluster.run(5)
     body = {"metadata": {"name": "m", "namespace": "lab"}, "spec": {"slotRef": {"name": "m"}, "reason": "game"}}
@@ -262,11 +262,11 @@ def test_reclaim_works_during_freeze(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FREEZE-6")
 def test_unreachable_machine_does_not_fail_claim_during_freeze(cluster):
-    cluster.machine("m")
-    claim = cluster.ready()
+    cluster.add_machine("m")
+    claim = cluster.claim_and_wait_until_ready()
     freeze(cluster, 3600, "new router")
     cluster.run(5)
-    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     cluster.run(1500)
     assert cluster.phase(claim) == "ready"
     set_freeze_annotation(cluster, None)
@@ -279,10 +279,10 @@ def test_unreachable_machine_does_not_fail_claim_during_freeze(cluster):
 @pytest.mark.requirement("FREEZE-12")
 @pytest.mark.parametrize("value", ["", "18:00", "tomorrow", "[]", '{"until": 5}', '{"reason": "breaker"}'])
 def test_unparsable_freeze_lasts_until_corrected(cluster, value):
-    cluster.machine()
+    cluster.add_machine()
     set_freeze_annotation(cluster, value)
     cluster.run(1)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(1800)
     assert cluster.phase(claim) == "pending"
     assert frozen_condition(cluster).reason == "FreezeUnreadable"
@@ -293,10 +293,10 @@ def test_unparsable_freeze_lasts_until_corrected(cluster, value):
 
 @pytest.mark.slow
 def test_plain_timestamp_is_valid_freeze_annotation(cluster):
-    cluster.machine()
+    cluster.add_machine()
     set_freeze_annotation(cluster, format_time(cluster.time.now().replace(microsecond=0) + timedelta(seconds=1800)))
     cluster.run(1)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(1790)
     assert cluster.phase(claim) == "pending"
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=300)
@@ -305,13 +305,15 @@ def test_plain_timestamp_is_valid_freeze_annotation(cluster):
 @pytest.mark.requirement("FREEZE-9")
 def test_autoscaler_cannot_resize_frozen_pool(cluster):
     for name in ("m", "n"):
-        cluster.machine(name)
-    claim = cluster.ready("m")
+        cluster.add_machine(name)
+    claim = cluster.claim_and_wait_until_ready("m")
     freeze(cluster, 600)
     cluster.run(1)
     pool, scaler = cluster.provider()
     view = pool.view("pool")
-    assert (view.min_size, view.target, view.max_size) == (1, 1, 1)
+    assert view.min_size == 1
+    assert view.target == 1
+    assert view.max_size == 1
     with pytest.raises(CallError, match=r"n: pool pool is frozen until .*: new breaker"):
         scaler.increase("pool", 1)
     node = cluster.node("m")
@@ -321,26 +323,27 @@ def test_autoscaler_cannot_resize_frozen_pool(cluster):
     assert not cluster.refetch(claim).deleting
     cluster.run(600)
     pool, _ = cluster.provider()
-    assert (pool.view("pool").min_size, pool.view("pool").max_size) == (0, 2)
+    assert pool.view("pool").min_size == 0
+    assert pool.view("pool").max_size == 2
 
 
 def test_freeze_and_thaw_commands_freeze_and_unfreeze_pools(cluster, monkeypatch, capsys):
     def printed():
+        """Return the lines about pools on stdout, and all of stderr."""
         output = capsys.readouterr()
         return [line for line in output.out.splitlines() if line.startswith("pool")], output.err
 
-    for command in (cli_freeze, cli_thaw):
-        monkeypatch.setattr(command, "connected", lambda *_: nullcontext((cluster.client, "lab", cluster.clock)))
-    cluster.group("other")
-    cluster.machine(boot_seconds=100)
-    claim = cluster.claim()
-    cluster.script("on", "m", seconds=30)
+    monkeypatch.setattr(cli_freeze, "connected", lambda *_: nullcontext((cluster.client, "lab", cluster.clock)))
+    cluster.apply_group("other")
+    cluster.add_machine(boot_seconds=100)
+    claim = cluster.create_claim()
+    cluster.set_power_script("on", "m", seconds=30)
     cluster.run(5)
     cli_freeze.freeze(until="90m", reason="new breaker")
-    lines, warned = printed()
+    lines, stderr = printed()
     assert [line.split(" until ")[0] for line in lines] == ['pool "other" is frozen', 'pool "pool" is frozen']
     assert all(" Mar " in line and line.endswith(", for 1 h 30 min") for line in lines)
-    assert f"still running: Job {claim.name}-startup" in warned
+    assert f"still running: Job {claim.name}-startup" in stderr
     cluster.run(5)
     assert "new breaker" in frozen_condition(cluster).message
     frozen_since = FreezeAnnotation.read(cluster.get(Group, "pool")).since
@@ -350,15 +353,30 @@ def test_freeze_and_thaw_commands_freeze_and_unfreeze_pools(cluster, monkeypatch
     )
     cluster.run(5)
     capsys.readouterr()
-    cli_thaw.thaw("pool")
-    cli_thaw.thaw("pool")
+    cli_freeze.thaw("pool")
+    cli_freeze.thaw("pool")
     assert printed()[0] == ['pool "pool" goes on', 'pool "pool" is not frozen']
     cluster.run(5)
     assert frozen_condition(cluster) is None
     assert cluster.condition(cluster.get(Group, "other"), GroupCondition.FROZEN)
     set_freeze_annotation(cluster, "nonsense")
-    cli_thaw.thaw()
+    cli_freeze.thaw()
     cluster.run(5)
     assert frozen_condition(cluster) is None
     with pytest.raises(CommandError, match='no pool "rack" in namespace lab; there is: other, pool'):
         cli_freeze.freeze("rack", until="90m")
+
+
+def test_frozen_pool_adopts_running_workstation_afterwards_and_keeps_its_pods(cluster):
+    cluster.apply_group(adoptRunningMachines=True)
+    set_freeze_annotation(cluster, format_time(cluster.time.now() + timedelta(hours=1)))
+    cluster.add_machine(on=True, slot={"killIfCommands": ["game"]}, boot_seconds=2, stop_seconds=1)
+    cluster.until("the Node registers", cluster.node, within=10)
+    cluster.create_pod("app")
+    cluster.run(90)
+    assert cluster.get(NodeReclaim, "m") is None
+    assert cluster.claims() == []
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: None})
+    cluster.run(10)
+    assert [claim.spec.call for claim in cluster.claims()] == [Call.ADOPT]
+    assert [(pod.name, pod.deleting) for pod in cluster.pods()] == [("app", False)]

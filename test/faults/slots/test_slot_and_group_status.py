@@ -21,8 +21,14 @@ FORGED_STATUS = {
     "activationsTotal": 900,
     "activationsLast24H": 800,
     "conditions": [
-        {"type": kind, "status": status, "reason": "Lie", "message": "", "lastTransitionTime": "2020-01-01T00:00:00Z"}
-        for kind, status in (
+        {
+            "type": condition_type,
+            "status": status,
+            "reason": "Lie",
+            "message": "",
+            "lastTransitionTime": "2020-01-01T00:00:00Z",
+        }
+        for condition_type, status in (
             ("Observed", "False"),
             ("Usable", "False"),
             ("Autoscaler", "False"),
@@ -49,68 +55,76 @@ def trigger_reconcile(cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-77", "STATE-6", "STATE-44")
-@pytest.mark.parametrize("truth", ["off", "ready", "draining"])
-def test_forged_slot_status_causes_no_power_command_and_is_corrected(cluster, truth):
-    """A forged status causes no power command, and the next reconcile corrects it."""
-    cluster.machine()
-    if truth != "off":
-        claim = cluster.ready()
-    if truth == "draining":
-        cluster.pod("stays")
+@pytest.mark.parametrize("actual_phase", ["off", "ready", "draining"])
+def test_forged_slot_status_causes_no_power_command_and_is_corrected(cluster, actual_phase):
+    cluster.add_machine()
+    if actual_phase != "off":
+        claim = cluster.claim_and_wait_until_ready()
+    if actual_phase == "draining":
+        cluster.create_pod("stays")
         cluster.create_pdb("never", {"app": "stays"})
         cluster.delete_claim(claim)
     cluster.run(30)
     power = cluster.slot().status.power_state
+    forged_power = "on" if power == "off" else "off"
     for forged_phase in SlotPhase:
-        forge_status(cluster, phase=forged_phase, powerState="on" if power == "off" else "off")
+        forge_status(cluster, phase=forged_phase, powerState=forged_power)
         trigger_reconcile(cluster)
         cluster.run(5)
-        assert (cluster.slot().status.phase, cluster.slot().status.power_state) == (truth, power)
+        assert (cluster.slot().status.phase, cluster.slot().status.power_state) == (actual_phase, power)
         assert not cluster.condition(cluster.slot(), "InvalidSlot")
         assert not cluster.condition(cluster.slot(), "Exhausted")
     cluster.run(120)
-    assert job_commands(cluster) == ([] if truth == "off" else ["on"])
-    if truth == "draining":
+    assert job_commands(cluster) == ([] if actual_phase == "off" else ["on"])
+    if actual_phase == "draining":
         cluster.until("off", lambda: is_off_and_idle(cluster))
         assert job_commands(cluster) == ["on", "off"]
-    elif truth == "off":
-        cluster.ready()
+    elif actual_phase == "off":
+        cluster.claim_and_wait_until_ready()
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-232", "STATE-14")
 def test_forged_group_status_causes_no_power_command_and_is_corrected(cluster):
-    cluster.machine("a")
-    cluster.machine("b")
-    cluster.ready("a")
+    cluster.add_machine("a")
+    cluster.add_machine("b")
+    cluster.claim_and_wait_until_ready("a")
     forged = {"slots": 9, "on": 0, "off": 9, "target": 7, "health": "offline", "lastScaleAction": "up: 0 → 7"}
     cluster.client.patch(Group, "pool", "lab", MergePatch({"status": forged}), subresource="status")
-    assert cluster.target() == 1
+    assert cluster.target_size() == 1
     cluster.run(5)
     status = cluster.get(Group, "pool").status
-    assert (status.slots, status.on, status.off, status.target, status.health) == (2, 1, 1, 1, "healthy")
+    assert status.slots == 2
+    assert status.on == 1
+    assert status.off == 1
+    assert status.target == 1
+    assert status.health == "healthy"
     cluster.run(600)
-    assert (cluster.commands("a"), cluster.commands("b")) == (["on"], [])
+    assert cluster.commands("a") == ["on"]
+    assert cluster.commands("b") == []
 
 
 @pytest.mark.requirement("STATE-25")
 def test_new_slot_reports_off_after_first_reconcile(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
     status = cluster.slot().status
-    assert (status.phase, status.power_state, status.previous_phase) == ("off", "off", None)
+    assert status.phase == "off"
+    assert status.power_state == "off"
+    assert status.previous_phase is None
     assert [(entry.from_phase, entry.to) for entry in status.recent_transitions] == [(None, "off")]
     assert status.last_transition_time == status.recent_transitions[0].at
-    assert (status.activations_total, status.activations_last24_h) == (0, 0)
+    assert status.activations_total == 0
+    assert status.activations_last24_h == 0
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-12", "STATE-10", "STATE-17", "STATE-150")
 def test_slot_keeps_history_after_claim_and_jobs_are_deleted(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
     began = cluster.clock.now()
-    claim = cluster.ready(ttl_seconds_after_finished=120)
+    claim = cluster.claim_and_wait_until_ready(ttl_seconds_after_finished=120)
     ready_claim = cluster.refetch(claim)
     cluster.run(600)
     cluster.delete_claim(claim)
@@ -131,11 +145,17 @@ def test_slot_keeps_history_after_claim_and_jobs_are_deleted(cluster):
     times = [entry.at for entry in status.recent_transitions]
     assert times == sorted(times)
     assert (status.previous_phase, status.last_transition_time) == ("draining", times[-1])
-    assert (status.activations_total, status.activations_last24_h) == (1, 1)
-    assert status.recent_activations == [times[2]]
+    assert status.activations_total == 1
+    assert status.activations_last24_h == 1
+    assert status.recent_activations == [times[2]], "the time of the transition to booting"
     last = status.last_claim
-    assert (last.name, last.uid, last.phase, last.attempt) == (claim.name, claim.uid, "completed", 1)
-    assert (last.call, last.group, last.reason) == ("IncreaseSize", "pool", "NodeDeleted")
+    assert last.name == claim.name
+    assert last.uid == claim.uid
+    assert last.phase == "completed"
+    assert last.attempt == 1
+    assert last.call == "IncreaseSize"
+    assert last.group == "pool"
+    assert last.reason == "NodeDeleted"
     assert last.requested_at == ready_claim.spec.requested_at
     assert autoscaler_reasons(cluster) == ["NotInTarget", "InTarget", "Deleting", "NotInTarget"]
     assert began <= last.requested_at < last.finished_at <= times[-1] + timedelta(seconds=60)
@@ -155,8 +175,8 @@ def autoscaler_reasons(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-150")
 def test_last_claim_summary_keeps_deadline_of_failed_claim(cluster):
-    cluster.machine(power_on="lie")
-    claim = cluster.claim()
+    cluster.add_machine(power_on="lie")
+    claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed")
     cluster.until("lastClaim is set", lambda: cluster.slot().status.last_claim)
     last = cluster.slot().status.last_claim
@@ -168,31 +188,35 @@ def test_last_claim_summary_keeps_deadline_of_failed_claim(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-187", "STATE-10", "STATE-31", "STATE-132")
 def test_power_state_and_phase_change_in_one_write(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
-    cluster.delete_claim(cluster.ready())
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(claim)
     cluster.until("off", lambda: is_off_and_idle(cluster))
-    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("powered on manually", lambda: cluster.slot().status.power_state == "on")
-    power_changes = [
-        [
-            value_at(write.before, "status.phase"),
-            *(value_at(write.after, f"status.{field}") for field in ("powerState", "phase")),
-        ]
+    power_writes = [
+        write
         for write in operator_writes_to(cluster, Node, "m")
         if value_at(write.before, "status.powerState") != value_at(write.after, "status.powerState")
     ]
-    # The previous phase is skipped because the slot controller may have initialized it already.
-    assert power_changes[0][1:] == ["off", "off"]
-    assert [power for _, power, _ in power_changes] == ["off", "on", "off", "on"]
-    assert power_changes[2:] == [["draining", "off", "off"], ["off", "on", "draining"]]
+    assert [value_at(write.after, "status.powerState") for write in power_writes] == ["off", "on", "off", "on"]
+    first_observation, _boot, shutdown, manual_power_on = power_writes
+    # The previous phase is not checked, because the slot controller may have initialized it already.
+    assert value_at(first_observation.after, "status.phase") == "off"
+    assert phase_before_and_after(shutdown) == ("draining", "off")
+    assert phase_before_and_after(manual_power_on) == ("off", "draining")
+
+
+def phase_before_and_after(write):
+    return value_at(write.before, "status.phase"), value_at(write.after, "status.phase")
 
 
 @pytest.mark.requirement("CLAIM-189", "STATE-131")
 def test_readiness_gate_sets_slot_ready_without_observation_controller(cluster):
     """The slot status still shows the machine as off, but the gate's own read of the Node wins."""
-    cluster.machine()
-    claim = cluster.claim()
+    cluster.add_machine()
+    claim = cluster.create_claim()
     cluster.until("booting", lambda: cluster.slot().status.phase == "booting")
     observation = cluster.operator.reconcilers["observation"]
     cluster.operator.reconcilers["observation"] = _NoOpReconciler()
@@ -213,7 +237,7 @@ class _NoOpReconciler:
 @pytest.mark.requirement("CLAIM-188", "STATE-133")
 def test_slot_controller_reports_off_when_claim_fails_without_node(cluster):
     """Without a Node there are no Node events, so only the slot controller can update the phase."""
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
     add_foreign_lock(cluster, "scale-up", 3600, "somebody/9")
     deadline = cluster.clock.now() + timedelta(seconds=120)
@@ -231,9 +255,9 @@ def test_slot_controller_reports_off_when_claim_fails_without_node(cluster):
 @pytest.mark.requirement("CLAIM-188", "STATE-134")
 def test_reconcile_with_stale_node_does_not_overwrite_observed_status(cluster):
     """The status shows the machine as off. A reconcile with a stale, running Node must not undo that."""
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.pod("stays")
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("stays")
     cluster.create_pdb("never", {"app": "stays"})
     cluster.delete_claim(claim)
     cluster.until("draining", lambda: cluster.slot().status.phase == "draining")
@@ -254,15 +278,15 @@ def test_reconcile_with_stale_node_does_not_overwrite_observed_status(cluster):
 @pytest.mark.parametrize("writer", ["slot", "observation"])
 def test_conflicting_status_write_is_retried_without_new_event(cluster, writer):
     """No event follows, so without a requeue the next reconcile would be five minutes later."""
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(30)
-    other = "observation" if writer == "slot" else "slot"
-    cluster.operator.reconcilers[other] = _NoOpReconciler()
+    other_writer = "observation" if writer == "slot" else "slot"
+    cluster.operator.reconcilers[other_writer] = _NoOpReconciler()
     conflict = Fault(kind="conflict", verb="patch", resource="*nodes", subresource="status", user="*manager*", count=3)
     cluster.client.patch(Node, "m", "lab", MergePatch({"status": {"phase": "ready"}}), subresource="status")
     cluster.plane.server.faults.add(conflict)
     cluster.run(1)
-    assert cluster.slot().status.phase == "ready", "refused"
+    assert cluster.slot().status.phase == "ready", "the corrections have conflicted so far"
     cluster.run(4)
     assert cluster.slot().status.phase == "off"
 
@@ -273,29 +297,36 @@ def test_group_reports_sizes_health_and_last_scale_action(cluster):
     cluster.run(1)
     assert cluster.get(Group, "pool").status.health == "unknown", "a pool without slots"
     for name in "abc":
-        cluster.machine(name)
+        cluster.add_machine(name)
     cluster.run(1)
     idle = cluster.get(Group, "pool").status
-    assert (idle.slots, idle.on, idle.off, idle.target, idle.health) == (3, 0, 3, 0, "healthy")
+    assert idle.slots == 3
+    assert idle.on == 0
+    assert idle.off == 3
+    assert idle.target == 0
+    assert idle.health == "healthy"
     assert idle.last_scale_action is None
-    claim = cluster.claim("a")
+    claim = cluster.create_claim("a")
     cluster.run(1)
     grown = cluster.get(Group, "pool").status
-    assert (grown.target, grown.last_scale_action) == (1, "up: 0 → 1")
+    assert grown.target == 1
+    assert grown.last_scale_action == "up: 0 → 1"
     assert grown.last_scale_at is not None
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
     cluster.run(1)
-    assert (cluster.get(Group, "pool").status.on, cluster.get(Group, "pool").status.off) == (1, 2)
-    cluster.script("on", "b", sends=0, code=1)
-    cluster.script("off", "b", seconds=30)
-    failed = cluster.claim("b")
+    assert cluster.get(Group, "pool").status.on == 1
+    assert cluster.get(Group, "pool").status.off == 2
+    cluster.set_power_script("on", "b", commands_sent=0, code=1)
+    cluster.set_power_script("off", "b", seconds=30)
+    failed = cluster.create_claim("b")
     cluster.until("failed", lambda: cluster.phase(failed) == "failed")
     cluster.run(1)
     assert cluster.get(Group, "pool").status.health == "degraded"
     cluster.delete_claim(claim)
     cluster.run(1)
     shrunk = cluster.get(Group, "pool").status
-    assert (shrunk.target, shrunk.last_scale_action) == (0, "down: 1 → 0")
+    assert shrunk.target == 0
+    assert shrunk.last_scale_action == "down: 1 → 0"
     assert shrunk.last_scale_at > grown.last_scale_at
 
 
@@ -307,8 +338,8 @@ WRITABLE_FIELDS = {
     ("batch", "jobs"): {
         "spec.suspend",
         *(
-            f"spec.template.metadata.annotations.{mark}"
-            for mark in (names.ANNOTATION_RELEASED, names.ANNOTATION_RELEASED_AT)
+            f"spec.template.metadata.annotations.{key}"
+            for key in (names.ANNOTATION_UNSUSPEND_TOKEN, names.ANNOTATION_UNSUSPENDED_AT)
         ),
     },
 }
@@ -319,24 +350,24 @@ WRITABLE_FIELDS = {
 @pytest.mark.requirement("STATE-7", "STATE-45")
 def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(cluster):
     """Covers a failed boot, a successful boot, a drain and a manually started machine."""
-    cluster.group(nodeTaints=[{"key": "example.org/pool", "effect": "NoSchedule"}])
-    cluster.machine()
+    cluster.apply_group(nodeTaints=[{"key": "example.org/pool", "effect": "NoSchedule"}])
+    cluster.add_machine()
     cluster.run(1)
     before = set(cluster.slot().metadata.annotations)
-    cluster.script("on", "m", sends=0, code=1)
-    failed = cluster.claim()
+    cluster.set_power_script("on", "m", commands_sent=0, code=1)
+    failed = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(failed) == "failed")
     cluster.until("off", lambda: is_off_and_idle(cluster))
     cluster.scripts.scripts.clear()
-    claim = cluster.ready(ttl_seconds_after_finished=120)
+    claim = cluster.claim_and_wait_until_ready(ttl_seconds_after_finished=120)
     assert set(cluster.slot().metadata.annotations) == before | {
         names.ANNOTATION_SHUTDOWN_SEQ,
-        names.ANNOTATION_SHUTDOWN_LEDGER,
-        names.ANNOTATION_POWER_DEBT,
+        names.ANNOTATION_SHUTDOWN_RECORD,
+        names.ANNOTATION_PENDING_SHUTDOWN,
     }
     cluster.delete_claim(claim)
     cluster.until("off", lambda: is_off_and_idle(cluster))
-    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("on", lambda: cluster.power() == "up")
     cluster.until("off again", lambda: is_off_and_idle(cluster))
     cluster.run(4000)
@@ -344,13 +375,15 @@ def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(clus
     for write in cluster.writes():
         if write.user == OPERATOR_USER and write.type == "MODIFIED":
             allowed = WRITABLE_FIELDS.get((write.group, write.resource), set())
-            wrong = [path for path in write.fields if not any(path.startswith(start) for start in allowed)]
-            gone = "metadata.deletionTimestamp" in write.fields and write.verb == "delete"
-            assert not wrong or gone, f"{write.verb} {write.resource}/{write.name}: {wrong}"
+            unexpected_fields = [path for path in write.fields if not any(path.startswith(start) for start in allowed)]
+            is_deletion = "metadata.deletionTimestamp" in write.fields and write.verb == "delete"
+            assert not unexpected_fields or is_deletion, (
+                f"{write.verb} {write.resource}/{write.name}: {unexpected_fields}"
+            )
             changed |= {(write.group, write.resource)}
     assert changed == WRITABLE_FIELDS.keys()
     kept = cluster.slot().metadata.annotations
-    assert json.loads(kept[names.ANNOTATION_SHUTDOWN_LEDGER]).keys() <= {"releases", "jobName", "asker", "endedAt"}
-    assert set(kept) == before | {names.ANNOTATION_SHUTDOWN_SEQ, names.ANNOTATION_SHUTDOWN_LEDGER}, (
+    assert json.loads(kept[names.ANNOTATION_SHUTDOWN_RECORD]).keys() <= {"releases", "jobName", "asker", "endedAt"}
+    assert set(kept) == before | {names.ANNOTATION_SHUTDOWN_SEQ, names.ANNOTATION_SHUTDOWN_RECORD}, (
         "only the shutdown history remains"
     )

@@ -39,10 +39,10 @@ def wait_for_phase(cluster, claim, *phases):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-171", "STATE-104", "STATE-106")
 def test_running_operation_renews_lock_annotations_before_they_expire(cluster):
-    """The Job takes four minutes and readiness another three, which exceeds the lock timeout."""
-    cluster.machine(startup_taints=(CILIUM_TAINT,), startup_taints_clear=380.0)
-    cluster.script("on", "m", seconds=250)
-    claim = cluster.claim()
+    """The lock stays valid during a startup of seven minutes, which is longer than the lock timeout."""
+    cluster.add_machine(startup_taints=(CILIUM_TAINT,), startup_taints_clear=380.0)
+    cluster.set_power_script("on", "m", seconds=250)
+    claim = cluster.create_claim()
     cluster.until("locked", lambda: lock_annotations(cluster), step=0.1)
     assert lock_annotations(cluster) | {"lock-timestamp": ""} == {
         "operation-lock": "scale-up",
@@ -62,29 +62,30 @@ def test_running_operation_renews_lock_annotations_before_they_expire(cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-107")
-@pytest.mark.parametrize("kind", ["scale-up", "scale-down"])
-def test_new_leader_takes_over_and_renews_lock_of_running_operation(cluster, kind):
-    """Otherwise the lock of the previous process would expire during the operation."""
-    cluster.group(maxNodeProvisionTime="30m")
-    slow = {"image": "power", "timeoutSeconds": 900}
-    cluster.machine(
-        slot={f"{word}PodSpec": {**slow, "command": [to, "m"]} for word, to in (("startup", "on"), ("shutdown", "off"))}
+@pytest.mark.parametrize("operation", ["scale-up", "scale-down"])
+def test_new_leader_takes_over_and_renews_lock_of_running_operation(cluster, operation):
+    """The new leader renews the lock, which would otherwise expire before the 800-second Job ends."""
+    cluster.apply_group(maxNodeProvisionTime="30m")
+    pod = {"image": "power", "timeoutSeconds": 900}
+    cluster.add_machine(
+        slot={"startupPodSpec": {**pod, "command": ["on", "m"]}, "shutdownPodSpec": {**pod, "command": ["off", "m"]}}
     )
-    claim = cluster.ready() if kind == "scale-down" else cluster.claim()
-    cluster.script("on" if kind == "scale-up" else "off", "m", seconds=800)
-    if kind == "scale-down":
+    claim = cluster.claim_and_wait_until_ready() if operation == "scale-down" else cluster.create_claim()
+    cluster.set_power_script("on" if operation == "scale-up" else "off", "m", seconds=800)
+    if operation == "scale-down":
         cluster.set_behaviour("m", power_off="lie")
         cluster.delete_claim(claim)
-    cluster.until("it runs", lambda: any(job.status.start_time and not job.finished for job in cluster.jobs()))
+    cluster.until("running", lambda: any(job.status.start_time and not job.finished for job in cluster.jobs()))
     cluster.run(100)
     cluster.restart()
     cluster.run(1)
     for _ in range(60):
         current_lock = lock_annotations(cluster)
-        assert (current_lock["operation-lock"], current_lock["lock-owner"]) == (kind, "manager-2/2")
+        assert current_lock["operation-lock"] == operation
+        assert current_lock["lock-owner"] == "manager-2/2"
         assert cluster.clock.now() < datetime.fromisoformat(current_lock["lock-timestamp"]) + timedelta(seconds=300)
         cluster.run(10)
-    if kind == "scale-up":
+    if operation == "scale-up":
         wait_for_phase(cluster, claim, "ready")
         assert lock_annotations(cluster) == {}
 
@@ -92,7 +93,7 @@ def test_new_leader_takes_over_and_renews_lock_of_running_operation(cluster, kin
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-171", "STATE-55", "STATE-56", "STATE-64", "STATE-111")
 @pytest.mark.parametrize(
-    ("kind", "end"),
+    ("operation", "end"),
     [
         ("scale-up", "StartupJobFailed"),
         ("scale-up", "StartupJobTimeout"),
@@ -102,19 +103,22 @@ def test_new_leader_takes_over_and_renews_lock_of_running_operation(cluster, kin
         ("scale-down", "off"),
     ],
 )
-def test_lock_is_released_however_operation_ends(cluster, kind, end):
-    cluster.machine()
-    script = {"JobFailed": {"sends": 0, "code": 1}, "JobTimeout": {"sends": 0, "hangs": True}}
-    failure = next((how for which, how in script.items() if which in end), {})
-    if kind == "scale-up":
+def test_lock_is_released_however_operation_ends(cluster, operation, end):
+    cluster.add_machine()
+    failure = {}
+    if end.endswith("JobFailed"):
+        failure = {"commands_sent": 0, "code": 1}
+    elif end.endswith("JobTimeout"):
+        failure = {"commands_sent": 0, "hangs": True}
+    if operation == "scale-up":
         cluster.set_behaviour("m", join_refused=end == "ReadinessGateTimeout")
-        cluster.script("on", "m", **failure)
-        claim = cluster.claim()
+        cluster.set_power_script("on", "m", **failure)
+        claim = cluster.create_claim()
         wait_for_phase(cluster, claim, "failed")
         assert cluster.reason(claim) == end
     else:
-        claim = cluster.ready()
-        cluster.script("off", "m", **failure)
+        claim = cluster.claim_and_wait_until_ready()
+        cluster.set_power_script("off", "m", **failure)
         cluster.delete_claim(claim)
         if end == "off":
             cluster.until("off", lambda: is_off_and_idle(cluster))
@@ -123,20 +127,20 @@ def test_lock_is_released_however_operation_ends(cluster, kind, end):
             assert cluster.phase(claim) == "ready", "a shutdown that failed ends no claim"
     cluster.run(0.1)
     lock_history = annotation_history(cluster, Node, "m", names.ANNOTATION_LOCK)
-    assert lock_history[lock_history.index(kind) + 1] is None
+    assert lock_history[lock_history.index(operation) + 1] is None
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-169", "STATE-105", "STATE-114", "STATE-115", "STATE-116", "STATE-117")
-@pytest.mark.parametrize("kind", ["scale-up", "scale-down"])
-def test_deferred_operation_has_no_side_effects_and_retries_when_lock_expires(cluster, kind):
-    cluster.machine()
+@pytest.mark.parametrize("operation", ["scale-up", "scale-down"])
+def test_deferred_operation_has_no_side_effects_and_retries_when_lock_expires(cluster, operation):
+    cluster.add_machine()
     cluster.run(1)
-    claim = cluster.ready() if kind == "scale-down" else None
-    add_foreign_lock(cluster, kind, 240)
+    claim = cluster.claim_and_wait_until_ready() if operation == "scale-down" else None
+    add_foreign_lock(cluster, operation, 240)
     since, reconciles = cluster.plane.server.store.revision, cluster.operator.reconcile_counts["slot"]
     if claim is None:
-        claim = cluster.claim()
+        claim = cluster.create_claim()
     else:
         cluster.delete_claim(claim)
     cluster.run(235)
@@ -146,20 +150,22 @@ def test_deferred_operation_has_no_side_effects_and_retries_when_lock_expires(cl
     assert field_history(cluster, NodeClaim, claim.name, "metadata.finalizers", since) == []
     assert field_history(cluster, NodeClaim, claim.name, "status.shutdownAttempts", since) == []
     assert [write for write in operator_writes_to(cluster, Node, "m", since) if write.subresource == ""] == []
-    assert cluster.slot().status.phase == ("pending" if kind == "scale-up" else "draining"), (
+    assert cluster.slot().status.phase == ("pending" if operation == "scale-up" else "draining"), (
         "the status is still updated"
     )
     deferred = [entry for entry in cluster.reported if entry.reason in {"ScaleUpDeferred", "ScaleDownDeferred"}]
     assert {(entry.name, entry.type, entry.reason) for entry in deferred} == {
-        ("m", "Normal", "ScaleUpDeferred" if kind == "scale-up" else "ScaleDownDeferred")
+        ("m", "Normal", "ScaleUpDeferred" if operation == "scale-up" else "ScaleDownDeferred")
     }
     assert "somebody/99" in deferred[0].message
     assert cluster.operator.reconcile_counts["slot"] - reconciles <= 20, (
         "the controller must wait for the lock to expire without polling"
     )
-    until = cluster.until("it runs", lambda: len(job_commands(cluster)) == (1 if kind == "scale-up" else 2), step=0.5)
-    assert until <= 10
-    if kind == "scale-up":
+    elapsed = cluster.until(
+        "running", lambda: len(job_commands(cluster)) == (1 if operation == "scale-up" else 2), step=0.5
+    )
+    assert elapsed <= 10
+    if operation == "scale-up":
         wait_for_phase(cluster, claim, "ready")
     else:
         cluster.until("off", lambda: is_off_and_idle(cluster))
@@ -167,9 +173,9 @@ def test_deferred_operation_has_no_side_effects_and_retries_when_lock_expires(cl
 
 @pytest.mark.requirement("STATE-115")
 def test_claim_for_running_machine_waits_for_lock_and_emits_event(cluster):
-    cluster.machine(on=True, boot_seconds=10)
+    cluster.add_machine(on=True, boot_seconds=10)
     cluster.until("on", lambda: cluster.slot().status.power_state == "on")
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(200)
     add_foreign_lock(cluster, "scale-down", 300)
     cluster.run(290)
@@ -181,7 +187,7 @@ def test_claim_for_running_machine_waits_for_lock_and_emits_event(cluster):
 
 @pytest.mark.requirement("STATE-110")
 def test_orphaned_lock_is_removed_when_it_expires(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
     add_foreign_lock(cluster, "scale-up", 120)
     cluster.run(118)
@@ -206,13 +212,13 @@ def owner_references(cluster, job):
 def test_power_jobs_have_labels_owner_references_and_ttl(cluster):
     pod = {"image": "power", "ttlSecondsAfterFinished": 900}
     slot = {"startupPodSpec": {**pod, "command": ["on", "m"]}, "shutdownPodSpec": {**pod, "command": ["off", "m"]}}
-    cluster.machine(slot=slot)
-    claim = cluster.ready()
+    cluster.add_machine(slot=slot)
+    claim = cluster.claim_and_wait_until_ready()
     startup = f"{claim.name}-startup"
-    of_slot, of_claim = {names.LABEL_NODE: "m"}, {names.LABEL_NODECLAIM: claim.name}
+    slot_label, claim_label = {names.LABEL_NODE: "m"}, {names.LABEL_NODECLAIM: claim.name}
     assert (
-        job_names_with_labels(cluster, **of_slot)
-        == job_names_with_labels(cluster, **of_claim)
+        job_names_with_labels(cluster, **slot_label)
+        == job_names_with_labels(cluster, **claim_label)
         == job_names_with_labels(cluster, type="startup")
         == [startup]
     )
@@ -221,34 +227,36 @@ def test_power_jobs_have_labels_owner_references_and_ttl(cluster):
     cluster.until("shutdown Job created", lambda: job_names_with_labels(cluster, type="shutdown"))
     (shutdown,) = job_names_with_labels(cluster, type="shutdown")
     assert (
-        set(job_names_with_labels(cluster, **of_slot))
-        == set(job_names_with_labels(cluster, **of_claim))
+        set(job_names_with_labels(cluster, **slot_label))
+        == set(job_names_with_labels(cluster, **claim_label))
         == {startup, shutdown}
     )
     assert owner_references(cluster, shutdown) == [("NodeClaim", claim.name, True), ("Node", "m", False)]
     cluster.until("off", lambda: is_off_and_idle(cluster))
-    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("shut down after manual power-on", lambda: len(job_commands(cluster)) == 3)
     unclaimed_jobs = [job for job in job_names_with_labels(cluster, type="shutdown") if job != shutdown]
     assert [owner_references(cluster, job) for job in unclaimed_jobs] == [[("Node", "m", True)]], (
         "without a claim, the slot owns the Job"
     )
     cluster.run(600)
-    assert set(job_names_with_labels(cluster, **of_slot)) >= set(unclaimed_jobs), "the Job is kept for the slot's TTL"
+    assert set(job_names_with_labels(cluster, **slot_label)) >= set(unclaimed_jobs), (
+        "the Job is kept for the slot's TTL"
+    )
     cluster.run(310)
-    assert job_names_with_labels(cluster, **of_slot) == []
+    assert job_names_with_labels(cluster, **slot_label) == []
 
 
 @pytest.mark.requirement("CLAIM-18", "STATE-51", "STATE-63", "STATE-126", "STATE-128")
 def test_claim_is_ready_only_after_readiness_taints_are_removed(cluster):
-    cluster.group(nodeTaints=[{"key": "example.org/pool", "value": "lab", "effect": "NoSchedule"}])
-    cluster.machine(startup_taints=(CILIUM_TAINT,), startup_taints_clear=150.0)
-    claim = cluster.claim()
+    cluster.apply_group(nodeTaints=[{"key": "example.org/pool", "value": "lab", "effect": "NoSchedule"}])
+    cluster.add_machine(startup_taints=(CILIUM_TAINT,), startup_taints_clear=150.0)
+    claim = cluster.create_claim()
     cluster.until("the node is Ready", lambda: cluster.slot().status.power_state == "on")
     cluster.run(120)
     assert cluster.phase(claim) == "booting"
     assert cluster.slot().status.phase == "booting"
-    assert cluster.target() == 1
+    assert cluster.target_size() == 1
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=60)
     assert cluster.slot().status.phase == "ready"
     assert [(taint.key, taint.value) for taint in cluster.node().spec.taints] == [("example.org/pool", "lab")]
@@ -259,38 +267,39 @@ def test_claim_is_ready_only_after_readiness_taints_are_removed(cluster):
 @pytest.mark.requirement("CLAIM-84", "STATE-127", "STATE-129")
 @pytest.mark.parametrize("stage", ["registration", "readiness"])
 def test_registration_or_readiness_timeout_fails_claim_and_powers_off(cluster, stage):
-    late = stage == "registration"
-    cluster.machine(join_refused=late, startup_taints=(CILIUM_TAINT,), startup_taints_clear=None)
-    claim = cluster.claim()
-    if late:
+    never_registers = stage == "registration"
+    cluster.add_machine(join_refused=never_registers, startup_taints=(CILIUM_TAINT,), startup_taints_clear=None)
+    claim = cluster.create_claim()
+    if never_registers:
         cluster.until("the Job runs", lambda: any(job.status.start_time for job in cluster.jobs()))
     else:
-        cluster.until("it registers", lambda: cluster.node() is not None)
+        cluster.until("Node registered", lambda: cluster.node() is not None)
     began = cluster.seconds
     wait_for_phase(cluster, claim, "failed")
-    limit = 390 if late else 240
+    # Registration may take the Job timeout (300 s) plus 90 s. The readiness gate may take 240 s.
+    limit = 390 if never_registers else 240
     assert limit - 2 <= cluster.seconds - began <= limit + 3
     assert cluster.reason(claim) == "ReadinessGateTimeout"
-    warned = [entry for entry in cluster.reported if entry.reason == "ReadinessGateTimeout"]
-    assert [(entry.kind, entry.name, entry.type) for entry in warned] == [("Node", "m", "Warning")]
+    warnings = [entry for entry in cluster.reported if entry.reason == "ReadinessGateTimeout"]
+    assert [(entry.kind, entry.name, entry.type) for entry in warnings] == [("Node", "m", "Warning")]
     cluster.until("off", lambda: is_off_and_idle(cluster))
     assert job_commands(cluster) == ["on", "off"]
     assert "ready" not in field_history(cluster, Node, "m", "status.phase")
-    assert cluster.target() == 0
+    assert cluster.target_size() == 0
     cluster.set_behaviour("m", join_refused=False, startup_taints=())
-    again = cluster.ready()
+    again = cluster.claim_and_wait_until_ready()
     assert cluster.refetch(again).status.attempt == 2
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-155", "STATE-130")
 def test_readiness_gate_timeout_removes_operator_cordon(cluster):
-    """Cluster Autoscaler ignores a cordoned node, so the machine could stay on unnoticed."""
-    cluster.group(deleteNodeObjects=False)
-    cluster.machine(startup_taints=(CILIUM_TAINT,), startup_taints_clear=None)
-    cluster.machine("spare")
-    claim = cluster.claim()
-    cluster.until("it registers", lambda: cluster.node() is not None)
+    """The cordon is removed, because Cluster Autoscaler ignores a cordoned node and the machine could stay on."""
+    cluster.apply_group(deleteNodeObjects=False)
+    cluster.add_machine(startup_taints=(CILIUM_TAINT,), startup_taints_clear=None)
+    cluster.add_machine("spare")
+    claim = cluster.create_claim()
+    cluster.until("Node registered", lambda: cluster.node() is not None)
     drain_cordon = {
         "metadata": {"annotations": {names.ANNOTATION_CORDONED_BY: "drain"}},
         "spec": {"unschedulable": True},
@@ -312,16 +321,17 @@ def test_readiness_gate_timeout_removes_operator_cordon(cluster):
 @pytest.mark.requirement("CLAIM-137", "STATE-56", "STATE-93", "STATE-138", "STATE-139")
 def test_three_failed_shutdowns_pause_retries_for_thirty_minutes(cluster):
     """Attempts are counted per Job, not per reconcile. The pause ends on time without polling."""
-    cluster.machine()
-    claim = cluster.ready(call=Call.MANUAL)
-    cluster.script("off", "m", sends=0, code=1)
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
     cluster.delete_claim(claim)
     cluster.until("attempt limit reached", lambda: cluster.refetch(claim).condition(ClaimCondition.NEEDS_HUMAN))
     last = cluster.refetch(claim).status
-    assert (last.shutdown_attempts, last.attempt) == (3, 1)
+    assert last.shutdown_attempts == 3
+    assert last.attempt == 1
     assert field_history(cluster, NodeClaim, claim.name, "status.shutdownAttempts") == [1, 2, 3]
-    warned = [entry for entry in cluster.reported if entry.reason == "ShutdownAttemptLimitReached"]
-    assert {(entry.name, entry.type) for entry in warned} == {(claim.name, "Warning")}
+    warnings = [entry for entry in cluster.reported if entry.reason == "ShutdownAttemptLimitReached"]
+    assert {(entry.name, entry.type) for entry in warnings} == {(claim.name, "Warning")}
     assert cluster.slot().status.phase == "draining"
     assert cluster.refetch(claim).committed
     assert shutdown_job_count(cluster) == 3
@@ -345,8 +355,8 @@ def test_three_failed_shutdowns_pause_retries_for_thirty_minutes(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-94")
 def test_shutdown_attempts_without_claim_reset_when_machine_is_off(cluster):
-    cluster.machine(on=True)
-    cluster.script("off", "m", sends=0, code=1)
+    cluster.add_machine(on=True)
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
     cluster.until("attempt limit reached", lambda: cluster.condition(cluster.slot(), "NeedsHuman"))
     reconciles = cluster.operator.reconcile_counts["slot"]
     cluster.run(900)
@@ -354,10 +364,10 @@ def test_shutdown_attempts_without_claim_reset_when_machine_is_off(cluster):
     assert cluster.reasons("m").count("NeedsHuman") == 1
     assert cluster.operator.reconcile_counts["slot"] - reconciles <= 20, "the pause must not be a busy loop"
     assert {entry.name for entry in cluster.reported if entry.reason == "ShutdownAttemptLimitReached"} == {"m"}
-    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     cluster.until("off", lambda: cluster.slot().status.phase == "off")
     cluster.scripts.scripts.clear()
-    cluster.call_in_loop(cluster.at("m").press_button)
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
     cluster.until("off again", lambda: job_commands(cluster) == ["off"], within=300)
     assert shutdown_job_count(cluster) == 4
 
@@ -371,9 +381,9 @@ def shutdown_job_count(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-140")
 def test_resetting_shutdown_attempts_manually_ends_pause(cluster):
-    cluster.machine()
-    claim = cluster.ready()
-    cluster.script("off", "m", sends=0, code=1)
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", commands_sent=0, code=1)
     cluster.delete_claim(claim)
     cluster.until("attempt limit reached", lambda: cluster.refetch(claim).condition(ClaimCondition.NEEDS_HUMAN))
     cluster.scripts.scripts.clear()
@@ -385,7 +395,7 @@ def test_resetting_shutdown_attempts_manually_ends_pause(cluster):
 
 @pytest.mark.requirement("CLAIM-236", "STATE-136")
 def test_slot_is_reconciled_every_five_minutes_and_on_every_change(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(600)
     before = cluster.operator.reconcile_counts["slot"]
     cluster.run(1500)
@@ -399,28 +409,30 @@ def test_slot_is_reconciled_every_five_minutes_and_on_every_change(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-87", "STATE-37", "STATE-95", "STATE-96", "STATE-97")
 def test_recovered_machine_gets_full_grace_period_on_next_outage(cluster):
-    cluster.machine()
-    claim = cluster.ready()
+    cluster.add_machine()
+    claim = cluster.claim_and_wait_until_ready()
     for downtime in (600, 640):
-        cluster.call_in_loop(cluster.at("m").cut_power)
-        cluster.until("seen", lambda: off_since(cluster, claim))
+        cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+        cluster.until("observed", lambda: off_since(cluster, claim))
         since = off_since(cluster, claim)
         cluster.run(downtime)
-        assert (cluster.phase(claim), off_since(cluster, claim)) == ("ready", since)
+        assert cluster.phase(claim) == "ready"
+        assert off_since(cluster, claim) == since
         assert cluster.slot().status.phase == "booting"
-        cluster.call_in_loop(cluster.at("m").press_button)
+        cluster.call_in_loop(cluster.simulated_machine("m").press_button)
         cluster.until("back", lambda: cluster.slot().status.phase == "ready")
         assert off_since(cluster, claim) is None
     assert job_commands(cluster) == ["on"]
-    cluster.call_in_loop(cluster.at("m").cut_power)
-    cluster.until("seen", lambda: off_since(cluster, claim))
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+    cluster.until("observed", lambda: off_since(cluster, claim))
     since = off_since(cluster, claim)
     wait_for_phase(cluster, claim, "failed")
     status = cluster.refetch(claim).status
     assert status.reason == "MachineGone"
+    # The grace period is one boot window, which is 730 seconds by default.
     assert timedelta(seconds=730) <= status.finished_at - since <= timedelta(seconds=732)
-    cluster.until("free", lambda: cluster.slot().status.phase == "off")
-    assert cluster.increase()
+    cluster.until("off and idle", lambda: cluster.slot().status.phase == "off")
+    assert cluster.increase_size()
 
 
 def off_since(cluster, claim):
@@ -432,25 +444,25 @@ def off_since(cluster, claim):
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-27")
 def test_drain_of_never_claimed_slot_does_not_busy_loop(cluster):
-    cluster.machine(on=True)
+    cluster.add_machine(on=True)
     cluster.until("on", lambda: cluster.node() is not None)
-    cluster.pod("stays")
+    cluster.create_pod("stays")
     cluster.create_pdb("never", {"app": "stays"})
     cluster.until("draining", lambda: cluster.node().spec.unschedulable)
     reconciles = cluster.operator.reconcile_counts["slot"]
     cluster.run(60)
-    assert cluster.operator.reconcile_counts["slot"] - reconciles <= 65, "one step of the drain a second"
+    assert cluster.operator.reconcile_counts["slot"] - reconciles <= 65, "a drain reconciles about once per second"
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-163", "STATE-149")
-@pytest.mark.parametrize("own", [None, 240])
-def test_finished_claim_is_deleted_after_default_or_custom_ttl(cluster, own):
-    cluster.machine()
-    cluster.script("on", "m", sends=0, code=1)
-    claim = cluster.claim(ttl_seconds_after_finished=own)
+@pytest.mark.parametrize("custom_ttl", [None, 240])
+def test_finished_claim_is_deleted_after_default_or_custom_ttl(cluster, custom_ttl):
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", commands_sent=0, code=1)
+    claim = cluster.create_claim(ttl_seconds_after_finished=custom_ttl)
     wait_for_phase(cluster, claim, "failed")
-    until = cluster.refetch(claim).status.finished_at + timedelta(seconds=own or 3600)
+    until = cluster.refetch(claim).status.finished_at + timedelta(seconds=custom_ttl or 3600)
     cluster.run((until - cluster.clock.now()).total_seconds() - 2)
     assert cluster.phase(claim) == "failed"
     cluster.run(4)
@@ -460,15 +472,15 @@ def test_finished_claim_is_deleted_after_default_or_custom_ttl(cluster, own):
 
 @pytest.mark.requirement("STATE-64", "STATE-148")
 def test_deleting_slot_deletes_its_pending_claim(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
     add_foreign_lock(cluster, "scale-up", 3600)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(5)
     assert claim.metadata.owner_references[0].kind == "Node"
     cluster.client.delete(Node, "m", "lab")
     cluster.until("gone", lambda: cluster.slot() is None, within=60)
-    cluster.until("its claim went with it", lambda: cluster.phase(claim) == "gone", within=60)
+    cluster.until("the claim is gone", lambda: cluster.phase(claim) == "gone", within=60)
     assert cluster.commands() == []
 
 
@@ -477,9 +489,9 @@ def test_deleting_slot_deletes_its_pending_claim(cluster):
 @pytest.mark.parametrize("newest", ["pending", "ready"])
 def test_newest_active_claim_owns_slot_and_supersedes_others(cluster, newest):
     """This API server has no validating webhook, so it accepts duplicate claims."""
-    cluster.machine()
-    first = cluster.ready() if newest == "ready" else None
-    cluster.kill()
+    cluster.add_machine()
+    first = cluster.claim_and_wait_until_ready() if newest == "ready" else None
+    cluster.kill_operator()
     claims = [first] if first else []
     for name in ("one", "two", "three"):
         cluster.run(2)

@@ -1,4 +1,8 @@
-"""Every row of the state machine's table has a scenario that fails without the row, and without its callbacks."""
+"""Every row of the state machine's table has a scenario that fails without the row, and without its callbacks.
+
+A scenario is a function that takes a cluster, causes one transition and asserts its effects. `SCENARIOS` maps the rows
+to their scenarios, and the tests at the end run them.
+"""
 
 from dataclasses import replace
 
@@ -50,19 +54,19 @@ def delete_jobs(cluster):
 def expect_failed_claim(cluster, claim, reason, within):
     cluster.until("the claim fails", lambda: cluster.phase(claim) == "failed", within=within)
     assert cluster.reason(claim) == reason
-    assert annotation_history(cluster, Node, "m", names.ANNOTATION_LOCK)[:2] == ["scale-up", None]
+    assert annotation_history(cluster, Node, "m", names.ANNOTATION_LOCK)[:2] == ["scale-up", None], "lock released"
 
 
 def ready_claim(cluster):
-    cluster.machine(boot_seconds=2, stop_seconds=1)
-    claim = cluster.claim()
+    cluster.add_machine(boot_seconds=2, stop_seconds=1)
+    claim = cluster.create_claim()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=15)
     return claim
 
 
 def begin_shutdown(cluster, **script):
     claim = ready_claim(cluster)
-    cluster.script("off", "m", **script)
+    cluster.set_power_script("off", "m", **script)
     cluster.delete_claim(claim)
     cluster.run(2)
     assert is_locked(cluster)
@@ -70,20 +74,23 @@ def begin_shutdown(cluster, **script):
 
 
 def claim_powers_machine_on(cluster):
-    cluster.machine()
-    claim = cluster.claim()
+    cluster.add_machine()
+    claim = cluster.create_claim()
     cluster.run(3)
-    assert (cluster.commands(), cluster.phase(claim), is_locked(cluster)) == (["on"], "booting", True)
+    assert cluster.commands() == ["on"]
+    assert cluster.phase(claim) == "booting"
+    assert is_locked(cluster)
 
 
 def newer_claim_takes_over_startup(cluster):
-    cluster.machine(boot_seconds=10)
-    cluster.claim()
+    cluster.add_machine(boot_seconds=10)
+    cluster.create_claim()
     cluster.run(3)
     (job,) = cluster.jobs()
     newer = cluster.create_manual_claim("newer")
     cluster.run(4)
-    assert (cluster.refetch(newer).status.job_name, cluster.commands()) == (job.name, ["on"])
+    assert cluster.refetch(newer).status.job_name == job.name
+    assert cluster.commands() == ["on"]
 
 
 def usable_node_makes_claim_ready(cluster):
@@ -92,11 +99,11 @@ def usable_node_makes_claim_ready(cluster):
 
 
 def startup_job_ends_after_claim_was_deleted(cluster):
-    cluster.machine()
-    cluster.script("on", "m", seconds=5)
-    claim = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", seconds=5)
+    claim = cluster.create_claim()
     cluster.run(2)
-    cluster.kill()  # A running operator would cancel the Job.
+    cluster.kill_operator()  # A running operator would cancel the Job.
     cluster.delete_claim(claim)
     cluster.until("the Job succeeds", lambda: cluster.jobs()[0].succeeded, within=10)
     assert is_locked(cluster)
@@ -107,30 +114,30 @@ def startup_job_ends_after_claim_was_deleted(cluster):
 
 
 def startup_job_fails(cluster):
-    cluster.machine(dead=True)
-    cluster.script("on", "m", code=1)
-    expect_failed_claim(cluster, cluster.claim(), "StartupJobFailed", within=10)
+    cluster.add_machine(never_boots=True)
+    cluster.set_power_script("on", "m", code=1)
+    expect_failed_claim(cluster, cluster.create_claim(), "StartupJobFailed", within=10)
 
 
 def node_does_not_pass_readiness_gate(cluster):
     taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
-    cluster.machine(boot_seconds=2, startup_taints=(taint,), startup_taints_clear=None)
-    claim = cluster.claim()
+    cluster.add_machine(boot_seconds=2, startup_taints=(taint,), startup_taints_clear=None)
+    claim = cluster.create_claim()
     cluster.until("the Node registers", cluster.node, within=10)
     cordon = {"metadata": {"annotations": {names.ANNOTATION_CORDONED_BY: "drain"}}, "spec": {"unschedulable": True}}
     cluster.client.patch(CoreNode, "node-m", None, MergePatch(cordon))
     expect_failed_claim(cluster, claim, "ReadinessGateTimeout", within=30)
-    assert annotation_history(cluster, CoreNode, "node-m", names.ANNOTATION_CORDONED_BY)[:1] == [None]
+    assert annotation_history(cluster, CoreNode, "node-m", names.ANNOTATION_CORDONED_BY)[:1] == [None], "uncordoned"
 
 
 def startup_job_times_out(cluster):
-    cluster.machine(dead=True)
-    cluster.script("on", "m", seconds=100)
-    expect_failed_claim(cluster, cluster.claim(), "StartupJobTimeout", within=35)
+    cluster.add_machine(never_boots=True)
+    cluster.set_power_script("on", "m", seconds=100)
+    expect_failed_claim(cluster, cluster.create_claim(), "StartupJobTimeout", within=35)
 
 
 def startup_is_stuck(cluster):
-    cluster.machine(join_refused=True)
+    cluster.add_machine(join_refused=True)
     claim = cluster.create_manual_claim("without-deadline")
     cluster.run(3)
     delete_jobs(cluster)
@@ -139,7 +146,7 @@ def startup_is_stuck(cluster):
 
 def deleted_claim_drains_and_powers_off(cluster):
     claim = ready_claim(cluster)
-    cluster.pod("app")
+    cluster.create_pod("app")
     cluster.delete_claim(claim)
     cluster.until("the power-off", lambda: cluster.commands() == ["on", "off"], within=40)
     assert "app" not in [pod.name for pod in cluster.pods()]
@@ -147,7 +154,7 @@ def deleted_claim_drains_and_powers_off(cluster):
 
 def interrupted_shutdown_continues_with_its_job(cluster):
     claim = ready_claim(cluster)
-    crash = RequestHook(cluster, is_job_creation, kills=True)
+    crash = RequestHook(cluster, is_job_creation, kills_operator=True)
     cluster.delete_claim(claim)
     cluster.until("the crash", lambda: crash.triggered, within=5)
     cluster.restart()
@@ -158,33 +165,35 @@ def interrupted_shutdown_continues_with_its_job(cluster):
 
 def shutdown_job_ends_after_machine_is_off(cluster):
     begin_shutdown(cluster, seconds=10)
-    cluster.kill()
+    cluster.kill_operator()
     cluster.until("the Node is not Ready", lambda: cluster.node().condition("Ready").status != "True", within=90)
-    assert (cluster.power(), is_locked(cluster)) == ("off", True)
+    assert cluster.power() == "off"
+    assert is_locked(cluster)
     assert all(job.succeeded for job in cluster.jobs())
     cluster.start()
     cluster.run(2)
     assert not is_locked(cluster)
-    assert "endedAt" in cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_LEDGER]
+    assert "endedAt" in cluster.slot().metadata.annotations[names.ANNOTATION_SHUTDOWN_RECORD]
 
 
 def expect_shutdown_warning(cluster, reason, within):
     cluster.until(reason, lambda: reason in cluster.reasons(), within=within)
-    assert (cluster.power(), is_locked(cluster)) == ("up", False)
+    assert cluster.power() == "up"
+    assert not is_locked(cluster)
 
 
 def shutdown_job_fails(cluster):
-    begin_shutdown(cluster, sends=0, code=1, seconds=4)
+    begin_shutdown(cluster, commands_sent=0, code=1, seconds=4)
     expect_shutdown_warning(cluster, "ShutdownJobFailed", within=10)
 
 
 def shutdown_job_times_out(cluster):
-    begin_shutdown(cluster, sends=0, seconds=100)
+    begin_shutdown(cluster, commands_sent=0, seconds=100)
     expect_shutdown_warning(cluster, "ShutdownJobTimeout", within=35)
 
 
 def shutdown_job_is_deleted(cluster):
-    begin_shutdown(cluster, sends=0, seconds=100)
+    begin_shutdown(cluster, commands_sent=0, seconds=100)
     delete_jobs(cluster)
     expect_shutdown_warning(cluster, "JobVanished", within=35)
 
@@ -193,7 +202,7 @@ SCENARIOS = {
     "StartNode shutdown guards_allow can_take_over": newer_claim_takes_over_startup,
     "StartNode shutdown guards_allow": claim_powers_machine_on,
     "JobCompleted startingup gate_passed": usable_node_makes_claim_ready,
-    "JobCompleted startingup": startup_job_ends_after_claim_was_deleted,
+    "JobCompleted startingup claim_released": startup_job_ends_after_claim_was_deleted,
     "JobFailed startingup": startup_job_fails,
     "JobTimeout startingup gate_timed_out": node_does_not_pass_readiness_gate,
     "JobTimeout startingup": startup_job_times_out,
@@ -228,7 +237,7 @@ def test_scenario_fails_without_its_transition(row, monkeypatch):
 @pytest.mark.slow
 @pytest.mark.parametrize("row", fsm.TRANSITIONS, ids=row_id)
 def test_scenario_fails_without_callbacks_of_its_transition(row, monkeypatch):
-    """A missing row can fail a scenario just by raising. This shows that the scenario checks the row's work."""
+    """This shows that a scenario checks the row's effects. A missing row could fail it just by raising."""
     rows = (replace(row, before=()) if other is row else other for other in fsm.TRANSITIONS)
     monkeypatch.setattr(fsm, "MACHINE", fsm.build_machine(rows))
     with pytest.raises(AssertionError):

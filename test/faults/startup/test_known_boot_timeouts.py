@@ -7,13 +7,11 @@ import pytest
 
 from homelab_api.v2alpha1 import Call
 
-DEADLINE = 900.0  # Seconds. Applies to provider claims when the pool sets no maxNodeProvisionTime.
-
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-134", "STATE-92", "FIELD-33")
 def test_machine_that_always_times_out_is_tried_three_times_then_backs_off(cluster):
-    cluster.machine(boot_seconds=cluster.settings.job_timeout + cluster.settings.registration_wait + 30)
+    cluster.add_machine(boot_seconds=cluster.settings.job_timeout + cluster.settings.registration_wait + 30)
     cluster.run_autoscaler(1, 1700)
     assert cluster.commands() == ["on", "off"] * 3, "one power-off per failed boot, then no commands"
     assert cluster.condition(cluster.slot(), "Exhausted")
@@ -25,12 +23,12 @@ def test_machine_that_always_times_out_is_tried_three_times_then_backs_off(clust
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-114", "FIELD-35")
-@pytest.mark.parametrize("boots_in", [150.0, 385.0])
-@pytest.mark.parametrize("script_takes", [0.0, 140.0, 290.0])
-def test_boot_timeout_does_not_depend_on_script_duration(cluster, boots_in, script_takes):
-    cluster.machine(boot_seconds=boots_in)
-    cluster.script("on", "m", seconds=script_takes)
-    assert cluster.increase()
+@pytest.mark.parametrize("boot_seconds", [150.0, 385.0])
+@pytest.mark.parametrize("script_seconds", [0.0, 140.0, 290.0])
+def test_boot_timeout_does_not_depend_on_script_duration(cluster, boot_seconds, script_seconds):
+    cluster.add_machine(boot_seconds=boot_seconds)
+    cluster.set_power_script("on", "m", seconds=script_seconds)
+    assert cluster.increase_size()
     (claim,) = cluster.claims()
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=730)
     cluster.run(3600)
@@ -42,23 +40,23 @@ def test_boot_timeout_does_not_depend_on_script_duration(cluster, boots_in, scri
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-114")
 def test_custom_startup_job_timeout_extends_registration_timeout(cluster):
-    cluster.machine(slot={"startupPodSpec": {"image": "power", "command": ["on", "m"], "timeoutSeconds": 500}})
+    cluster.add_machine(slot={"startupPodSpec": {"image": "power", "command": ["on", "m"], "timeoutSeconds": 500}})
     cluster.set_behaviour("m", boot_seconds=560.0)
-    claim = cluster.ready()
+    claim = cluster.claim_and_wait_until_ready()
     assert cluster.commands() == ["on"]
     assert cluster.refetch(claim).status.attempt == 1
 
 
 def test_registration_timeout_is_not_reset_by_operator_restarts(cluster):
-    cluster.machine(dead=True)
-    claim = cluster.claim()
+    cluster.add_machine(never_boots=True)
+    claim = cluster.create_claim()
     cluster.until("the Job runs", lambda: any(job.status.start_time for job in cluster.jobs()))
     began = cluster.seconds
     for _ in range(7):
         cluster.run(50)
         assert cluster.phase(claim) == "booting"
         cluster.restart()
-    cluster.until("it fails", lambda: cluster.phase(claim) == "failed", within=60)
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=60)
     assert 388 <= cluster.seconds - began <= 395
     assert cluster.refetch(claim).status.message == "node node-m did not register within 6m30s"
 
@@ -66,9 +64,9 @@ def test_registration_timeout_is_not_reset_by_operator_restarts(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-115", "STATE-127", "FIELD-34")
 def test_slow_machine_boots_within_max_node_provision_time(cluster):
-    cluster.group(maxNodeProvisionTime="25m")
-    cluster.machine(boot_seconds=1200)
-    assert cluster.increase()
+    cluster.apply_group(maxNodeProvisionTime="25m")
+    cluster.add_machine(boot_seconds=1200)
+    assert cluster.increase_size()
     claim = cluster.claims()[0]
     allowed = (claim.spec.deadline_at - claim.spec.requested_at).total_seconds()
     assert allowed >= 25 * 60
@@ -81,17 +79,17 @@ def test_slow_machine_boots_within_max_node_provision_time(cluster):
 def test_machines_that_never_become_ready_do_not_accumulate_powered_on(cluster):
     taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
     for number in range(4):
-        cluster.machine(f"m{number}", startup_taints=(taint,), startup_taints_clear=None)
+        cluster.add_machine(f"m{number}", startup_taints=(taint,), startup_taints_clear=None)
     max_on = 0
     for _ in range(360):
-        missing = 2 - cluster.target()
-        if missing > 0:
-            cluster.increase(missing) or cluster.increase(1)
+        missing = 2 - cluster.target_size()
+        if missing > 0 and not cluster.increase_size(missing):
+            cluster.increase_size(1)
         cluster.run(10)
-        wanted = cluster.target()
+        target_size = cluster.target_size()
         on = sum(cluster.power(f"m{number}") != "off" for number in range(4))
-        reversing = sum(claim.committed and not claim.wants_machine for claim in cluster.claims())
-        assert on <= wanted + reversing
+        shutting_down = sum(claim.committed and not claim.wants_machine for claim in cluster.claims())
+        assert on <= target_size + shutting_down
         max_on = max(max_on, on)
     assert max_on >= 2
     for number in range(4):
@@ -103,17 +101,17 @@ def test_machines_that_never_become_ready_do_not_accumulate_powered_on(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-46", "FAULT-51", "FIELD-37")
 def test_machine_that_joins_after_its_claim_is_gone_is_powered_off(cluster):
-    cluster.machine(boot_seconds=60)
+    cluster.add_machine(boot_seconds=60)
     cluster.set_behaviour("m", join_refused=True)
-    cluster.script("off", "m", sends=0, code=0)
-    claim = cluster.claim(ttl_seconds_after_finished=120)
+    cluster.set_power_script("off", "m", commands_sent=0, code=0)
+    claim = cluster.create_claim(ttl_seconds_after_finished=120)
     cluster.until("the claim is collected", lambda: cluster.phase(claim) == "gone")
     assert cluster.power() == "up", "the shutdown script succeeded without effect"
     cluster.run(3600)
     cluster.scripts.scripts.clear()
     cluster.set_behaviour("m", join_refused=False)
-    cluster.until("it joins", lambda: cluster.node() is not None)
-    assert cluster.target() == 0
+    cluster.until("Node registered", lambda: cluster.node() is not None)
+    assert cluster.target_size() == 0
     cluster.until("off again", lambda: cluster.power() == "off", within=300)
     writes = [str(write) for write in cluster.writes() if "node-m" in str(write)]
     assert cluster.commands() == ["on", "off"]
@@ -122,11 +120,11 @@ def test_machine_that_joins_after_its_claim_is_gone_is_powered_off(cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-84", "FAULT-50", "FIELD-38")
-@pytest.mark.parametrize("late", [-3, -2, -1.5, -1, -0.5, 0, 0.5, 1, 3])
-def test_boot_that_ends_at_its_deadline_is_either_ready_or_failed(cluster, late):
-    cluster.group(maxNodeProvisionTime="730s")
-    cluster.machine(boot_seconds=726 + late, firmware_delay=0)
-    claim = cluster.claim()
+@pytest.mark.parametrize("seconds_late", [-3, -2, -1.5, -1, -0.5, 0, 0.5, 1, 3])
+def test_boot_that_ends_at_its_deadline_is_either_ready_or_failed(cluster, seconds_late):
+    cluster.apply_group(maxNodeProvisionTime="730s")
+    cluster.add_machine(boot_seconds=726 + seconds_late, firmware_delay=0)
+    claim = cluster.create_claim()
     cluster.until("ready or failed", lambda: cluster.phase(claim) in {"ready", "failed"})
     cluster.run(600)
     outcomes = [reason for reason in cluster.reasons(claim.name) if reason in {"ClaimReady", "ClaimFailed"}]
@@ -141,18 +139,18 @@ def test_boot_that_ends_at_its_deadline_is_either_ready_or_failed(cluster, late)
 
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-68", "FAULT-52", "FIELD-39")
-@pytest.mark.parametrize("before", [0.2, 1, 2])
-def test_claim_deleted_just_before_node_joins_leaves_no_node_and_powers_off(cluster, before):
-    cluster.machine(boot_seconds=60, firmware_delay=1)
-    claim = cluster.claim()
+@pytest.mark.parametrize("seconds_before_join", [0.2, 1, 2])
+def test_claim_deleted_just_before_node_joins_leaves_no_node_and_powers_off(cluster, seconds_before_join):
+    cluster.add_machine(boot_seconds=60, firmware_delay=1)
+    claim = cluster.create_claim()
     cluster.until("booting", lambda: cluster.power() == "booting")
-    cluster.run(60 - before)
+    cluster.run(60 - seconds_before_join)
     cluster.delete_claim(claim, "DeletedByHand")
     cluster.until("gone", lambda: cluster.phase(claim) == "gone")
     cluster.run(300)
     assert cluster.power() == "off"
     assert cluster.node() is None
     assert cluster.commands() == ["on", "off"]
-    next_claim = cluster.ready(call=Call.MANUAL)
+    next_claim = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
     assert not cluster.node().spec.unschedulable
     assert cluster.phase(next_claim) == "ready"

@@ -1,6 +1,7 @@
 """Timeouts, messages and power commands for each startup step, from the Job to the readiness gate."""
 
 import json
+from typing import Any, NamedTuple
 
 import pytest
 from virtual.cluster import NAMESPACE, VirtualCluster
@@ -36,11 +37,18 @@ def startup_spec(**fields):
     return {"startupPodSpec": {"image": "power", "command": ["on", "m"], **fields}}
 
 
+class PhaseReached(NamedTuple):
+    """A claim's status, and the seconds from the claim's creation until it reached the phase."""
+
+    status: Any
+    elapsed: float
+
+
 def wait_for_phase(cluster, claim, phase):
-    """Wait for the phase. Return the claim's status and the seconds since the claim was created."""
     cluster.until(phase, lambda: cluster.phase(claim) == phase, within=200)
     status = cluster.refetch(claim).status
-    return status, ((status.finished_at or status.ready_at) - claim.metadata.creation_timestamp).total_seconds()
+    reached_at = status.finished_at or status.ready_at
+    return PhaseReached(status, (reached_at - claim.metadata.creation_timestamp).total_seconds())
 
 
 def event_messages(cluster, reason):
@@ -68,8 +76,8 @@ def unsuspends_job(method, target, body):
     return method == "PATCH" and "/jobs/" in target and b"suspend" in body
 
 
-def deny_requests(cluster, method, path, answer=RBAC_DENIAL):
-    denier = RequestDenier([(RequestPattern(method, path), answer)])
+def deny_requests(cluster, method, path, response=RBAC_DENIAL):
+    denier = RequestDenier([(RequestPattern(method, path), response)])
     cluster.intercept_requests(denier.respond)
     return denier
 
@@ -86,22 +94,23 @@ def deny_requests(cluster, method, path, answer=RBAC_DENIAL):
 def test_failed_startup_job_fails_claim_and_powers_off_only_if_it_ran(
     cluster, script, timeout, reason, seconds, detail, commands
 ):
-    cluster.machine(slot=startup_spec(timeoutSeconds=timeout), dead=True)
-    cluster.script("on", "m", **script)
-    claim = cluster.claim()
+    cluster.add_machine(slot=startup_spec(timeoutSeconds=timeout), never_boots=True)
+    cluster.set_power_script("on", "m", **script)
+    claim = cluster.create_claim()
     status, elapsed = wait_for_phase(cluster, claim, "failed")
-    assert (status.reason, elapsed) == (reason, pytest.approx(seconds, abs=1))
+    assert status.reason == reason
+    assert elapsed == pytest.approx(seconds, abs=1)
     assert detail in status.message
-    cluster.until("released", lambda: not cluster.refetch(claim).committed, within=60)
+    cluster.until("finalizer removed", lambda: not cluster.refetch(claim).committed, within=60)
     assert cluster.commands() == commands
 
 
 def test_timed_out_job_with_stuck_pod_fails_claim_after_grace_period(cluster):
     cluster.settings = SHORT_TIMEOUTS.model_copy(update={"job_failure_target_grace": 4})
     cluster.restart()
-    cluster.machine()
-    cluster.script("on", "m", hangs=True)
-    claim = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", hangs=True)
+    claim = cluster.create_claim()
     cluster.run(3)
     (job,) = cluster.jobs()
     target = {"type": "FailureTarget", "status": "True", "reason": "DeadlineExceeded", "message": "too late"}
@@ -110,17 +119,17 @@ def test_timed_out_job_with_stuck_pod_fails_claim_after_grace_period(cluster):
         Job, job.name, NAMESPACE, MergePatch({"status": {"conditions": conditions}}), subresource="status"
     )
     cluster.operator.sync_caches()
-    cluster.operator.paused_kinds.add(
-        Job
-    )  # Hide the Failed condition from the operator, as happens when a pod does not stop.
+    # Hide the Failed condition from the operator, as happens when a pod does not stop.
+    cluster.operator.paused_kinds.add(Job)
     status, elapsed = wait_for_phase(cluster, claim, "failed")
-    assert (status.reason, elapsed) == ("StartupJobTimeout", 7)
+    assert status.reason == "StartupJobTimeout"
+    assert elapsed == 7
     assert "too late" in status.message
 
 
 def test_deleted_startup_job_is_reported_once_and_not_rerun(cluster):
-    cluster.machine(boot_seconds=20)
-    claim = cluster.claim()
+    cluster.add_machine(boot_seconds=20)
+    claim = cluster.create_claim()
     cluster.run(3)
     (job,) = cluster.jobs()
     committed = cluster.condition(cluster.refetch(claim), "MachineCommitted")
@@ -128,33 +137,37 @@ def test_deleted_startup_job_is_reported_once_and_not_rerun(cluster):
     delete_jobs(cluster)
     cluster.run(1)
     assert cluster.condition(cluster.refetch(claim), "JobLost").reason == "JobVanished"
-    assert wait_for_phase(cluster, claim, "ready")[0].reason == "MachineReady"
+    assert wait_for_phase(cluster, claim, "ready").status.reason == "MachineReady"
     assert event_messages(cluster, "JobVanished") == [f"Job {job.name} is gone, and nobody saw how it ended"]
-    assert (cluster.commands(), is_locked(cluster)) == (["on"], False)
+    assert cluster.commands() == ["on"]
+    assert not is_locked(cluster)
 
 
 def test_startup_job_removed_after_ttl_is_not_reported_as_lost(cluster):
     cluster.settings = Settings(registration_wait=900)
-    cluster.machine(dead=True)
-    claim = cluster.claim()
+    cluster.add_machine(never_boots=True)
+    claim = cluster.create_claim()
     cluster.run(2)
-    cluster.kill()
-    cluster.run(603)
+    cluster.kill_operator()
+    cluster.run(603)  # The TTL of a finished Job is 600 seconds.
     cluster.start()
     cluster.run(2)
-    assert (cluster.phase(claim), cluster.jobs(), event_messages(cluster, "JobVanished")) == ("booting", [], [])
+    assert cluster.phase(claim) == "booting"
+    assert cluster.jobs() == []
+    assert event_messages(cluster, "JobVanished") == []
 
 
 def test_startup_job_missing_from_cache_is_not_reported_as_lost(cluster):
-    cluster.machine(boot_seconds=5)
+    cluster.add_machine(boot_seconds=5)
     cluster.operator.paused_kinds.add(Job)
-    wait_for_phase(cluster, cluster.claim(), "ready")
-    assert (cluster.commands(), event_messages(cluster, "JobVanished")) == (["on"], [])
+    wait_for_phase(cluster, cluster.create_claim(), "ready")
+    assert cluster.commands() == ["on"]
+    assert event_messages(cluster, "JobVanished") == []
 
 
 def test_startup_waits_while_unrelated_job_has_its_job_name(cluster):
-    cluster.machine(boot_seconds=2)
-    claim = cluster.claim()
+    cluster.add_machine(boot_seconds=2)
+    claim = cluster.create_claim()
 
     def create_conflicting_job(method, target, body):
         if creates_job(method, target, body) and not cluster.jobs():
@@ -167,21 +180,23 @@ def test_startup_waits_while_unrelated_job_has_its_job_name(cluster):
     cluster.operator.client.transport.before = create_conflicting_job
     cluster.run(12)
     assert cluster.condition(cluster.slot(), "Waiting").reason == "JobNameTaken"
-    assert (cluster.phase(claim), cluster.commands(), is_locked(cluster)) == ("pending", [], False)
+    assert cluster.phase(claim) == "pending"
+    assert cluster.commands() == []
+    assert not is_locked(cluster)
     cluster.operator.client.transport.before = lambda *_: None
     delete_jobs(cluster)
     assert cluster.until("powered on", cluster.commands) <= 4
 
 
 @pytest.mark.parametrize(
-    ("answer", "commands"),
+    ("response", "commands"),
     [(RBAC_DENIAL, []), (DenialResponse(504, "Timeout", "no reply"), ["off"])],
     ids=["rejected", "unknown"],
 )
-def test_deleted_claim_skips_shutdown_only_if_job_was_certainly_not_created(cluster, answer, commands):
-    cluster.machine()
-    denier = deny_requests(cluster, "POST", ".*/jobs", answer)
-    claim = cluster.claim()
+def test_deleted_claim_skips_shutdown_only_if_job_was_certainly_not_created(cluster, response, commands):
+    cluster.add_machine()
+    denier = deny_requests(cluster, "POST", ".*/jobs", response)
+    claim = cluster.create_claim()
     cluster.run(3)
     cluster.delete_claim(claim)
     denier.rules.clear()
@@ -190,26 +205,32 @@ def test_deleted_claim_skips_shutdown_only_if_job_was_certainly_not_created(clus
 
 
 def test_claim_deleted_while_image_is_missing_needs_no_shutdown(cluster):
-    cluster.machine()
-    cluster.script("on", "m", image_missing=True)
-    claim = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", image_missing=True)
+    claim = cluster.create_claim()
     cluster.run(10)
     cluster.delete_claim(claim)
     assert cluster.until("gone", lambda: cluster.phase(claim) == "gone") <= 3
-    assert (cluster.commands(), cluster.jobs(), is_locked(cluster)) == ([], [], False)
+    assert cluster.commands() == []
+    assert cluster.jobs() == []
+    assert not is_locked(cluster)
 
 
 def test_startup_is_retried_with_new_job_when_pod_is_rejected(cluster):
     cluster.settings = SHORT_TIMEOUTS.model_copy(update={"job_pod_wait": 4, "idle_resync": 10})
     cluster.restart()
-    cluster.machine(boot_seconds=2)
+    cluster.add_machine(boot_seconds=2)
     cluster.plane.server.faults.add(Fault(kind="error", code=403, verb="create", resource="/pods", message="quota"))
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     assert cluster.until("deferred", lambda: event_messages(cluster, "ScaleUpDeferred")) == 4
-    assert (cluster.jobs(), cluster.refetch(claim).status.power_requested_at, is_locked(cluster)) == ([], None, False)
+    assert cluster.jobs() == []
+    assert cluster.refetch(claim).status.power_requested_at is None
+    assert not is_locked(cluster)
     cluster.plane.server.faults.clear()
     status, _ = wait_for_phase(cluster, claim, "ready")
-    assert (status.reason, status.attempt, cluster.commands()) == ("MachineReady", 1, ["on"])
+    assert status.reason == "MachineReady"
+    assert status.attempt == 1
+    assert cluster.commands() == ["on"]
 
 
 def reclaim(cluster, _claim):
@@ -218,7 +239,7 @@ def reclaim(cluster, _claim):
 
 
 @pytest.mark.parametrize(
-    ("when", "change", "why", "commands"),
+    ("is_trigger", "change", "expected_message", "commands"),
     [
         (sets_phase_booting, VirtualCluster.delete_claim, "the law does not ask for StartNode any more", []),
         (unsuspends_job, VirtualCluster.delete_claim, "its claim wants the machine no more", ["off"]),
@@ -226,40 +247,46 @@ def reclaim(cluster, _claim):
     ],
     ids=["claim deleted before", "claim deleted after", "reclaimed after"],
 )
-def test_startup_job_is_deleted_if_claim_ends_during_unsuspend(cluster, when, change, why, commands):
-    cluster.machine()
-    claim = cluster.claim()
-    RequestHook(cluster, when, action=lambda: change(cluster, claim))
+def test_startup_job_is_deleted_if_claim_ends_during_unsuspend(cluster, is_trigger, change, expected_message, commands):
+    cluster.add_machine()
+    claim = cluster.create_claim()
+    RequestHook(cluster, is_trigger, action=lambda: change(cluster, claim))
     cluster.run(10)
-    assert [text.partition(" was not released: ")[2] for text in event_messages(cluster, "ScaleUpDeferred")] == [why]
-    assert (cluster.commands(), is_locked(cluster)) == (commands, False)
+    assert [text.partition(" was not released: ")[2] for text in event_messages(cluster, "ScaleUpDeferred")] == [
+        expected_message
+    ]
+    assert cluster.commands() == commands
+    assert not is_locked(cluster)
 
 
 def test_shutdown_job_is_deleted_if_claim_arrives_during_unsuspend(cluster):
-    cluster.machine(boot_seconds=2)
-    cluster.delete_claim(cluster.ready())
-    injection = RequestHook(cluster, unsuspends_job, action=lambda: cluster.create_manual_claim("new"))
+    cluster.add_machine(boot_seconds=2)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.delete_claim(claim)
+    hook = RequestHook(cluster, unsuspends_job, action=lambda: cluster.create_manual_claim("new"))
     cluster.run(10)
-    assert (injection.triggered, cluster.commands()) == (True, ["on"])
+    assert hook.triggered
+    assert cluster.commands() == ["on"]
 
 
 def test_startup_job_is_recreated_if_slot_changes_before_unsuspend(cluster):
-    cluster.machine()
-    cluster.machine("other", declare=False)
+    cluster.add_machine()
+    cluster.add_machine("other", create_slot=False)
     edit = MergePatch({"spec": {"startupPodSpec": {"command": ["on", "other"]}}})
     RequestHook(cluster, creates_job, action=lambda: cluster.client.patch(Node, "m", NAMESPACE, edit))
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.run(3)
-    assert (cluster.commands(), cluster.commands("other")) == ([], ["on"])
+    assert cluster.commands() == []
+    assert cluster.commands("other") == ["on"]
     assert cluster.refetch(claim).status.job_name == cluster.jobs()[0].name
 
 
 def test_startup_job_waits_five_seconds_after_last_job_on_same_bmc(cluster):
     for name in ("m", "n"):
-        cluster.machine(name, slot=redfish_slot_spec(name))
-    cluster.claim("m")
+        cluster.add_machine(name, slot=redfish_slot_spec(name))
+    cluster.create_claim("m")
     cluster.until("finished", lambda: any(job.finished for job in cluster.jobs()))
-    claim = cluster.claim("n")
+    claim = cluster.create_claim("n")
     cluster.run(2)
     assert cluster.refetch(claim).status.power_requested_at is None
     cluster.run(5)
@@ -277,133 +304,141 @@ def test_startup_job_waits_five_seconds_after_last_job_on_same_bmc(cluster):
     ids=["slow pool", "machine that sleeps"],
 )
 def test_claim_fails_if_node_does_not_register_in_time(cluster, pool, slot, seconds, message):
-    cluster.group(**pool)
-    cluster.machine(slot=slot, dead=True)
-    cluster.script("on", "m", seconds=5)
-    status, elapsed = wait_for_phase(cluster, cluster.claim(), "failed")
-    assert (status.reason, elapsed) == ("ReadinessGateTimeout", seconds)
+    """The limit is 29 seconds (Job timeout plus registration wait), plus 6 if the pool allows 133 instead of 127."""
+    cluster.apply_group(**pool)
+    cluster.add_machine(slot=slot, never_boots=True)
+    cluster.set_power_script("on", "m", seconds=5)
+    status, elapsed = wait_for_phase(cluster, cluster.create_claim(), "failed")
+    assert status.reason == "ReadinessGateTimeout"
+    assert elapsed == seconds
     assert status.message.endswith(message)
 
 
 def test_claim_fails_if_node_keeps_readiness_taint(cluster):
-    cluster.group(maxNodeProvisionTime="133s")
-    cluster.machine(boot_seconds=5, taints=(NOT_READY_TAINT,))
-    claim = cluster.claim()
+    """The limit is the gate timeout of 24 seconds, plus 6 because the pool allows 133 seconds instead of 127."""
+    cluster.apply_group(maxNodeProvisionTime="133s")
+    cluster.add_machine(boot_seconds=5, taints=(NOT_READY_TAINT,))
+    claim = cluster.create_claim()
     cluster.until("registered", cluster.node)
     registered = cluster.node().metadata.creation_timestamp
     status, _ = wait_for_phase(cluster, claim, "failed")
-    assert (status.reason, (status.finished_at - registered).total_seconds()) == ("ReadinessGateTimeout", 30)
+    assert status.reason == "ReadinessGateTimeout"
+    assert (status.finished_at - registered).total_seconds() == 30
     assert NOT_READY_TAINT["key"] in status.message
     assert status.message.endswith(", 30s after it registered")
     assert event_messages(cluster, "UncordonRefused") == []
 
 
 def test_gate_timeout_starts_at_job_end_if_node_registers_first(cluster):
-    cluster.machine(boot_seconds=2, taints=(NOT_READY_TAINT,))
-    cluster.script("on", "m", seconds=10)
-    assert wait_for_phase(cluster, cluster.claim(), "failed")[1] == 34
+    cluster.add_machine(boot_seconds=2, taints=(NOT_READY_TAINT,))
+    cluster.set_power_script("on", "m", seconds=10)
+    assert wait_for_phase(cluster, cluster.create_claim(), "failed").elapsed == 10 + SHORT_TIMEOUTS.gate_timeout
 
 
 @pytest.mark.parametrize(
-    "answer", [RBAC_DENIAL, DenialResponse(503, "ServiceUnavailable", "try later")], ids=["403", "503"]
+    "response", [RBAC_DENIAL, DenialResponse(503, "ServiceUnavailable", "try later")], ids=["403", "503"]
 )
-def test_claim_fails_with_api_error_if_node_cannot_be_labelled(cluster, answer):
-    cluster.machine(boot_seconds=2)
-    deny_requests(cluster, "PATCH", "/api/v1/nodes/node-m", answer)
-    status, elapsed = wait_for_phase(cluster, cluster.claim(), "failed")
+def test_claim_fails_with_api_error_if_node_cannot_be_labelled(cluster, response):
+    cluster.add_machine(boot_seconds=2)
+    deny_requests(cluster, "PATCH", "/api/v1/nodes/node-m", response)
+    status, elapsed = wait_for_phase(cluster, cluster.create_claim(), "failed")
     assert status.reason == "ReadinessGateTimeout"
-    assert answer.message in status.message
+    assert response.message in status.message
     assert elapsed >= 27
 
 
 def test_gate_removes_cordon_left_by_earlier_drain(cluster):
-    cluster.machine(boot_seconds=2, taints=(NOT_READY_TAINT,))
-    claim = cluster.claim()
+    cluster.add_machine(boot_seconds=2, taints=(NOT_READY_TAINT,))
+    claim = cluster.create_claim()
     cluster.run(8)
     cordon = {
         "spec": {"taints": [], "unschedulable": True},
         "metadata": {"annotations": {names.ANNOTATION_CORDONED_BY: "drain"}},
     }
     cluster.client.patch(CoreNode, "node-m", None, MergePatch(cordon))
-    assert wait_for_phase(cluster, claim, "ready")[1] < 20
+    assert wait_for_phase(cluster, claim, "ready").elapsed < 20
     assert not cluster.node().spec.unschedulable
 
 
 def test_gate_stays_closed_if_node_is_usable_only_in_cache(cluster):
-    cluster.machine(boot_seconds=2)
-    cluster.script("on", "m", seconds=8)
-    claim = cluster.claim()
+    cluster.add_machine(boot_seconds=2)
+    cluster.set_power_script("on", "m", seconds=8)
+    claim = cluster.create_claim()
     cluster.run(7)
-    injection = RequestHook(
+    hook = RequestHook(
         cluster,
         lambda method, target, _: method == "GET" and target.endswith("/nodes/node-m"),
         before=True,
-        action=lambda: cluster.taint(NOT_READY_TAINT),
+        action=lambda: cluster.set_taints(NOT_READY_TAINT),
     )
     cluster.run(8)
-    assert (injection.triggered, cluster.phase(claim)) == (True, "booting")
-    cluster.taint()
+    assert hook.triggered
+    assert cluster.phase(claim) == "booting"
+    cluster.set_taints()
     cluster.run(1)
     assert cluster.phase(claim) == "ready"
 
 
 def test_gate_stays_closed_for_deleted_claim_when_cache_is_stale(cluster):
-    cluster.machine(boot_seconds=4)
-    claim = cluster.claim()
+    cluster.add_machine(boot_seconds=4)
+    claim = cluster.create_claim()
     cluster.run(2)
     cluster.operator.paused_kinds.add(NodeClaim)
     cluster.delete_claim(claim)
     cluster.run(16)
-    assert (cluster.power(), cluster.phase(claim)) == ("up", "booting")
+    assert cluster.power() == "up"
+    assert cluster.phase(claim) == "booting"
 
 
 def test_node_with_ids_of_another_running_machine_waits_one_minute_at_gate(cluster):
-    cluster.group(maxNodeProvisionTime="4m")
+    cluster.apply_group(maxNodeProvisionTime="4m")
     for name in ("a", "m"):
-        cluster.machine(name, boot_seconds=2, says=MACHINE_IDS)
-    cluster.ready("a")
-    status, _ = wait_for_phase(cluster, cluster.claim(), "ready")
+        cluster.add_machine(name, boot_seconds=2, hardware_ids=MACHINE_IDS)
+    cluster.claim_and_wait_until_ready("a")
+    status, _ = wait_for_phase(cluster, cluster.create_claim(), "ready")
     assert (status.ready_at - cluster.node().metadata.creation_timestamp).total_seconds() == 60
 
 
 def test_machine_of_another_slot_fails_gate_and_is_not_labelled(cluster):
-    cluster.machine(dead=True)
-    cluster.machine("b", boot_seconds=2, says=MACHINE_IDS)
-    cluster.ready("b")
-    cluster.call_in_loop(cluster.at("b").cut_power)
+    cluster.add_machine(never_boots=True)
+    cluster.add_machine("b", boot_seconds=2, hardware_ids=MACHINE_IDS)
+    cluster.claim_and_wait_until_ready("b")
+    cluster.call_in_loop(cluster.simulated_machine("b").cut_power)
     cluster.client.delete(CoreNode, "node-b", None)
     cluster.rename_node("b", "node-m")
-    claim = cluster.claim()
-    cluster.call_in_loop(cluster.at("b").press_button)
+    claim = cluster.create_claim()
+    cluster.call_in_loop(cluster.simulated_machine("b").press_button)
     status, _ = wait_for_phase(cluster, claim, "failed")
-    assert (status.reason, "slot lab/b" in status.message) == ("ReadinessGateTimeout", True)
+    assert status.reason == "ReadinessGateTimeout"
+    assert "slot lab/b" in status.message
     assert names.LABEL_NODE not in cluster.node().metadata.labels
 
 
 @pytest.mark.parametrize(
     ("machine", "script", "reason"),
     [
-        ({"dead": True}, {"hangs": True}, "StartupJobTimeout"),
-        ({"dead": True}, {}, "ReadinessGateTimeout"),
+        ({"never_boots": True}, {"hangs": True}, "StartupJobTimeout"),
+        ({"never_boots": True}, {}, "ReadinessGateTimeout"),
         ({"boot_seconds": 2, "taints": (NOT_READY_TAINT,)}, {}, "ReadinessGateTimeout"),
     ],
     ids=["Job", "registration", "readiness"],
 )
 def test_timeout_that_passed_during_operator_downtime_applies_on_restart(cluster, machine, script, reason):
-    cluster.machine(**machine)
-    cluster.script("on", "m", **script)
-    claim = cluster.claim()
+    cluster.add_machine(**machine)
+    cluster.set_power_script("on", "m", **script)
+    claim = cluster.create_claim()
     cluster.run(2)
-    cluster.kill()
+    cluster.kill_operator()
     cluster.run(38)
     cluster.start()
     status, elapsed = wait_for_phase(cluster, claim, "failed")
-    assert (status.reason, elapsed) == (reason, 40)
+    assert status.reason == reason
+    assert elapsed == 40
 
 
 def claim_running_machine(cluster, **spec):
-    cluster.kill()
-    cluster.machine(on=True, boot_seconds=2)
+    cluster.kill_operator()
+    cluster.add_machine(on=True, boot_seconds=2)
     cluster.run(5)
     claim = cluster.create_manual_claim("mine", **spec)
     cluster.start()
@@ -414,27 +449,26 @@ def claim_running_machine(cluster, **spec):
 def test_running_machine_is_adopted_after_lock_timeout_or_immediately_on_request(cluster, call, seconds):
     claim = claim_running_machine(cluster, call=call)
     status, elapsed = wait_for_phase(cluster, claim, "ready")
-    assert (status.reason, elapsed, status.power_requested_at) == (
-        "MachineAdopted",
-        pytest.approx(seconds, abs=1),
-        None,
-    )
+    assert status.reason == "MachineAdopted"
+    assert elapsed == pytest.approx(seconds, abs=1)
+    assert status.power_requested_at is None
     assert cluster.condition(cluster.refetch(claim), "MachineCommitted").message == "machine m was on already"
-    assert (cluster.commands(), cluster.refetch(claim).committed) == ([], True)
+    assert cluster.commands() == []
+    assert cluster.refetch(claim).committed
 
 
 def test_running_machine_with_unreadable_lease_is_adopted_one_minute_later(cluster):
     claim = claim_running_machine(cluster)
     deny_requests(cluster, "GET", ".*/leases/node-m")
-    assert 90 <= wait_for_phase(cluster, claim, "ready")[1] <= 97
+    assert 90 <= wait_for_phase(cluster, claim, "ready").elapsed <= 97
 
 
 def leave_stale_node(cluster):
     """Stop the operator and return the stale Node object of a machine that lost power."""
-    cluster.kill()
-    cluster.machine(on=True, boot_seconds=2)
+    cluster.kill_operator()
+    cluster.add_machine(on=True, boot_seconds=2)
     cluster.run(5)
-    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     cluster.run(60)
     return cluster.node()
 
@@ -444,11 +478,11 @@ def leave_stale_node(cluster):
     [(True, True, {"StaleNodeDeleted"}), (False, True, set()), (True, False, {"NodeDeleteRefused"})],
 )
 def test_startup_deletes_stale_node_if_pool_and_rbac_allow_it(cluster, delete, allowed, reported):
-    cluster.group(deleteNodeObjects=delete)
+    cluster.apply_group(deleteNodeObjects=delete)
     old = leave_stale_node(cluster)
     if not allowed:
         deny_requests(cluster, "DELETE", "/api/v1/nodes/node-m")
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.start()
     wait_for_phase(cluster, claim, "ready")
     assert (cluster.node().uid != old.uid) is (delete and allowed)
@@ -456,12 +490,14 @@ def test_startup_deletes_stale_node_if_pool_and_rbac_allow_it(cluster, delete, a
 
 
 def test_deleted_claim_powers_nothing_on_when_cache_is_stale(cluster):
-    cluster.machine()
+    cluster.add_machine()
     cluster.run(1)
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.operator.sync_caches()
     cluster.operator.paused_kinds.add(NodeClaim)
     cluster.delete_claim(claim)
     cluster.create_manual_claim(claim.name)
     cluster.run(3)
-    assert (cluster.jobs(), is_locked(cluster), cluster.claims()[0].committed) == ([], False, False)
+    assert cluster.jobs() == []
+    assert not is_locked(cluster)
+    assert not cluster.claims()[0].committed

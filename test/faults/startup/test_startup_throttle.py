@@ -24,7 +24,7 @@ MACHINE_NAMES = ("a", "b", "c", "d")
 def add_machines(cluster, limit=1, names=MACHINE_NAMES, **options):
     """Add machines on one circuit that allows `limit` concurrent boots."""
     for name in names:
-        cluster.machine(name, slot={"circuit": {"name": "garage", "maxBooting": limit}}, **options)
+        cluster.add_machine(name, slot={"circuit": {"name": "garage", "maxBooting": limit}}, **options)
     cluster.run(1)
 
 
@@ -59,7 +59,7 @@ def claim_each(cluster, names=MACHINE_NAMES, interval=2):
     """Claim the machines in order, `interval` seconds apart, so that the claims differ in age."""
     claims = []
     for name in names:
-        claims.append(cluster.claim(name))
+        claims.append(cluster.create_claim(name))
         cluster.run(interval)
     return claims
 
@@ -77,10 +77,10 @@ def test_circuit_limits_concurrent_boots_and_starts_oldest_claim_first(cluster, 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-172")
 def test_circuit_limit_is_shared_across_pools(cluster):
-    cluster.group("other")
+    cluster.apply_group("other")
     add_machines(cluster, names=("a", "b"))
     add_machines(cluster, names=("c", "d"), group="other")
-    wait_until_all_ready(cluster, claim_each(cluster), 1)
+    wait_until_all_ready(cluster, claim_each(cluster), limit=1)
 
 
 @pytest.mark.requirement("CLAIM-174")
@@ -93,8 +93,9 @@ def test_waiting_condition_names_circuit_and_clears_when_boot_starts(cluster):
     ):
         assert condition.reason == "CircuitBusy"
         assert 'circuit "garage"' in condition.message
-    assert (cluster.phase(second), cluster.commands("b")) == ("pending", [])
-    cluster.until("asked", lambda: power_on_times(cluster, "b"))
+    assert cluster.phase(second) == "pending"
+    assert cluster.commands("b") == []
+    cluster.until("power-on sent", lambda: power_on_times(cluster, "b"))
     cluster.run(2)
     assert cluster.condition(cluster.refetch(second), ClaimCondition.WAITING) is None
     assert waiting_condition(cluster, "b") is None
@@ -111,19 +112,21 @@ def test_queued_boot_does_not_fail_when_wait_exceeds_boot_timeout(cluster):
     for name in MACHINE_NAMES:
         cluster.set_behaviour(name, boot_seconds=280.0)
     claims = claim_each(cluster)
-    wait_until_all_ready(cluster, claims, 1)
+    wait_until_all_ready(cluster, claims, limit=1)
     assert cluster.seconds > cluster.settings.boot_budget + 280
-    assert not cluster.reasons("ClaimFailed")
+    assert "ClaimFailed" not in cluster.reasons()
 
 
-@pytest.mark.parametrize(("left", "extended"), [(669, 1030), (670, 670), (700, 700)])
-def test_queued_boot_gets_a_later_deadline_when_less_than_670_seconds_remain(cluster, left, extended):
+@pytest.mark.parametrize(("seconds_left", "expected_seconds_left"), [(669, 1030), (670, 670), (700, 700)])
+def test_queued_boot_gets_a_later_deadline_when_less_than_670_seconds_remain(
+    cluster, seconds_left, expected_seconds_left
+):
     add_machines(cluster, names=("a", "b"), boot_seconds=10.0)
     claim_each(cluster, ("a",))
     now = cluster.clock.now()
-    claim = cluster.create_manual_claim("queued", "b", deadlineAt=(now + timedelta(seconds=left)).isoformat())
+    claim = cluster.create_manual_claim("queued", "b", deadlineAt=(now + timedelta(seconds=seconds_left)).isoformat())
     cluster.run(0.5)
-    assert cluster.refetch(claim).spec.deadline_at == now + timedelta(seconds=extended)
+    assert cluster.refetch(claim).spec.deadline_at == now + timedelta(seconds=expected_seconds_left)
     assert cluster.condition(cluster.refetch(claim), "Waiting")
     cluster.until("booting", lambda: cluster.phase(claim) == "booting")
     waiting = cluster.refetch(claim).condition("Waiting")
@@ -136,9 +139,10 @@ def test_stuck_boot_blocks_circuit_only_until_its_deadline(cluster):
     cluster.set_behaviour("a", boot_seconds=100000.0)
     first, second = claim_each(cluster, ("a", "b"))
     cluster.run(360)
-    assert (cluster.phase(first), power_on_times(cluster, "b")) == ("booting", [])
+    assert cluster.phase(first) == "booting"
+    assert power_on_times(cluster, "b") == []
     cluster.until("failed", lambda: cluster.phase(first) == "failed", within=cluster.settings.boot_budget)
-    cluster.until("asked", lambda: power_on_times(cluster, "b"), within=5)
+    cluster.until("power-on sent", lambda: power_on_times(cluster, "b"), within=5)
     cluster.until("ready", lambda: cluster.phase(second) == "ready")
 
 
@@ -150,8 +154,8 @@ def test_older_claim_blocked_by_lock_does_not_block_circuit(cluster):
     cluster.client.patch(Node, "a", NAMESPACE, MergePatch({"metadata": {"annotations": lock}}))
     cluster.create_manual_claim("old", "a")
     cluster.run(30)
-    claim = cluster.claim("b")
-    cluster.until("asked", lambda: power_on_times(cluster, "b"), within=20)
+    claim = cluster.create_claim("b")
+    cluster.until("power-on sent", lambda: power_on_times(cluster, "b"), within=20)
     assert not power_on_times(cluster, "a")
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
 
@@ -169,9 +173,9 @@ def test_deleting_queued_claim_lets_next_claim_start(cluster):
 
 @pytest.mark.requirement("CLAIM-178")
 def test_smallest_circuit_limit_applies_and_mismatch_is_reported(cluster):
-    add_machines(cluster, 3, names=("a", "b"))
-    add_machines(cluster, 1, names=("c",))
-    wait_until_all_ready(cluster, claim_each(cluster, ("a", "b", "c")), 1)
+    add_machines(cluster, limit=3, names=("a", "b"))
+    add_machines(cluster, limit=1, names=("c",))
+    wait_until_all_ready(cluster, claim_each(cluster, ("a", "b", "c")), limit=1)
     condition = cluster.condition(cluster.slot("a"), SlotCondition.CIRCUIT_LIMITS_DIFFER)
     assert "1 and 3" in condition.message
     change = MergePatch({"spec": {"circuit": {"maxBooting": 3}}})
@@ -210,32 +214,33 @@ class PreviousLeader:
 
 
 @pytest.mark.requirement("CLAIM-175")
-@pytest.mark.parametrize("dies_at", range(7))
-def test_startup_job_of_previous_leader_is_detected_before_power_on(cluster, dies_at):
+@pytest.mark.parametrize("crash_at", range(7))
+def test_startup_job_of_previous_leader_is_detected_before_power_on(cluster, crash_at):
     add_machines(cluster, names=("a", "b"))
-    other = PreviousLeader(cluster, dies_at)
-    claim = cluster.claim("b")
+    other = PreviousLeader(cluster, crash_at)
+    claim = cluster.create_claim("b")
     cluster.run(2)
-    assert other.crashed is bool(dies_at)
+    assert other.crashed is bool(crash_at)
     if other.crashed:
         cluster.restart()
     else:
         messages = [entry.message for entry in cluster.reported if entry.reason == "ScaleUpDeferred"]
         assert any('was not released: circuit "garage"' in message for message in messages)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=200)
-    assert (cluster.commands("a"), cluster.commands("b")) == ([], ["on"])
+    assert cluster.commands("a") == []
+    assert cluster.commands("b") == ["on"]
 
 
 @pytest.mark.requirement("CLAIM-173")
 def test_boot_spacing_separates_power_on_commands_in_pool(cluster):
-    cluster.group(bootSpacing="45s")
+    cluster.apply_group(bootSpacing="45s")
     for name in MACHINE_NAMES:
-        cluster.machine(name)
+        cluster.add_machine(name)
     cluster.run(1)
     claims = claim_each(cluster, interval=1)
     cluster.run(3)
     assert cluster.condition(cluster.refetch(claims[1]), ClaimCondition.WAITING).reason == "BootSpacing"
-    assert wait_until_all_ready(cluster, claims, 4) == list(MACHINE_NAMES)
+    assert wait_until_all_ready(cluster, claims, limit=4) == list(MACHINE_NAMES)
     start_times = [power_on_times(cluster, name)[0] for name in MACHINE_NAMES]
     assert all(45 <= (later - earlier).total_seconds() <= 50 for earlier, later in pairwise(start_times))
 
@@ -246,18 +251,18 @@ def test_boot_spacing_separates_power_on_commands_in_pool(cluster):
 def test_operator_restart_keeps_boot_order_and_limit(cluster, seconds):
     add_machines(cluster)
     claims = claim_each(cluster, ("d", "c", "b", "a"))
-    cluster.run(seconds - 8)
+    cluster.run(seconds - 8)  # Creating the claims took 8 seconds.
     cluster.restart()
-    assert wait_until_all_ready(cluster, claims, 1) == ["d", "c", "b", "a"]
+    assert wait_until_all_ready(cluster, claims, limit=1) == ["d", "c", "b", "a"]
 
 
 def test_queued_claims_boot_oldest_first_without_delay_after_restart(cluster):
     add_machines(cluster, names=("a", "b", "c"), boot_seconds=8)
     claims = claim_each(cluster, ("a", "c", "b"), interval=1)
-    cluster.kill()
+    cluster.kill_operator()
     cluster.run(10)
     cluster.start()
-    assert wait_until_all_ready(cluster, claims, 1, within=40) == ["a", "c", "b"]
+    assert wait_until_all_ready(cluster, claims, limit=1, within=40) == ["a", "c", "b"]
     statuses = [cluster.refetch(claim).status for claim in claims]
     assert all((later.started_at - earlier.ready_at).total_seconds() <= 1 for earlier, later in pairwise(statuses))
     assert cluster.condition(cluster.slot("a"), SlotCondition.CIRCUIT_LIMITS_DIFFER) is None

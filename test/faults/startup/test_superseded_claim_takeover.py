@@ -1,4 +1,7 @@
-"""A newer claim takes over the boot of the claim it supersedes, without a second power-on."""
+"""A newer claim takes over the boot of the claim it supersedes, without a second power-on.
+
+When a slot has several active claims, the newest one *supersedes* the others, which fail with the reason Superseded.
+"""
 
 import pytest
 from virtual.cluster import NAMESPACE, VirtualCluster
@@ -15,9 +18,9 @@ pytestmark = [pytest.mark.faults, pytest.mark.timeout(300)]
 
 def claim_until_power_on(cluster):
     """Create a claim and return it just after its power-on command is sent."""
-    claim = cluster.claim()
+    claim = cluster.create_claim()
     cluster.until("power-on sent", lambda: cluster.commands() == ["on"], step=0.1)
-    cluster.run(1 - cluster.seconds % 1)
+    cluster.run(1 - cluster.seconds % 1)  # Advance to a whole second, which is the resolution of API timestamps.
     return claim
 
 
@@ -27,14 +30,14 @@ def all_jobs_finished(cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-99", "FIELD-59")
-@pytest.mark.parametrize("seconds", [0.5, 5, 40, 90])
-@pytest.mark.parametrize("later", [0, 20, 50])
+@pytest.mark.parametrize("job_seconds", [0.5, 5, 40, 90])
+@pytest.mark.parametrize("newer_claim_after", [0, 20, 50])
 @pytest.mark.matrix
-def test_newer_claim_takes_over_boot_in_progress(cluster, seconds, later):
-    cluster.machine()
-    cluster.script("on", "m", seconds=seconds)
+def test_newer_claim_takes_over_boot_in_progress(cluster, job_seconds, newer_claim_after):
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", seconds=job_seconds)
     old = claim_until_power_on(cluster)
-    cluster.run(later)
+    cluster.run(newer_claim_after)
     new = cluster.create_manual_claim("newer")
     cluster.until("ready", lambda: cluster.phase(new) == "ready", within=700)
     assert cluster.reason(old) == "Superseded"
@@ -48,7 +51,7 @@ def test_newer_claim_takes_over_boot_in_progress(cluster, seconds, later):
 
 @pytest.mark.requirement("CLAIM-99")
 def test_three_successive_claims_cause_one_power_on(cluster):
-    cluster.machine()
+    cluster.add_machine()
     claim_until_power_on(cluster)
     cluster.create_manual_claim("second")
     cluster.run(5)
@@ -58,15 +61,14 @@ def test_three_successive_claims_cause_one_power_on(cluster):
 
 
 def test_newer_claim_reports_waiting_while_previous_job_runs(cluster):
-    cluster.machine(boot_seconds=200)
-    cluster.script("on", "m", seconds=30)
+    cluster.add_machine(boot_seconds=200)
+    cluster.set_power_script("on", "m", seconds=30)
     old = claim_until_power_on(cluster)
     new = cluster.create_manual_claim("newer")
     cluster.run(10)
     waiting = cluster.condition(cluster.refetch(new), "Waiting")
-    assert (waiting.reason, cluster.condition(cluster.slot(), SlotCondition.WAITING).reason) == (
-        "PredecessorBoots",
-    ) * 2
+    assert waiting.reason == "PredecessorBoots"
+    assert cluster.condition(cluster.slot(), SlotCondition.WAITING).reason == "PredecessorBoots"
     assert cluster.refetch(old).status.job_name in waiting.message
     cluster.until("taken over", lambda: cluster.phase(new) == "booting")
     assert not cluster.condition(cluster.refetch(new), "Waiting")
@@ -75,12 +77,12 @@ def test_newer_claim_reports_waiting_while_previous_job_runs(cluster):
 
 @pytest.mark.requirement("CLAIM-100")
 def test_failed_power_on_is_repeated_for_newer_claim(cluster):
-    cluster.machine(boot_seconds=200)
-    cluster.script("on", "m", seconds=5, code=1)
+    cluster.add_machine(boot_seconds=200)
+    cluster.set_power_script("on", "m", seconds=5, code=1)
     claim_until_power_on(cluster)
     new = cluster.create_manual_claim("newer")
     cluster.run(1)
-    cluster.script("on", "m")
+    cluster.set_power_script("on", "m")
     cluster.until("ready", lambda: cluster.phase(new) == "ready")
     assert cluster.commands() == ["on", "on"]
 
@@ -88,9 +90,9 @@ def test_failed_power_on_is_repeated_for_newer_claim(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-100")
 def test_power_on_is_repeated_when_previous_job_was_deleted(cluster):
-    cluster.machine(boot_seconds=200)
+    cluster.add_machine(boot_seconds=200)
     old = claim_until_power_on(cluster)
-    cluster.until("its Job is over", lambda: all_jobs_finished(cluster))
+    cluster.until("the Job finished", lambda: all_jobs_finished(cluster))
     cluster.client.delete(Job, cluster.refetch(old).status.job_name, NAMESPACE, propagation="Background")
     new = cluster.create_manual_claim("newer")
     cluster.until("ready", lambda: cluster.phase(new) == "ready")
@@ -99,14 +101,14 @@ def test_power_on_is_repeated_when_previous_job_was_deleted(cluster):
 
 @pytest.mark.requirement("CLAIM-100")
 def test_previous_job_that_cannot_start_delays_newer_claim_only_briefly(cluster):
-    cluster.machine()
-    cluster.script("on", "m", image_missing=True)
-    old = cluster.claim()
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", image_missing=True)
+    old = cluster.create_claim()
     cluster.until("unsuspended", lambda: any(not job.suspended for job in cluster.jobs()))
     cluster.run(2)
     new = cluster.create_manual_claim("newer")
     cluster.until("superseded", lambda: cluster.phase(old) == "failed")
-    cluster.script("on", "m")
+    cluster.set_power_script("on", "m")
     assert cluster.until("ready", lambda: cluster.phase(new) == "ready") < 120
     assert cluster.commands() == ["on"]
 
@@ -114,37 +116,38 @@ def test_previous_job_that_cannot_start_delays_newer_claim_only_briefly(cluster)
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-100")
 def test_newer_claim_powers_on_machine_that_lost_power_during_boot(cluster):
-    cluster.machine(boot_seconds=20, taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))
+    cluster.add_machine(boot_seconds=20, taints=({"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"},))
     claim_until_power_on(cluster)
     cluster.until("up", lambda: cluster.slot().status.power_state == "on")
-    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     cluster.until("observed off", lambda: cluster.slot().status.power_state == "off")
     new = cluster.create_manual_claim("newer")
     cluster.until("second power-on sent", lambda: cluster.commands() == ["on", "on"], within=30)
     cluster.until("up", lambda: cluster.slot().status.power_state == "on")
-    cluster.taint()
+    cluster.set_taints()
     cluster.until("ready", lambda: cluster.phase(new) == "ready")
 
 
 @pytest.mark.requirement("CLAIM-100")
 def test_newer_claim_powers_on_machine_that_lost_power_after_ready(cluster):
-    cluster.machine()
-    old = cluster.ready()
-    cluster.call_in_loop(cluster.at("m").cut_power)
+    cluster.add_machine()
+    old = cluster.claim_and_wait_until_ready()
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
     cluster.until("observed off", lambda: cluster.slot().status.power_state == "off")
     new = cluster.create_manual_claim("newer")
     cluster.until("ready", lambda: cluster.phase(new) == "ready")
-    assert (cluster.reason(old), cluster.commands()) == ("Superseded", ["on", "on"])
+    assert cluster.reason(old) == "Superseded"
+    assert cluster.commands() == ["on", "on"]
 
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-100")
 def test_newer_claim_boots_again_after_cancelled_boot(cluster):
-    cluster.machine()
+    cluster.add_machine()
     old = claim_until_power_on(cluster)
-    cluster.until("its Job is over", lambda: all_jobs_finished(cluster))
+    cluster.until("the Job finished", lambda: all_jobs_finished(cluster))
     cluster.delete_claim(old)
-    cluster.until("undone", lambda: cluster.commands() == ["on", "off"])
+    cluster.until("power-off sent", lambda: cluster.commands() == ["on", "off"])
     new = cluster.create_manual_claim("newer")
     cluster.until("ready", lambda: cluster.phase(new) == "ready", within=900)
     assert cluster.commands() == ["on", "off", "on"]
@@ -153,18 +156,18 @@ def test_newer_claim_boots_again_after_cancelled_boot(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-99")
 def test_takeover_that_times_out_fails_newer_claim_and_powers_off(cluster):
-    cluster.machine(dead=True)
+    cluster.add_machine(never_boots=True)
     claim_until_power_on(cluster)
     cluster.run(200)
     new = cluster.create_manual_claim("newer")
-    taken = cluster.seconds
-    cluster.until("given up", lambda: cluster.phase(new) == "failed")
+    taken_over_at = cluster.seconds
+    cluster.until("claim failed", lambda: cluster.phase(new) == "failed")
     assert cluster.reason(new) == "ReadinessGateTimeout"
-    assert cluster.seconds - taken >= 390, "the full timeout counts from the takeover"
+    assert cluster.seconds - taken_over_at >= 390, "the full timeout counts from the takeover"
     cluster.until("no longer committed", lambda: not [claim for claim in cluster.claims() if claim.committed])
     assert cluster.commands() == ["on", "off"]
-    cluster.set_behaviour("m", dead=False)
-    cluster.ready()
+    cluster.make_bootable("m")
+    cluster.claim_and_wait_until_ready()
     assert cluster.commands() == ["on", "off", "on"]
 
 
@@ -190,28 +193,29 @@ class WriteCrasher:
             raise OperatorKilled
 
 
-def run_takeover(at, *, after, script):
+def run_takeover(at, *, after, job_seconds):
     """Run a takeover with a crash at write `at` (0 for no crash). Return the number of writes."""
     with VirtualCluster() as cluster:
-        cluster.machine()
+        cluster.add_machine()
         cluster.start()
-        cluster.until("seen", lambda: cluster.slot().status.phase == "off")
-        cluster.script("on", "m", seconds=script)
+        cluster.until("observed", lambda: cluster.slot().status.phase == "off")
+        cluster.set_power_script("on", "m", seconds=job_seconds)
         crasher = WriteCrasher(cluster, at, after=after)
-        old = cluster.claim()
+        old = cluster.create_claim()
         while not cluster.commands():
             advance_and_restart(cluster, crasher)
         advance_and_restart(cluster, crasher, 2)
         new = cluster.create_manual_claim("newer")
         while cluster.phase(new) != "ready" and cluster.seconds < 3600:
             advance_and_restart(cluster, crasher)
-        assert (cluster.phase(new), cluster.reason(old)) == ("ready", "Superseded")
+        assert cluster.phase(new) == "ready"
+        assert cluster.reason(old) == "Superseded"
         cluster.until("no longer committed", lambda: not cluster.refetch(old).committed)
         assert cluster.commands() == ["on"]
         assert crasher.crashed is bool(at)
         writes = crasher.writes
         cluster.delete_claim(new)
-        cluster.until("over", lambda: is_off_and_idle(cluster))
+        cluster.until("ended", lambda: is_off_and_idle(cluster))
         assert cluster.commands() == ["on", "off"]
         return writes
 
@@ -226,16 +230,16 @@ def advance_and_restart(cluster, crasher, seconds=0.5):
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-99")
-@pytest.mark.parametrize(("script", "first"), [(0.5, False), (20, True)])
+@pytest.mark.parametrize(("job_seconds", "after_odd_writes"), [(0.5, False), (20, True)])
 @pytest.mark.matrix
-def test_crash_at_any_write_during_takeover_causes_no_second_power_on(script, first):
+def test_crash_at_any_write_during_takeover_causes_no_second_power_on(job_seconds, after_odd_writes):
     """Crashes alternate between before and after a write. The two cases use opposite parities."""
-    writes = run_takeover(0, after=False, script=script)
+    writes = run_takeover(0, after=False, job_seconds=job_seconds)
     assert writes >= 15
     for at in range(1, writes + 1):
-        after = first == bool(at % 2)
+        after = after_odd_writes == bool(at % 2)
         try:
-            run_takeover(at, after=after, script=script)
+            run_takeover(at, after=after, job_seconds=job_seconds)
         except AssertionError as error:
             raise AssertionError(f"{'after' if after else 'before'} write {at}: {error}") from error
 
@@ -243,52 +247,57 @@ def test_crash_at_any_write_during_takeover_causes_no_second_power_on(script, fi
 def test_takeover_ignores_boot_spacing_and_restarts_registration_timeout(cluster):
     cluster.settings = Settings(job_timeout=20, registration_wait=9)
     cluster.restart()
-    cluster.group(bootSpacing="10m")
-    cluster.machine(dead=True)
+    cluster.apply_group(bootSpacing="10m")
+    cluster.add_machine(never_boots=True)
     old = claim_until_power_on(cluster)
     cluster.run(10)
     new = cluster.create_manual_claim("newer")
     cluster.run(2)
     before, after = cluster.refetch(old).status, cluster.refetch(new).status
-    assert (after.phase, after.job_name, after.power_requested_at) == ("booting", before.job_name, before.started_at)
+    assert after.phase == "booting"
+    assert after.job_name == before.job_name
+    assert after.power_requested_at == before.started_at
     assert cluster.condition(cluster.refetch(new), "MachineCommitted").message.endswith("which this one superseded")
     cluster.until("failed", lambda: cluster.phase(new) == "failed", within=40)
-    assert (cluster.refetch(new).status.finished_at - after.started_at).total_seconds() == 29
+    assert (cluster.refetch(new).status.finished_at - after.started_at).total_seconds() == 20 + 9, (
+        "Job timeout plus registration wait"
+    )
     assert cluster.commands().count("on") == 1
 
 
 def test_hanging_job_of_superseded_claim_is_deleted_after_timeout(cluster):
     cluster.settings = Settings(job_timeout=20, monitor_poll=7)
     cluster.restart()
-    cluster.machine(dead=True)
-    cluster.script("on", "m", seconds=100)
+    cluster.add_machine(never_boots=True)
+    cluster.set_power_script("on", "m", seconds=100)
     claim_until_power_on(cluster)
     (job,) = cluster.jobs()
     cluster.create_manual_claim("newer")
     cluster.until("deleted", lambda: cluster.get(Job, job.name) is None, within=40)
-    assert (cluster.clock.now() - job.status.start_time).total_seconds() == 27
+    assert (cluster.clock.now() - job.status.start_time).total_seconds() == 20 + 7, "Job timeout plus one poll"
     cluster.until("powered on again", lambda: cluster.commands() == ["on", "on"], within=10)
 
 
 def test_job_of_superseded_claim_is_monitored_after_restart(cluster):
     cluster.settings = Settings(job_timeout=20, monitor_poll=7)
     cluster.restart()
-    cluster.machine(dead=True)
-    cluster.script("on", "m", seconds=100)
+    cluster.add_machine(never_boots=True)
+    cluster.set_power_script("on", "m", seconds=100)
     claim_until_power_on(cluster)
     (job,) = cluster.jobs()
     new = cluster.create_manual_claim("newer")
     cluster.run(2)
     operator = cluster.restart()
     cluster.run(10)
-    assert (cluster.phase(new), cluster.node()) == ("pending", None)
+    assert cluster.phase(new) == "pending"
+    assert cluster.node() is None
     assert read_lock(cluster.slot()).holder[0] == operator.leadership.identity
     cluster.until("deleted", lambda: cluster.get(Job, job.name) is None, within=20)
 
 
 def test_previous_job_missing_from_cache_is_not_repeated(cluster):
-    cluster.machine(boot_seconds=15)
-    cluster.script("on", "m", seconds=14)
+    cluster.add_machine(boot_seconds=15)
+    cluster.set_power_script("on", "m", seconds=14)
     cluster.operator.paused_kinds.add(Job)
     claim_until_power_on(cluster)
     new = cluster.create_manual_claim("newer")

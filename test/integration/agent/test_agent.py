@@ -16,7 +16,7 @@ from homelab_autoscaler.reclaim.agent.runner import Agent, AgentOptions
 from homelab_autoscaler.reclaim.config_map import CONFIG_KEY, config_map_name, render_config
 
 RBAC = "/apis/rbac.authorization.k8s.io/v1"
-MACHINE = "3f2a9c1e77aa4f0b9a510d2c6f1be001"
+MACHINE_ID = "3f2a9c1e77aa4f0b9a510d2c6f1be001"
 
 
 @pytest.fixture
@@ -25,7 +25,7 @@ def node(control_plane):
     name = f"desk-{uuid.uuid4().hex[:8]}"
     client = control_plane.client
     client.create("/api/v1/nodes", {"metadata": {"name": name}})
-    client.patch(f"/api/v1/nodes/{name}/status", {"status": {"nodeInfo": {"machineID": MACHINE}}})
+    client.patch(f"/api/v1/nodes/{name}/status", {"status": {"nodeInfo": {"machineID": MACHINE_ID}}})
     yield name
     client.delete(f"/api/v1/nodes/{name}")
 
@@ -37,39 +37,39 @@ def server(control_plane, namespace):
     client = control_plane.client
     subjects = [{"kind": "User", "name": user, "apiGroup": "rbac.authorization.k8s.io"}]
 
-    def allow(where, kind, what, *rules):
-        rules = [{"apiGroups": [""], "resources": [resource], "verbs": verbs} for resource, verbs in rules]
-        client.create(f"{where}/{kind.lower()}s", {"metadata": {"name": what}, "rules": rules})
-        reference = {"apiGroup": "rbac.authorization.k8s.io", "kind": kind, "name": what}
-        client.create(
-            f"{where}/{kind.lower()}bindings", {"metadata": {"name": what}, "roleRef": reference, "subjects": subjects}
-        )
-        made.append((where, kind.lower(), what))
+    created = []
 
-    made = []
-    allow(RBAC, "ClusterRole", user, ("nodes", ["get", "patch"]))
-    allow(f"{RBAC}/namespaces/{namespace}", "Role", "agent", ("configmaps", ["get", "list", "watch"]))
-    allow(f"{RBAC}/namespaces/default", "Role", user, ("events", ["create"]))
+    def allow(api_path, role_kind, name, resource, verbs):
+        """Create a role and bind the user to it."""
+        roles, bindings = f"{api_path}/{role_kind.lower()}s", f"{api_path}/{role_kind.lower()}bindings"
+        rules = [{"apiGroups": [""], "resources": [resource], "verbs": verbs}]
+        client.create(roles, {"metadata": {"name": name}, "rules": rules})
+        reference = {"apiGroup": "rbac.authorization.k8s.io", "kind": role_kind, "name": name}
+        client.create(bindings, {"metadata": {"name": name}, "roleRef": reference, "subjects": subjects})
+        created.extend([f"{bindings}/{name}", f"{roles}/{name}"])
+
+    allow(RBAC, "ClusterRole", user, "nodes", ["get", "patch"])
+    allow(f"{RBAC}/namespaces/{namespace}", "Role", "agent", "configmaps", ["get", "list", "watch"])
+    allow(f"{RBAC}/namespaces/default", "Role", user, "events", ["create"])
     yield load_server_config(str(control_plane.kubeconfig_of(user)))
-    for where, kind, what in made:
-        client.delete(f"{where}/{kind}bindings/{what}")
-        client.delete(f"{where}/{kind}s/{what}")
+    for path in created:
+        client.delete(path)
 
 
 @pytest.fixture
 def write_config(control_plane, namespace, node):
     """Return a function that writes the agent's ConfigMap, or deletes it when given None."""
-    maps = f"/api/v1/namespaces/{namespace}/configmaps"
+    config_maps = f"/api/v1/namespaces/{namespace}/configmaps"
     name = config_map_name(node)
 
     def write(text):
         client = control_plane.client
         if text is None:
-            client.delete(f"{maps}/{name}")
-        elif client.request("GET", f"{maps}/{name}").status == 404:
-            client.create(maps, {"metadata": {"name": name}, "data": {CONFIG_KEY: text}})
+            client.delete(f"{config_maps}/{name}")
+        elif client.request("GET", f"{config_maps}/{name}").status == 404:
+            client.create(config_maps, {"metadata": {"name": name}, "data": {CONFIG_KEY: text}})
         else:
-            client.patch(f"{maps}/{name}", {"data": {CONFIG_KEY: text}})
+            client.patch(f"{config_maps}/{name}", {"data": {CONFIG_KEY: text}})
 
     return write
 
@@ -97,9 +97,9 @@ def test_matching_process_adds_reclaim_annotation_to_node(
     name = f"hl-{uuid.uuid4().hex[:8]}"
     (tmp_path / name).symlink_to("/bin/sleep")
     alive = tmp_path / "alive"
-    with running(server, AgentOptions(node, namespace, MACHINE, alive_file=alive)) as agent:
+    with running(server, AgentOptions(node, namespace, MACHINE_ID, alive_file=alive)) as agent:
         write_config(render_config([name]))
-        control_plane.eventually(lambda: agent.watcher.source != "nothing", "it looks for the game")
+        control_plane.eventually(lambda: agent.watcher.source != "nothing", "the agent has loaded its config")
         assert names.ANNOTATION_RECLAIM_REQUESTED not in annotations()
         game = subprocess.Popen([tmp_path / name, "600"])
         try:
@@ -112,8 +112,8 @@ def test_matching_process_adds_reclaim_annotation_to_node(
             game.kill()
             game.wait()
         metrics = serve_metrics("127.0.0.1:0", agent.metric_values)
-        with urllib.request.urlopen(f"http://127.0.0.1:{metrics.server_port}/metrics") as answer:
-            assert b"homelab_agent_requests_total 1\n" in answer.read()
+        with urllib.request.urlopen(f"http://127.0.0.1:{metrics.server_port}/metrics") as response:
+            assert b"homelab_agent_requests_total 1\n" in response.read()
         metrics.shutdown()
         metrics.server_close()
         assert found[names.ANNOTATION_RECLAIM_REQUESTED] == "true"
@@ -122,35 +122,38 @@ def test_matching_process_adds_reclaim_annotation_to_node(
 
 
 def test_config_watch_follows_changes_including_missed_ones(control_plane, namespace, node, server, write_config):
-    seen = []
-    wanted = ConfigStore(namespace, node, seen.append)
+    loaded_configs = []
+    store = ConfigStore(namespace, node, loaded_configs.append)
 
-    watch, stop = ConfigWatcher(AgentClient(server), wanted), threading.Event()
-    following = threading.Thread(target=watch.run, args=(stop,), daemon=True)
+    watch = ConfigWatcher(AgentClient(server), store)
+    stop = threading.Event()
+    watch_thread = threading.Thread(target=watch.run, args=(stop,), daemon=True)
 
     def wait_for_patterns(*commands):
-        control_plane.eventually(lambda: seen and seen[-1].commands == commands, f"it looks for {commands}")
+        control_plane.eventually(
+            lambda: loaded_configs and loaded_configs[-1].commands == commands, f"the agent matches {commands}"
+        )
 
     write_config(render_config(["hl-one"]))
     api = AgentClient(server)
-    wanted.refresh(api)
+    store.refresh(api)
     api.close()
     wait_for_patterns(b"hl-one")
     write_config(None)
-    following.start()  # Simulate resuming after a broken watch.
+    watch_thread.start()  # Simulate resuming after a broken watch.
     wait_for_patterns()
     write_config(render_config(["hl-two"]))
     wait_for_patterns(b"hl-two")
-    count = len(seen)
-    write_config("match_commands = [")
-    control_plane.eventually(lambda: len(seen) > count, "it has read the malformed one")
+    count = len(loaded_configs)
+    write_config("match_commands = [")  # Malformed, so the previous config stays in effect.
+    control_plane.eventually(lambda: len(loaded_configs) > count, "the agent has read the malformed config")
     wait_for_patterns(b"hl-two")
     write_config(None)
     wait_for_patterns()
     stop.set()
     watch.interrupt()
-    following.join(30)
-    assert not following.is_alive()
+    watch_thread.join(30)
+    assert not watch_thread.is_alive()
 
 
 def test_machine_id_mismatch_records_event_instead_of_reclaim_request(
@@ -178,8 +181,8 @@ def test_machine_id_mismatch_records_event_instead_of_reclaim_request(
 
 
 def test_exception_in_thread_stops_the_agent(node, namespace, server, monkeypatch):
-    agent = Agent(server, AgentOptions(node, namespace, MACHINE))
-    monkeypatch.setattr(agent.annotator, "step", lambda: {}["a defect"])
+    agent = Agent(server, AgentOptions(node, namespace, MACHINE_ID))
+    monkeypatch.setattr(agent.annotator, "step", lambda: {}["a defect"])  # Raises KeyError.
     with pytest.raises(RuntimeError) as raised:
         agent.run()
     assert isinstance(raised.value.__cause__, KeyError)

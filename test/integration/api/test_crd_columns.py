@@ -9,20 +9,25 @@ POD = {"image": "busybox"}
 TRANSITION_TIME = {"lastTransitionTime": "2026-01-01T00:00:00Z"}
 
 
+def table_rows(api, path):
+    """List a collection as `kubectl get` does. Return each row as a dict from column name to cell."""
+    found = api.request("GET", path, accept="application/json;as=Table;v=v1;g=meta.k8s.io").json()
+    titles = [column["name"] for column in found["columnDefinitions"]]
+    return [dict(zip(titles, row["cells"], strict=True)) for row in found["rows"]]
+
+
 @pytest.fixture
 def table(api, base_path):
-    def ask(plural, body):
+    """Return a function that creates an object with its status and returns the table rows of its collection."""
+
+    def create_and_list(plural, body):
         info = {"apiVersion": "infra.homecluster.dev/v2alpha1", "kind": body.pop("kind")}
         status = body.pop("status")
         api.create(f"{base_path}/{plural}", info | body)
         api.patch(f"{base_path}/{plural}/{body['metadata']['name']}/status", {"status": status})
-        found = api.request(
-            "GET", f"{base_path}/{plural}", accept="application/json;as=Table;v=v1;g=meta.k8s.io"
-        ).json()
-        titles = [column["name"] for column in found["columnDefinitions"]]
-        return [dict(zip(titles, row["cells"], strict=True)) for row in found["rows"]]
+        return table_rows(api, f"{base_path}/{plural}")
 
-    return ask
+    return create_and_list
 
 
 @pytest.mark.requirement("CLAIM-231", "STATE-77")
@@ -121,9 +126,7 @@ def test_deleting_claim_shows_time_since_deletion(api, base_path):
     api.create(claims, body)
     api.patch(f"{claims}/w1-7f4b9c00/status", {"status": {"phase": "ready"}})
     api.request("DELETE", f"{claims}/w1-7f4b9c00")
-    found = api.request("GET", claims, accept="application/json;as=Table;v=v1;g=meta.k8s.io").json()
-    titles = [column["name"] for column in found["columnDefinitions"]]
-    row = dict(zip(titles, found["rows"][0]["cells"], strict=True))
+    row = table_rows(api, claims)[0]
     assert row["Phase"] == "ready"
     assert row["Withdrawn"].endswith("s")
     api.patch(f"{claims}/w1-7f4b9c00", {"metadata": {"finalizers": None}})
@@ -163,9 +166,7 @@ def test_scheduled_machine_columns_show_schedule_and_next_action(api, collection
     }
     status = {"phase": "Active", "inSchedule": True, "conditions": [condition]}
     api.patch(f"{path}/office/status", {"status": status})
-    found = api.request("GET", path, accept="application/json;as=Table;v=v1;g=meta.k8s.io").json()
-    titles = [column["name"] for column in found["columnDefinitions"]]
-    row = dict(zip(titles, found["rows"][0]["cells"], strict=True))
+    row = table_rows(api, path)[0]
     assert row.pop("Age")
     assert row == {
         "Name": "office",

@@ -57,10 +57,15 @@ from homelab_api.v2alpha1 import (
 )
 from homelab_api.v2alpha1.group import DEFAULT_READINESS_TAINTS
 
-WHEN = datetime(2026, 3, 4, 9, 38, 15, 250000, tzinfo=UTC)
+TIMESTAMP = datetime(2026, 3, 4, 9, 38, 15, 250000, tzinfo=UTC)
 TAINT = DEFAULT_READINESS_TAINTS[1].model_copy(update={"value": "x"})
 CONDITION = Condition(
-    type="Ready", status="Unknown", reason="Why", message="because", last_transition_time=WHEN, observed_generation=2
+    type="Ready",
+    status="Unknown",
+    reason="Why",
+    message="because",
+    last_transition_time=TIMESTAMP,
+    observed_generation=2,
 )
 POD = MinimalPodSpec(
     image="example/power:1",
@@ -83,7 +88,7 @@ POD = MinimalPodSpec(
 )
 METADATA = ObjectMeta(name="w1")
 REF = ObjectRef(api_version="cluster.x-k8s.io/v1beta2", kind="Machine", name="m", namespace="lab", uid="u")
-PART = EmbeddedObject(api_version="k0smotron.io/v1beta1", kind="Part", spec={"any": [{"thing": 1}]})
+EMBEDDED_OBJECT = EmbeddedObject(api_version="k0smotron.io/v1beta1", kind="Part", spec={"any": [{"thing": 1}]})
 SCHEDULE = Schedule(
     days_of_week=["mon-fri"],
     hours_of_day=["9-17"],
@@ -93,12 +98,12 @@ SCHEDULE = Schedule(
     enabled=True,
 )
 
-USED = {"onSeconds": 60, "joules": 3600, "source": "measured"}
-_COUNTED = {"onSeconds": 60, "measuredJoules": 3600, "savedJoules": 5}
-RECORD = {
-    "since": WHEN,
+CLAIM_ENERGY = {"onSeconds": 60, "joules": 3600, "source": "measured"}
+ENERGY_COUNTERS = {"onSeconds": 60, "measuredJoules": 3600, "savedJoules": 5}
+ENERGY_RECORD = {
+    "since": TIMESTAMP,
     "open": {
-        "from": WHEN,
+        "from": TIMESTAMP,
         "state": "on",
         "watts": 60,
         "savedWatts": 1,
@@ -107,14 +112,21 @@ RECORD = {
         "pricePerKWh": "0.32",
     },
     "days": [
-        {"date": "2026-03-29", "joules": 3600, "measured": True, "unknownSeconds": 1, "unratedSeconds": 2, **_COUNTED}
+        {
+            "date": "2026-03-29",
+            "joules": 3600,
+            "measured": True,
+            "unknownSeconds": 1,
+            "unratedSeconds": 2,
+            **ENERGY_COUNTERS,
+        }
     ],
     "totalJoules": 3600,
-    "lastSession": {"from": WHEN, "until": WHEN, "watts": 60, "measuredJoules": 3600},
-    "counters": {"since": WHEN, "declaredJoules": 1, "costMicros": 320, **_COUNTED},
+    "lastSession": {"from": TIMESTAMP, "until": TIMESTAMP, "watts": 60, "measuredJoules": 3600},
+    "counters": {"since": TIMESTAMP, "declaredJoules": 1, "costMicros": 320, **ENERGY_COUNTERS},
 }
 
-FULL = [
+FULL_OBJECTS = [
     Group(
         metadata=METADATA,
         spec=GroupSpec(
@@ -140,13 +152,13 @@ FULL = [
             delete_node_objects=False,
         ),
         status=GroupStatus(
-            manager_away=[{"from": WHEN, "until": WHEN}],
+            manager_away=[{"from": TIMESTAMP, "until": TIMESTAMP}],
             slots=3,
             on=1,
             off=2,
             target=1,
             health=GroupHealth.DEGRADED,
-            last_scale_at=WHEN,
+            last_scale_at=TIMESTAMP,
             last_scale_action="0 -> 1",
             conditions=[CONDITION],
             observed_generation=2,
@@ -182,21 +194,21 @@ FULL = [
                 call=Call.INCREASE_SIZE,
                 group="rack",
                 reason=Reason.STARTUP_JOB_FAILED,
-                requested_at=WHEN,
-                deadline_at=WHEN,
-                finished_at=WHEN,
-                withdrawn_at=WHEN,
+                requested_at=TIMESTAMP,
+                deadline_at=TIMESTAMP,
+                finished_at=TIMESTAMP,
+                withdrawn_at=TIMESTAMP,
                 reached_ready=True,
-                streak_at=WHEN,
-                energy=USED,
+                streak_at=TIMESTAMP,
+                energy=CLAIM_ENERGY,
             ),
-            last_transition_time=WHEN,
+            last_transition_time=TIMESTAMP,
             previous_phase=SlotPhase.READY,
             recent_transitions=[
-                SlotTransition(at=WHEN, from_phase=SlotPhase.READY, to=SlotPhase.DRAINING, claim="c", reason="r")
+                SlotTransition(at=TIMESTAMP, from_phase=SlotPhase.READY, to=SlotPhase.DRAINING, claim="c", reason="r")
             ],
-            recent_activations=[WHEN],
-            energy=RECORD,
+            recent_activations=[TIMESTAMP],
+            energy=ENERGY_RECORD,
             activations_total=7,
             activations_last24_h=1,
             conditions=[CONDITION],
@@ -209,15 +221,15 @@ FULL = [
             slot_ref=SlotRef(name="w1"),
             call=Call.MANUAL,
             group="rack.left",
-            requested_at=WHEN,
-            deadline_at=WHEN,
-            expires_at=WHEN,
+            requested_at=TIMESTAMP,
+            deadline_at=TIMESTAMP,
+            expires_at=TIMESTAMP,
             max_node_provision_time=timedelta(minutes=15),
             ttl_seconds_after_finished=120,
             drain_timeout=timedelta(hours=24),
         ),
         status=NodeClaimStatus(
-            energy=USED,
+            energy=CLAIM_ENERGY,
             phase=ClaimPhase.BOOTING,
             reason=Reason.STARTUP_JOB_CREATED,
             message="Job w1-startup",
@@ -226,12 +238,12 @@ FULL = [
             inherited_debt=True,
             job_name="w1-startup",
             shutdown_attempts=1,
-            last_shutdown_attempt_at=WHEN,
+            last_shutdown_attempt_at=TIMESTAMP,
             shutdown_job_name="w1-shutdown-1",
-            started_at=WHEN,
-            power_requested_at=WHEN,
-            ready_at=WHEN,
-            finished_at=WHEN,
+            started_at=TIMESTAMP,
+            power_requested_at=TIMESTAMP,
+            ready_at=TIMESTAMP,
+            finished_at=TIMESTAMP,
             conditions=[CONDITION],
             observed_generation=2,
         ),
@@ -242,7 +254,7 @@ FULL = [
             slot_ref=SlotRef(name="w1"),
             node_uid="u",
             reason="steam",
-            requested_at=WHEN,
+            requested_at=TIMESTAMP,
             source=ReclaimSource.AGENT,
             scheduled_machine="evenings",
         ),
@@ -256,8 +268,8 @@ FULL = [
             schedule=SCHEDULE,
             mode=Mode.ALWAYS,
             cluster_name="home",
-            bootstrap_spec=PART,
-            infrastructure_spec=PART,
+            bootstrap_spec=EMBEDDED_OBJECT,
+            infrastructure_spec=EMBEDDED_OBJECT,
             machine_template=MachineTemplate(labels={"a": "b"}, annotations={"c": "d"}),
             priority=7,
             graceful_shutdown_timeout="1m",
@@ -270,11 +282,11 @@ FULL = [
             phase=MachinePhase.SHUTTING_DOWN,
             message="why",
             in_schedule=True,
-            next_activation=WHEN,
-            next_cleanup=WHEN,
-            last_scheduled_time=WHEN,
-            shutdown_started_at=WHEN,
-            skip_until=WHEN,
+            next_activation=TIMESTAMP,
+            next_cleanup=TIMESTAMP,
+            last_scheduled_time=TIMESTAMP,
+            shutdown_started_at=TIMESTAMP,
+            skip_until=TIMESTAMP,
             node_ref=REF,
             provider_id="p",
             machine_ref=REF,
@@ -287,10 +299,10 @@ FULL = [
                 node_uid="u",
                 reason="steam",
                 requested_at="then",
-                handled_at=WHEN,
+                handled_at=TIMESTAMP,
                 disabled_generation=3,
                 by_hand=True,
-                returned_at=WHEN,
+                returned_at=TIMESTAMP,
                 returns=1,
             ),
             conditions=[CONDITION],
@@ -299,7 +311,7 @@ FULL = [
     ),
     ScheduledMachine(metadata=METADATA, spec=ScheduledMachineSpec(schedule=SCHEDULE, slot_ref=SlotRef(name="w1"))),
 ]
-IDS = [f"{type(entry).__name__}{number}" for number, entry in enumerate(FULL)]
+IDS = [f"{type(entry).__name__}{number}" for number, entry in enumerate(FULL_OBJECTS)]
 SLOT_BACKEND_FIELDS = {".spec.slotRef", ".spec.slotRef.name"}
 """Fields that only the slot-backed ScheduledMachine sets. They exclude the Cluster API fields."""
 
@@ -321,21 +333,22 @@ def has_value(value, names):
 
 
 @pytest.mark.requirement("CLAIM-230")
-@pytest.mark.parametrize("full", FULL[:-1], ids=IDS[:-1])
+@pytest.mark.parametrize("full", FULL_OBJECTS[:-1], ids=IDS[:-1])
 def test_example_sets_every_schema_field(full):
+    """Every field has a value, so the round trip below covers it. The last example only adds `slotRef`."""
     crd = next(crd for crd in definitions() if crd["spec"]["names"]["kind"] == full.resource.kind)
     schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
     body = full.to_json()
-    false = {".spec.drain.force", ".spec.deleteNodeObjects"}
+    set_to_false = {".spec.drain.force", ".spec.deleteNodeObjects"}
     for part in ("spec", "status"):
         for path in field_paths(schema["properties"][part], f".{part}"):
             if path.startswith(".spec.power"):
                 continue  # Drivers exclude each other and pod specs. See test_valid_slots_build_valid_jobs.py.
-            assert path in false | SLOT_BACKEND_FIELDS or has_value(body, path.strip(".").split(".")), path
+            assert path in set_to_false | SLOT_BACKEND_FIELDS or has_value(body, path.strip(".").split(".")), path
 
 
 @pytest.mark.requirement("CLAIM-230")
-@pytest.mark.parametrize("full", FULL, ids=IDS)
+@pytest.mark.parametrize("full", FULL_OBJECTS, ids=IDS)
 def test_round_trip_preserves_spec_and_status(api, collection_path, full):
     body = full.to_json()
     path = collection_path(full)

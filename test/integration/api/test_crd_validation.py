@@ -26,14 +26,14 @@ VALID_SPECS = {
     RECLAIMS: {"slotRef": {"name": "w1"}},
     SCHEDULES: {"slotRef": {"name": "w1"}, "schedule": {"daysOfWeek": ["mon-fri"], "hoursOfDay": ["9-17"]}},
 }
-PART = {"apiVersion": "anything", "kind": "", "spec": {"any": {"thing": [1]}}}
-LOOSEST = {
+EMBEDDED_OBJECT = {"apiVersion": "anything", "kind": "", "spec": {"any": {"thing": [1]}}}
+LOOSEST_FIVE_SPOT_SPEC = {
     # The most malformed spec that the finos/5-spot CRD accepts. Our CRD must accept it too; the controller reports the
     # errors.
     "schedule": {"daysOfWeek": ["x" * 5000] * 70, "hoursOfDay": [""], "timezone": "Z" * 64},
     "clusterName": "A" * 62 + ".",
-    "bootstrapSpec": PART,
-    "infrastructureSpec": PART,
+    "bootstrapSpec": EMBEDDED_OBJECT,
+    "infrastructureSpec": EMBEDDED_OBJECT,
     "machineTemplate": {"labels": dict.fromkeys(map(str, range(200)), "x" * 300), "annotations": {"a b": ""}},
     "priority": 255,
     "gracefulShutdownTimeout": "",
@@ -211,6 +211,7 @@ INVALID_CASES = [
 
 
 def body(plural, name, change=None):
+    """Build a valid object and apply `change` to its spec. A value of None removes the field."""
     info = KINDS[plural].resource
     spec = {key: value for key, value in (VALID_SPECS[plural] | (change or {})).items() if value is not None}
     return copy.deepcopy({"apiVersion": info.api_version, "kind": info.kind, "metadata": {"name": name}, "spec": spec})
@@ -231,10 +232,10 @@ def create_valid(api, collection_path):
 def test_invalid_spec_is_rejected_with_field_value_and_fix(
     api, collection_path, plural, name, change, field, value, fix
 ):
-    with pytest.raises(ApiStatusError) as refused:
+    with pytest.raises(ApiStatusError) as rejected:
         api.create(collection_path(KINDS[plural]), body(plural, name, change))
-    message = str(refused.value)
-    assert refused.value.code == 422
+    message = str(rejected.value)
+    assert rejected.value.code == 422
     assert field in message
     assert value in message
     assert fix in message
@@ -257,24 +258,24 @@ def test_server_defaults_match_model_defaults(create_valid):
 
 @pytest.mark.requirement("CLAIM-11")
 @pytest.mark.parametrize(
-    ("change", "says"),
+    ("change", "expected_error"),
     [
         ({"slotRef": {"name": "w2"}}, "spec.slotRef is immutable: delete this claim and make a new one"),
         ({"call": "Schedule"}, "spec.call is immutable: delete this claim and make a new one"),
         ({"group": "other"}, "spec.group is immutable: delete this claim and make a new one"),
     ],
 )
-def test_claim_slot_call_and_group_are_immutable(api, base_path, create_valid, change, says):
+def test_claim_slot_call_and_group_are_immutable(api, base_path, create_valid, change, expected_error):
     create_valid(CLAIMS, "c2")
-    with pytest.raises(ApiStatusError) as refused:
+    with pytest.raises(ApiStatusError) as rejected:
         api.patch(f"{base_path}/{CLAIMS}/c2", {"spec": change})
-    assert says in str(refused.value)
+    assert expected_error in str(rejected.value)
 
 
 @pytest.mark.requirement("SCHEDULE-28")
 def test_five_spot_manifest_can_be_created_disabled_and_deleted(api, collection_path):
     path = collection_path(ScheduledMachine)
-    api.create(path, body(SCHEDULES, "from-before", {**LOOSEST, "slotRef": None}))
+    api.create(path, body(SCHEDULES, "from-before", {**LOOSEST_FIVE_SPOT_SPEC, "slotRef": None}))
     changed = api.patch(f"{path}/from-before", {"spec": {"schedule": {"enabled": False}, "killSwitch": False}})
     assert not ScheduledMachine.from_json(changed).spec.schedule.enabled
     api.patch(f"{path}/from-before", {"metadata": {"finalizers": ["5spot.finos.org/scheduledmachine"]}})
@@ -286,9 +287,9 @@ def test_five_spot_manifest_can_be_created_disabled_and_deleted(api, collection_
 @pytest.mark.parametrize("slot", [{"name": "w2"}, None])
 def test_scheduled_machine_slot_ref_is_immutable(api, collection_path, create_valid, slot):
     create_valid(SCHEDULES, "s2")
-    with pytest.raises(ApiStatusError) as refused:
+    with pytest.raises(ApiStatusError) as rejected:
         api.patch(f"{collection_path(ScheduledMachine)}/s2", {"spec": {"slotRef": slot}})
-    assert "slotRef is immutable: delete this ScheduledMachine and make a new one" in str(refused.value)
+    assert "slotRef is immutable: delete this ScheduledMachine and make a new one" in str(rejected.value)
 
 
 @pytest.mark.requirement("CLAIM-121")
@@ -304,9 +305,9 @@ def test_shutdown_attempts_can_be_reset(api, base_path, create_valid):
     create_valid(CLAIMS, "c4")
     path = f"{base_path}/{CLAIMS}/c4/status"
     api.patch(path, {"status": {"shutdownAttempts": 3, "lastShutdownAttemptAt": "2026-03-04T10:53:15Z"}})
-    freed = api.patch(path, {"status": {"shutdownAttempts": 0, "lastShutdownAttemptAt": None}})
-    assert NodeClaim.from_json(freed).status.shutdown_attempts == 0
-    assert NodeClaim.from_json(freed).status.last_shutdown_attempt_at is None
+    reset = api.patch(path, {"status": {"shutdownAttempts": 0, "lastShutdownAttemptAt": None}})
+    assert NodeClaim.from_json(reset).status.shutdown_attempts == 0
+    assert NodeClaim.from_json(reset).status.last_shutdown_attempt_at is None
 
 
 @pytest.mark.requirement("CLAIM-22", "STATE-61")
@@ -319,19 +320,19 @@ def test_status_is_dropped_on_create(api, base_path, create_valid):
 @pytest.mark.parametrize("status", [{"phase": "running"}, {"reason": "Because"}, {"shutdownAttempts": -1}])
 def test_invalid_claim_status_is_rejected(api, base_path, create_valid, status):
     create_valid(CLAIMS, "c6")
-    with pytest.raises(ApiStatusError) as refused:
+    with pytest.raises(ApiStatusError) as rejected:
         api.patch(f"{base_path}/{CLAIMS}/c6/status", {"status": status})
     # Older servers omit the "status." prefix.
-    assert refused.value.status["details"]["causes"][0]["field"].removeprefix("status.") in status
+    assert rejected.value.status["details"]["causes"][0]["field"].removeprefix("status.") in status
 
 
 @pytest.mark.requirement("FAULT-98")
 def test_strict_validation_names_misspelled_field(api, base_path):
-    wrong = body(NODES, "w4")
-    wrong["spec"]["kubernetesNodename"] = "w4"
-    with pytest.raises(ApiStatusError) as refused:
-        api.create(f"{base_path}/{NODES}", wrong, fieldValidation="Strict")
-    assert 'unknown field "spec.kubernetesNodename"' in str(refused.value)
+    misspelled = body(NODES, "w4")
+    misspelled["spec"]["kubernetesNodename"] = "w4"
+    with pytest.raises(ApiStatusError) as rejected:
+        api.create(f"{base_path}/{NODES}", misspelled, fieldValidation="Strict")
+    assert 'unknown field "spec.kubernetesNodename"' in str(rejected.value)
 
 
 @pytest.mark.parametrize("path", sorted(SAMPLES.glob("*.yaml")), ids=lambda path: path.stem)

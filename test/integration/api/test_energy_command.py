@@ -1,18 +1,27 @@
-"""Test of `homelab-autoscaler energy` against stored objects."""
+"""Tests of `homelab-autoscaler energy` against stored objects."""
 
 import json
 from datetime import UTC, datetime, timedelta
 
+import pytest
 from typer.testing import CliRunner
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.commands.energy import app
 
+KWH_IN_JOULES = 3_600_000
 
-def test_energy_reports_machines_pools_and_claims_as_table_and_json(api, collection_path, control_plane, namespace):
+
+@pytest.fixture
+def run_energy(api, collection_path, control_plane, namespace):
+    """Store a pool with two machines, and return a function that runs the command.
+
+    Machine "new" has no energy records. Machine "old" used 1 kWh on each of three days: 40, 20 and 3 days ago. Its
+    state has been unknown for two days. Its last claim, "gone", used 1 kWh in two hours. A kWh costs 0.50 EUR.
+    """
     now = datetime.now(UTC)
-    tariff = {"pricePerKWh": "0.5", "currency": "EUR", "timeZone": "Europe/Atlantis"}
+    tariff = {"pricePerKWh": "0.5", "currency": "EUR", "timeZone": "Europe/Atlantis"}  # This zone does not exist.
     group = Group.from_json({"metadata": {"name": "rack"}, "spec": {"energy": tariff}})
     api.create(collection_path(group), group.to_json())
     scripts = {"startupPodSpec": {"image": "a"}, "shutdownPodSpec": {"image": "a"}}
@@ -22,35 +31,67 @@ def test_energy_reports_machines_pools_and_claims_as_table_and_json(api, collect
             {"metadata": metadata, "spec": {"kubernetesNodeName": name, "watts": {"idle": 50}, **scripts}}
         )
         api.create(collection_path(slot), slot.to_json())
-    used = {"onSeconds": 7200, "joules": 3_600_000}
+    usage = {"onSeconds": 2 * 3600, "joules": KWH_IN_JOULES}
     days = [
-        {"date": f"{now - timedelta(days=back):%F}", "measured": True, "measuredJoules": 3_600_000, **used}
-        for back in (40, 20, 3)
+        {"date": f"{now - timedelta(days=days_ago):%F}", "measured": True, "measuredJoules": KWH_IN_JOULES, **usage}
+        for days_ago in (40, 20, 3)
     ]
-    opened = {"from": (now - timedelta(days=2)).isoformat(), "state": "unknown", "source": "declared"}
-    status = {
-        "energy": {"since": "2020-01-01T00:00:00Z", "open": opened, "days": days, "totalJoules": 10_800_000},
-        "lastClaim": {"name": "gone", "phase": "completed", "energy": {**used, "source": "measured"}},
-    }
-    api.patch(f"{collection_path(slot)}/old/status", {"status": status})
+    open_interval = {"from": (now - timedelta(days=2)).isoformat(), "state": "unknown", "source": "declared"}
+    energy = {"since": "2020-01-01T00:00:00Z", "open": open_interval, "days": days, "totalJoules": 3 * KWH_IN_JOULES}
+    last_claim = {"name": "gone", "phase": "completed", "energy": {**usage, "source": "measured"}}
+    api.patch(f"{collection_path(Node)}/old/status", {"status": {"energy": energy, "lastClaim": last_claim}})
 
     def run(*arguments):
-        where = ["--kubeconfig", str(control_plane.kubeconfig), "-n", namespace]
-        return CliRunner().invoke(app, [*where, *arguments], env={"COLUMNS": "80"})
+        connection_flags = ["--kubeconfig", str(control_plane.kubeconfig), "-n", namespace]
+        return CliRunner().invoke(app, [*connection_flags, *arguments], env={"COLUMNS": "80"})
 
-    report = json.loads(run("--json").stdout)
-    (new, old), (rack,), (claim,) = report["machines"], report["groups"], report["claims"]
-    assert [old[period]["kwh"] for period in ("last7Days", "last31Days")] == [1, 2]
-    assert (new["today"]["kwh"], old["energyKWhTotal"], old["timeZone"]) == (None, 3, "UTC")
-    assert [rack["last31Days"][key] for key in ("cost", "source", "partial", "savedKwh")] == [1, "measured", True, 0]
-    assert (claim["name"], claim["cost"]) == ("gone", 0.5)
+    return run
 
-    shown = run()
-    assert "gone old completed 2.00 1.000 measured 0.50" in " ".join(shown.stdout.split())
-    assert "≥2.000" in shown.stdout
-    assert 'spec.energy.timeZone "Europe/Atlantis" is no time zone' in shown.stderr
-    narrow = run("old", "--by", "machine", "--days", "7").stdout
-    assert [word for word in ("old", "new", "7 days", "today", "gone") if word in narrow] == ["old", "7 days"]
-    for wrong, fix in ((("--days", "3"), "7 or 31"), (("--group", "shelf"), "there is: rack")):
-        refused = run(*wrong)
-        assert fix in f"{refused.exception} {refused.output}"
+
+def test_json_reports_energy_of_machines_pools_and_claims(run_energy):
+    report = json.loads(run_energy("--json").stdout)
+
+    new, old = report["machines"]
+    assert new["today"]["kwh"] is None
+    assert old["last7Days"]["kwh"] == 1
+    assert old["last31Days"]["kwh"] == 2
+    assert old["energyKWhTotal"] == 3
+    assert old["timeZone"] == "UTC", "an invalid time zone falls back to UTC"
+
+    (pool,) = report["groups"]
+    assert pool["last31Days"]["cost"] == 1
+    assert pool["last31Days"]["source"] == "measured"
+    assert pool["last31Days"]["partial"] is True
+    assert pool["last31Days"]["savedKwh"] == 0
+
+    (claim,) = report["claims"]
+    assert claim["name"] == "gone"
+    assert claim["cost"] == 0.5
+
+
+def test_table_lists_claims_marks_partial_totals_and_warns_about_invalid_time_zone(run_energy):
+    result = run_energy()
+
+    # Claim, machine, phase, hours, kWh, source and cost.
+    assert "gone old completed 2.00 1.000 measured 0.50" in " ".join(result.stdout.split())
+    assert "≥2.000" in result.stdout
+    assert 'spec.energy.timeZone "Europe/Atlantis" is no time zone' in result.stderr
+
+
+def test_table_can_be_limited_to_one_machine_and_period(run_energy):
+    table = run_energy("old", "--by", "machine", "--days", "7").stdout
+
+    assert "old" in table
+    assert "7 days" in table
+    assert "new" not in table
+    assert "today" not in table
+    assert "gone" not in table
+
+
+@pytest.mark.parametrize(
+    ("flag", "value", "hint"), [("--days", "3", "7 or 31"), ("--group", "shelf", "there is: rack")]
+)
+def test_invalid_flag_value_is_rejected_with_valid_choices(run_energy, flag, value, hint):
+    result = run_energy(flag, value)
+
+    assert hint in f"{result.exception} {result.output}"

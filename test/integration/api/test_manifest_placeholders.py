@@ -21,7 +21,9 @@ def test_error_names_every_placeholder_field(api, driver):
     node = CoreNode.from_json({"metadata": {"name": "w1"}})
     (_, slot) = generate_pool([node], [], frozenset(), "rack", "default", driver).objects
     headers = {"content-type": "application/json"}
-    answer = api.request("POST", f"{SLOTS}?dryRun=All", body=orjson.dumps(slot), headers=headers)
-    refused = [cause for cause in orjson.loads(answer.body)["details"]["causes"] if PLACEHOLDER in cause["message"]]
-    assert answer.status == 422
-    assert len({cause["field"] for cause in refused}) == count_placeholders(slot["spec"]) > 0
+    response = api.request("POST", f"{SLOTS}?dryRun=All", body=orjson.dumps(slot), headers=headers)
+    placeholder_errors = [
+        cause for cause in orjson.loads(response.body)["details"]["causes"] if PLACEHOLDER in cause["message"]
+    ]
+    assert response.status == 422
+    assert len({cause["field"] for cause in placeholder_errors}) == count_placeholders(slot["spec"]) > 0

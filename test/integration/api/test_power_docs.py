@@ -6,9 +6,10 @@ import pytest
 import yaml
 from doc_snippets import DOCS, code_blocks
 
+from homelab_api.driver_catalog import DRIVERS
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
-from homelab_autoscaler.power.drivers import DRIVERS, driver_class
+from homelab_autoscaler.power.drivers import driver_class
 from homelab_autoscaler.power.request import Action
 
 PAGES = sorted((DOCS / "power").glob("*.md"))
@@ -25,29 +26,30 @@ BLOCKS = [
 def test_documented_slot_is_accepted_and_its_secrets_are_shown(api, collection_path, manifests):
     slots = [one for one in manifests if one["kind"] == "Node"]
     secrets = {one["metadata"]["name"]: one["stringData"] for one in manifests if one["kind"] == "Secret"}
-    named = set()
+    referenced_secrets = set()
     for slot in slots:
         created = api.create(collection_path(Node), slot, dryRun="All", fieldValidation="Strict")
         power = Node.from_json(created).spec.power
-        for way in Action:
-            for step in driver_steps(power, way):
+        for action in Action:
+            for step in driver_steps(power, action):
                 if step.driver in DRIVERS:
                     driver_class(step.driver).model.model_validate(step.settings)
-                named |= {name for _, name in step.secrets()}
-    assert secrets.keys() == named
+                referenced_secrets |= {name for _, name in step.secrets()}
+    assert secrets.keys() == referenced_secrets
 
 
 def test_documented_command_is_tested_or_declared_untested():
+    """Some test runs each documented program, unless the page states that it is untested."""
     lines = [
         (page.name, line)
         for page in PAGES
         for text in code_blocks(page, "", "sh", "bash", "console")
         for line in text.splitlines()
     ]
-    first = {(page, word) for page, line in lines for word in line.split()[:1]}
-    shown = {(page, word) for page, word in first if word not in {"#", "for", "done"}}
+    first_words = {(page, word) for page, line in lines for word in line.split()[:1]}
+    documented = {(page, word) for page, word in first_words if word not in {"#", "for", "done"}}
     tests = "".join(path.read_text("utf-8") for path in (DOCS.parent / "test").rglob("test_*.py"))
-    assert shown - set(re.findall(r'commands\("power/(\S+)", "(\S+)"\)', tests)) == NOT_RUN
+    assert documented - set(re.findall(r'commands\("power/(\S+)", "(\S+)"\)', tests)) == NOT_RUN
     for page, program in NOT_RUN:
         assert f"`{program}` is not run by our tests" in (DOCS / "power" / page).read_text("utf-8")
 
@@ -55,4 +57,5 @@ def test_documented_command_is_tested_or_declared_untested():
 @pytest.mark.requirement("CHANGE-15")
 def test_every_driver_has_a_docs_page():
     pages = {page.stem for page in PAGES}
+    # For example, the page of the driver wakeOnLan is wake-on-lan.md.
     assert {re.sub("([A-Z])", r"-\1", name).lower() for name in DRIVERS} <= pages

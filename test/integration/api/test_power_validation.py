@@ -58,10 +58,10 @@ def power_spec(shutdown, startup=None):
 def test_invalid_power_config_is_rejected_with_field_and_fix(api, collection_path, power, field, fix):
     power = without_none(power)
     slot = {"apiVersion": "infra.homecluster.dev/v2alpha1", "kind": "Node", "metadata": {"name": "rack-1"}}
-    with pytest.raises(ApiStatusError) as refused:
+    with pytest.raises(ApiStatusError) as rejected:
         api.create(collection_path(Node), {**slot, "spec": {"kubernetesNodeName": "rack-1", "power": power}})
-    assert field in str(refused.value)
-    assert fix in str(refused.value)
+    assert field in str(rejected.value)
+    assert fix in str(rejected.value)
 
 
 def without_none(value):

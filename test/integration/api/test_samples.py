@@ -33,12 +33,13 @@ def test_sample_passes_strict_validation_and_keeps_its_values(api, collection_pa
         assert contains(created["spec"][key], value), key
 
 
-def contains(found, wanted):
-    if isinstance(wanted, dict):
-        return all(contains(found[key], value) for key, value in wanted.items())
-    if isinstance(wanted, list):
-        return len(found) == len(wanted) and all(map(contains, found, wanted))
-    return found == wanted
+def contains(actual, expected):
+    """Return whether `actual` has all values of `expected`. Extra keys, such as defaults, are allowed."""
+    if isinstance(expected, dict):
+        return all(contains(actual[key], value) for key, value in expected.items())
+    if isinstance(expected, list):
+        return len(actual) == len(expected) and all(map(contains, actual, expected))
+    return actual == expected
 
 
 def test_every_user_facing_kind_has_a_sample():

@@ -108,8 +108,8 @@ OPTIONS = JobOptions(token_accounts=("*",))
 
 def dry_run_create(api, path, body):
     """Send a dry-run create and return the status code and body."""
-    answer = api.request("POST", f"{path}?dryRun=All", body=orjson.dumps(body), headers=JSON)
-    return answer.status, orjson.loads(answer.body)
+    response = api.request("POST", f"{path}?dryRun=All", body=orjson.dumps(body), headers=JSON)
+    return response.status, orjson.loads(response.body)
 
 
 @pytest.mark.slow
@@ -119,14 +119,14 @@ def test_accepted_pod_spec_builds_valid_job_regardless_of_other_slots(api):
     numbers = itertools.count()
 
     # Vary at most two fields of a valid pod. With more random fields, almost no slot would be accepted.
-    few = PODS.flatmap(
+    pod_specs = PODS.flatmap(
         lambda pod: st.sets(st.sampled_from(sorted(pod)), max_size=2).map(
             lambda kept: {"image": "busybox", **{key: pod[key] for key in kept}}
         )
     )
 
     @settings(max_examples=150, deadline=None)
-    @given(st.one_of(st.just("w1"), NAMES), few, few, few)
+    @given(st.one_of(st.just("w1"), NAMES), pod_specs, pod_specs, pod_specs)
     def check(node, startup, shutdown, reclaim):
         spec = {
             "kubernetesNodeName": node,
@@ -148,8 +148,8 @@ def test_accepted_pod_spec_builds_valid_job_regardless_of_other_slots(api):
             job = build_job(
                 shutdown_job_name(slot, 1), kind, slot, None, PowerCommand(pod), OPTIONS, [*neighbours, "B" * 80]
             )
-            status, answer = dry_run_create(api, JOBS, {"apiVersion": "batch/v1", "kind": "Job", **job})
-            assert status == 201, answer
+            status, response = dry_run_create(api, JOBS, {"apiVersion": "batch/v1", "kind": "Job", **job})
+            assert status == 201, response
 
     check()
     assert neighbours
@@ -169,17 +169,17 @@ STEPS = st.fixed_dictionaries(
         "command": st.lists(st.sampled_from(["", "$(HOSTNAME)", "x"]), max_size=2),
     },
 )
-GOOD = {"address": "http://10.0.0.1:8000/x", "secretName": "bmc"}
+VALID_BMC = {"address": "http://10.0.0.1:8000/x", "secretName": "bmc"}
 
 
 def with_varied_field(good, **strategies):
     """Return a strategy for the valid object or, half the time, a copy with one field varied."""
-    odd = [value.map(lambda found, key=key: {**good, key: found}) for key, value in strategies.items()]
-    return st.one_of(*(st.just(good) for _ in odd), *odd)
+    variants = [value.map(lambda found, key=key: {**good, key: found}) for key, value in strategies.items()]
+    return st.one_of(*(st.just(good) for _ in variants), *variants)
 
 
 BMCS = with_varied_field(
-    GOOD,
+    VALID_BMC,
     address=st.sampled_from(["https://bmc", "bmc", "https://u@h", "http://h?x=1"]),
     secretName=SECRET_NAMES,
     caSecretName=SECRET_NAMES,
@@ -195,7 +195,7 @@ JOB_SETTINGS = {
 @pytest.mark.slow
 def test_accepted_driver_config_builds_valid_job(api):
     numbers = itertools.count()
-    taken = itertools.count()
+    accepted_count = itertools.count()
 
     @settings(max_examples=150, deadline=None)
     @given(
@@ -204,21 +204,21 @@ def test_accepted_driver_config_builds_valid_job(api):
         with_varied_field({}, after=STEPS, **JOB_SETTINGS),
         with_varied_field({}, before=STEPS, **JOB_SETTINGS),
     )
-    def check(starter, stopper, startup, shutdown):
-        power = {"startup": {"redfish": starter, **startup}, "shutdown": {"redfish": stopper, **shutdown}}
+    def check(startup_bmc, shutdown_bmc, startup, shutdown):
+        power = {"startup": {"redfish": startup_bmc, **startup}, "shutdown": {"redfish": shutdown_bmc, **shutdown}}
         body = {"apiVersion": "infra.homecluster.dev/v2alpha1", "kind": "Node"}
         body |= {"metadata": {"name": f"s{next(numbers)}"}, "spec": {"kubernetesNodeName": "w1", "power": power}}
         status, accepted = dry_run_create(api, SLOTS, body)
         if status != 201:
             return
-        next(taken)
+        next(accepted_count)
         slot = Node.from_json(accepted)
-        for kind, way in (("startup", Action.ON), ("shutdown", Action.OFF)):
+        for kind, action in (("startup", Action.ON), ("shutdown", Action.OFF)):
             job = build_job(
-                shutdown_job_name(slot, 1), kind, slot, None, build_power_command(slot, way, "power"), OPTIONS
+                shutdown_job_name(slot, 1), kind, slot, None, build_power_command(slot, action, "power"), OPTIONS
             )
-            status, answer = dry_run_create(api, JOBS, {"apiVersion": "batch/v1", "kind": "Job", **job})
-            assert status == 201, answer
+            status, response = dry_run_create(api, JOBS, {"apiVersion": "batch/v1", "kind": "Job", **job})
+            assert status == 201, response
 
     check()
-    assert next(taken) >= 20
+    assert next(accepted_count) >= 20, "too few slots were accepted for the test to be meaningful"

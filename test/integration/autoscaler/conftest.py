@@ -34,7 +34,7 @@ class MemoryCluster:
         self.store = store
         self.clock = clock
         self.pods_by_name = {}
-        self.blocked = set()
+        self.blocked = set()  # Pods whose eviction is denied.
 
     def nodes(self):
         return [node.to_json() for node in self.store.all(CoreNode)]
@@ -72,9 +72,9 @@ class AutoscalerEnv:
         self.channel = channel
         self.boot_time = 60.0
         self.off_time = 30.0
-        self.broken = set()
-        self.mute = set()
-        self.not_ready = set()
+        self.broken = set()  # Slots whose startup Job fails.
+        self.never_registers = set()  # Slots that boot but never get a Node.
+        self.not_ready = set()  # Slots whose Node never becomes Ready.
         self.provider_ids = {}
         self.delete_nodes = True
         self._numbers = itertools.count()
@@ -157,7 +157,7 @@ class AutoscalerEnv:
         if slot in self.broken:
             self.store.change(claim, {"status": {"phase": "failed", "reason": "StartupJobFailed"}})
             self._record_last_claim(claim, "failed")
-        elif slot not in self.mute:
+        elif slot not in self.never_registers:
             provider_id = self.provider_ids.get(slot, claim_provider_id(claim))
             ready = "False" if slot in self.not_ready else "True"
             if not any(node.name == slot for node in self.store.all(CoreNode)):
@@ -199,7 +199,7 @@ class AutoscalerEnv:
                 ready = any(c["type"] == "Ready" and c["status"] == "True" for c in node["status"]["conditions"])
                 if ready:
                     states.append(node_state(node, own))
-            state, _why = select_node(pod, states)
+            state, _reason = select_node(pod, states)
             if state is None:
                 condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}
                 pod["status"]["conditions"] = [condition]
@@ -222,25 +222,28 @@ class AutoscalerEnv:
                 return
             self.tick()
         raise AssertionError(
-            f"it never happened; journal: {[(e.kind, e.subject, e.text) for e in self.journal()[-20:]]}"
+            f"it never happened; journal: {[(e.reason, e.subject, e.text) for e in self.journal()[-20:]]}"
         )
 
     def claims(self):
         return self.store.all(NodeClaim)
 
-    def wanted(self):
+    def requested_slots(self):
         return sorted(claim.slot_name for claim in self.claims() if claim.wants_machine)
 
     def ready_nodes(self):
+        """Return the names of all registered Nodes, regardless of their conditions."""
         return sorted(node.name for node in self.store.all(CoreNode))
 
-    def journal(self, kind=None):
-        return [entry for entry in self.autoscaler.memory.journal if kind in {None, entry.kind}]
+    def journal(self, reason=None):
+        """Return the autoscaler's recorded decisions, optionally of one kind."""
+        return [entry for entry in self.autoscaler.state.journal if reason in {None, entry.reason}]
 
     def calls(self, method=None):
         return [call for call in self.cloud.calls if method in {None, call.method}]
 
     def running(self):
+        """Return the names of the running pods."""
         return sorted(name for name, pod in self.cluster.pods_by_name.items() if pod["status"]["phase"] == "Running")
 
 

@@ -28,9 +28,9 @@ ALL_CALLS = {
 }
 
 
-def first_call_indexes(day, *methods):
+def first_call_indexes(env, *methods):
     """Return the index of the first call of each method."""
-    names = [call.method for call in day.calls()]
+    names = [call.method for call in env.calls()]
     return [names.index(method) for method in methods]
 
 
@@ -67,9 +67,8 @@ def test_loop_makes_calls_in_documented_order(env):
     env.group(slots=2)
     env.pod()
     env.tick(loops=2)
-    assert first_call_indexes(env, "GPULabel", "Refresh", "NodeGroupTemplateNodeInfo", "NodeGroupTargetSize") == sorted(
-        first_call_indexes(env, "GPULabel", "Refresh", "NodeGroupTemplateNodeInfo", "NodeGroupTargetSize")
-    )
+    indexes = first_call_indexes(env, "GPULabel", "Refresh", "NodeGroupTemplateNodeInfo", "NodeGroupTargetSize")
+    assert indexes == sorted(indexes)
     increase = first_call_indexes(env, "NodeGroupIncreaseSize")[0]
     assert env.calls()[increase + 1].method == "NodeGroupTargetSize"
 
@@ -86,22 +85,22 @@ def test_store_error_fails_refresh_and_ends_the_loop(env):
     env.pod()
     env.tick()
     env.store.faults.append(Fault(TransportError("refused"), verb="list", kind=Group, times=2))
-    made = len(env.calls())
+    calls_before = len(env.calls())
     env.tick(loops=2)
-    later = env.calls()[made:]
+    later = env.calls()[calls_before:]
     assert [call.code for call in later if call.method == "Refresh"] == ["UNAVAILABLE", "UNAVAILABLE"]
     assert not [call for call in later if call.method in {"NodeGroupIncreaseSize", "NodeGroupNodes"}]
     assert all(call.code == "OK" for call in later if call.method == "NodeGroups")
-    env.until(env.wanted)
+    env.until(env.requested_slots)
 
 
 def test_unmanaged_node_lookup_succeeds_on_every_loop(env):
     env.group(slots=1)
     env.node("control-plane", provider_id="k3s://control-plane")
     env.tick(loops=3)
-    asked = [call for call in env.calls("NodeGroupForNode") if call.subject == "control-plane"]
-    assert len(asked) > 3
-    assert {call.code for call in asked} == {"OK"}
+    lookups = [call for call in env.calls("NodeGroupForNode") if call.subject == "control-plane"]
+    assert len(lookups) > 3
+    assert {call.code for call in lookups} == {"OK"}
     assert env.journal("NodeSkipped") == []
 
 
@@ -116,7 +115,7 @@ def test_cleanup_keeps_machines_on(env):
     env.pod()
     env.until(env.running)
     env.cloud.cleanup()
-    assert env.wanted() == ["lab-0"]
+    assert env.requested_slots() == ["lab-0"]
 
 
 def test_price_expander_picks_cheaper_group(env):
@@ -126,8 +125,8 @@ def test_price_expander_picks_cheaper_group(env):
     env.slot("c", "cheap", pricing={"hourlyRate": "0.1", "podRate": "0.1"})
     env.restart_autoscaler(expander="price")
     env.pod()
-    env.until(env.wanted)
-    assert env.wanted() == ["c"]
+    env.until(env.requested_slots)
+    assert env.requested_slots() == ["c"]
 
 
 @pytest.mark.parametrize("generation", [Generation.V1_33, Generation.V1_36])
@@ -163,7 +162,7 @@ def test_rejected_increase_backs_off_group_and_reports_cause(env):
     (failed,) = env.journal("FailedToScaleUp")
     assert "lab" in failed.text
     assert "maxSize is 1" in failed.text
-    assert env.autoscaler.memory.is_backed_off("lab", env.clock.monotonic())
+    assert env.autoscaler.state.is_backed_off("lab", env.clock.monotonic())
 
 
 def test_error_message_names_the_group(env):

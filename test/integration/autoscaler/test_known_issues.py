@@ -45,7 +45,7 @@ def test_options_make_newer_autoscalers_replace_a_starting_node(env, generation,
     env.not_ready.update({"lab-0"})
     env.pod()
     env.tick(loops=8)
-    assert len(env.wanted()) == (2 if spec else 1)
+    assert len(env.requested_slots()) == (2 if spec else 1)
 
 
 @pytest.mark.parametrize("generation", [Generation.V1_33, Generation.V1_34])
@@ -101,8 +101,8 @@ def test_scale_down_removes_only_the_named_machine(env):
     env.until(lambda: len(env.running()) == 3)
     slot = env.cluster.pods_by_name[pods[1]]["spec"]["nodeName"]
     del env.cluster.pods_by_name[pods[1]]
-    env.until(lambda: len(env.wanted()) == 2)
-    assert slot not in env.wanted()
+    env.until(lambda: len(env.requested_slots()) == 2)
+    assert slot not in env.requested_slots()
     assert sorted(env.running()) == sorted([pods[0], pods[2]])
 
 
@@ -110,7 +110,7 @@ def test_scale_down_removes_only_the_named_machine(env):
 def test_failed_startups_cause_no_lasting_size_mismatch(env):
     env.group(slots=4)
     env.broken.add("lab-1")
-    env.mute.add("lab-2")
+    env.never_registers.add("lab-2")
     for _ in range(3):
         env.pod()
     env.tick(60, loops=40)
@@ -126,7 +126,7 @@ def test_oversized_decrease_keeps_running_machines(env):
     for _ in range(2):
         env.pod()
     env.until(lambda: len(env.running()) == 2)
-    env.mute.add("lab-2")
+    env.never_registers.add("lab-2")
     env.cloud.increase("lab", 1)
     env.work()
     env.cloud.decrease("lab", -3)
@@ -146,7 +146,7 @@ def test_broken_group_does_not_block_pending_pods(env, generation):
     env.broken.add("a-0")
     env.off_time = 3600.0
     env.pod()
-    env.until(lambda: "b-0" in env.wanted())
+    env.until(lambda: "b-0" in env.requested_slots())
     env.until(env.running)
 
 
@@ -291,14 +291,14 @@ def test_racing_providers_never_claim_a_slot_twice(env, clock):
     with serve(env.store, clock=clock) as second, second.stub() as stub:
         outcomes = []
 
-        def ask(client):
+        def request_increase(client):
             try:
                 client.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(id="lab", delta=2), timeout=10)
                 outcomes.append(True)
             except Exception:  # noqa: BLE001 - either request may lose the race
                 outcomes.append(False)
 
-        threads = [threading.Thread(target=ask, args=(client,)) for client in (env.cloud._stub, stub)]
+        threads = [threading.Thread(target=request_increase, args=(client,)) for client in (env.cloud._stub, stub)]
         for thread in threads:
             thread.start()
         for thread in threads:

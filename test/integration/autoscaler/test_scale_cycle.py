@@ -7,9 +7,9 @@ def test_pending_pods_scale_up_and_idle_machines_scale_down(env, every_generatio
     env.group(slots=3)
     pods = [env.pod(), env.pod()]
     env.until(lambda: env.running() == sorted(pods))
-    assert len(env.wanted()) == 2
+    assert len(env.requested_slots()) == 2
     assert [entry.text for entry in env.journal("ScaledUp")] == ["+2"]
     env.cluster.pods_by_name.clear()
-    env.until(lambda: not env.wanted() and not env.ready_nodes())
+    env.until(lambda: not env.requested_slots() and not env.ready_nodes())
     assert env.claims() == []
     assert len(env.journal("NodeDeleted")) == 2

@@ -24,14 +24,14 @@ def test_matching_node_selector_triggers_scale_up(env, every_generation, selecto
     env.slot("a", nodeLabels={"disk": "ssd"})
     env.pod(nodeSelector=selector)
     env.tick(loops=2)
-    assert env.wanted() == ["a"]
+    assert env.requested_slots() == ["a"]
 
 
 def test_unmatched_node_selector_triggers_no_scale_up(env):
     env.group(slots=1)
     env.pod(nodeSelector={"zone": "moon"})
     env.tick(loops=3)
-    assert env.wanted() == []
+    assert env.requested_slots() == []
     assert env.journal("NotTriggerScaleUp")
 
 
@@ -39,7 +39,7 @@ def test_pod_larger_than_template_triggers_no_scale_up(env):
     env.group(slots=1)
     env.pod("5")
     env.tick(loops=3)
-    assert env.wanted() == []
+    assert env.requested_slots() == []
 
 
 def test_pods_are_bin_packed_by_template_capacity(env):
@@ -47,7 +47,7 @@ def test_pods_are_bin_packed_by_template_capacity(env):
     for _ in range(4):
         env.pod("2")
     env.tick(loops=2)
-    assert len(env.wanted()) == 2
+    assert len(env.requested_slots()) == 2
 
 
 def test_permanent_taint_requires_toleration(env):
@@ -55,10 +55,10 @@ def test_permanent_taint_requires_toleration(env):
     env.group(slots=2, nodeTaints=[taint])
     env.pod()
     env.tick(loops=3)
-    assert env.wanted() == []
+    assert env.requested_slots() == []
     env.pod(tolerations=[{"key": "dedicated", "operator": "Exists"}])
     env.tick(loops=2)
-    assert len(env.wanted()) == 1
+    assert len(env.requested_slots()) == 1
 
 
 @pytest.mark.requirement("FIELD-30")
@@ -67,7 +67,7 @@ def test_readiness_taints_do_not_block_scale_up(env):
     env.group(slots=1, nodeReadinessTaints=[taint], nodeTaints=[taint])
     env.pod()
     env.tick(loops=2)
-    assert env.wanted() == ["lab-0"]
+    assert env.requested_slots() == ["lab-0"]
 
 
 def test_node_with_startup_taint_counts_as_upcoming(env):
@@ -75,24 +75,24 @@ def test_node_with_startup_taint_counts_as_upcoming(env):
     env.restart_autoscaler(startup_taints=(key,))
     env.group(slots=2)
     env.pod()
-    env.until(env.wanted)
-    (slot,) = env.wanted()
-    env.mute.add(slot)
+    env.until(env.requested_slots)
+    (slot,) = env.requested_slots()
+    env.never_registers.add(slot)
     env.node(slot, taints=[{"key": key, "effect": "NoExecute"}], labels={names.LABEL_GROUP: "lab"})
     env.tick(loops=5)
-    assert env.wanted() == [slot]
+    assert env.requested_slots() == [slot]
 
 
 @pytest.mark.requirement("FIELD-27")
 def test_ready_node_with_not_ready_taint_counts_as_upcoming(env):
     env.group(slots=2)
     env.pod()
-    env.until(env.wanted)
-    (slot,) = env.wanted()
-    env.mute.add(slot)
+    env.until(env.requested_slots)
+    (slot,) = env.requested_slots()
+    env.never_registers.add(slot)
     env.node(slot, taints=[{"key": "node.kubernetes.io/not-ready", "effect": "NoSchedule"}])
     env.tick(loops=5)
-    assert env.wanted() == [slot]
+    assert env.requested_slots() == [slot]
 
 
 def test_slot_capacity_is_used_without_template(env):
@@ -100,7 +100,7 @@ def test_slot_capacity_is_used_without_template(env):
     env.slot("a", capacity={"cpu": "8", "memory": "16Gi"})
     env.pod("6")
     env.tick(loops=2)
-    assert env.wanted() == ["a"]
+    assert env.requested_slots() == ["a"]
 
 
 @pytest.mark.slow
@@ -110,7 +110,7 @@ def test_group_without_capacity_does_not_block_other_groups(env, every_generatio
     env.group("known", slots=1)
     env.pod()
     env.tick(loops=2)
-    assert env.wanted() == ["known-0"]
+    assert env.requested_slots() == ["known-0"]
     assert env.journal("TemplateFailed") == []
 
 
@@ -124,7 +124,7 @@ def test_gpu_pod_scales_up_gpu_group(env):
     containers = [{"resources": {"requests": {"cpu": "1"}, "limits": {"nvidia.com/gpu": "1"}}}]
     env.pod(containers=containers)
     env.tick(loops=2)
-    assert env.wanted() == ["gpu-0"]
+    assert env.requested_slots() == ["gpu-0"]
 
 
 def test_stable_node_replaces_template(env):
@@ -132,25 +132,29 @@ def test_stable_node_replaces_template(env):
     env.pod("2")
     env.until(env.running)
     env.tick(120)
-    asked = len(env.calls("NodeGroupTemplateNodeInfo"))
+    calls_before = len(env.calls("NodeGroupTemplateNodeInfo"))
     env.tick(loops=3)
-    assert len(env.calls("NodeGroupTemplateNodeInfo")) == asked
+    assert len(env.calls("NodeGroupTemplateNodeInfo")) == calls_before
     assert env.store.get(CoreNode, "lab-0").status.capacity["cpu"] == "4"
     env.pod("4")  # This pod fits the real node but not the template.
-    env.until(lambda: len(env.wanted()) == 2)
+    env.until(lambda: len(env.requested_slots()) == 2)
 
 
 def test_min_size_is_enforced_only_when_enabled(env):
     env.group(slots=2, minSize=1)
     env.tick(loops=3)
-    assert env.wanted() == []
+    assert env.requested_slots() == []
     env.restart_autoscaler(enforce_min_size=True)
     env.tick()
-    assert len(env.wanted()) == 1
+    assert len(env.requested_slots()) == 1
 
 
 def test_default_options_match_documented_flags():
     options = AutoscalerOptions()
     times = options.times
-    assert (times.scan_interval, times.max_node_provision_time, times.scale_down_unneeded_time) == (10, 900, 600)
-    assert (options.ok_total_unready, options.max_total_unready_percentage, options.call_timeout) == (3, 45, 5)
+    assert times.scan_interval == 10
+    assert times.max_node_provision_time == 900
+    assert times.scale_down_unneeded_time == 600
+    assert options.ok_total_unready == 3
+    assert options.max_total_unready_percentage == 45
+    assert options.call_timeout == 5

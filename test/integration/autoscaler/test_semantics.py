@@ -31,7 +31,7 @@ def test_booting_machine_prevents_second_scale_up(env, every_generation):
     env.pod()
     env.boot_time = 300.0
     env.tick(loops=20)
-    assert len(env.wanted()) == 1
+    assert len(env.requested_slots()) == 1
     assert [entry.text for entry in env.journal("ScaledUp")] == ["+1"]
 
 
@@ -41,7 +41,7 @@ def test_registered_unready_node_counts_as_upcoming(env):
     env.pod()
     env.not_ready.add("lab-0")
     env.tick(loops=20)
-    assert len(env.wanted()) == 1
+    assert len(env.requested_slots()) == 1
 
 
 def test_target_size_ignores_node_readiness(running):
@@ -56,11 +56,11 @@ def test_max_size_limits_scale_up_after_autoscaler_restarts(env):
     env.pod()
     env.boot_time = 600.0
     env.tick(loops=3)
-    assert len(env.wanted()) == 1
+    assert len(env.requested_slots()) == 1
     for _ in range(3):
         env.restart_autoscaler(generation=Generation.V1_36)
         env.tick(loops=3)
-    assert len(env.wanted()) == 2
+    assert len(env.requested_slots()) == 2
     assert env.journal("FailedToScaleUp") == []
 
 
@@ -83,13 +83,13 @@ def test_late_provider_id_replaces_placeholder(env):
     env.group(slots=1)
     env.provider_ids["lab-0"] = "k3s://lab-0"
     env.pod()
-    env.until(lambda: env.autoscaler.memory.unregistered_since)
-    (placeholder,) = env.autoscaler.memory.unregistered_since
+    env.until(lambda: env.autoscaler.state.unregistered_since)
+    (placeholder,) = env.autoscaler.state.unregistered_since
     assert placeholder.startswith("homelab://pool/lab-0/")
     env.until(env.running)
     env.tick(loops=15)
-    assert [instance.id for instance in env.autoscaler.memory.instances["lab"]] == ["k3s://lab-0"]
-    assert env.autoscaler.memory.unregistered_since == {}
+    assert [instance.id for instance in env.autoscaler.state.instances["lab"]] == ["k3s://lab-0"]
+    assert env.autoscaler.state.unregistered_since == {}
 
 
 @pytest.mark.slow
@@ -115,10 +115,10 @@ def test_failed_startup_falls_back_to_another_group_quickly(env, every_generatio
     env.broken.add("a-0")
     env.off_time = 600.0
     env.pod("3")
-    begun = env.clock.monotonic()
-    env.until(lambda: "b-0" in env.wanted())
+    started_at = env.clock.monotonic()
+    env.until(lambda: "b-0" in env.requested_slots())
     assert [entry.subject for entry in env.journal("ScaledUp")] == ["a", "b"]
-    assert env.clock.monotonic() - begun < 120
+    assert env.clock.monotonic() - started_at < 120
 
 
 @pytest.mark.slow
@@ -126,7 +126,7 @@ def test_one_failed_startup_shrinks_request_and_backs_off_group(env, every_gener
     env.restart_autoscaler(generation=every_generation)
     env.group("a", slots=3)
     env.broken.add("a-0")
-    env.mute.add("a-1")
+    env.never_registers.add("a-1")
     for _ in range(3):
         env.pod()
     env.until(lambda: env.journal("ScaleUpFailed"))
@@ -134,8 +134,8 @@ def test_one_failed_startup_shrinks_request_and_backs_off_group(env, every_gener
     assert failure.subject == "a"
     assert "StartupJobFailed" in failure.text
     assert "slot a-0" in failure.text
-    assert env.autoscaler.memory.is_backed_off("a", env.clock.monotonic())
-    assert env.autoscaler.memory.requests["a"].increase == 2
+    assert env.autoscaler.state.is_backed_off("a", env.clock.monotonic())
+    assert env.autoscaler.state.scale_up_requests["a"].increase == 2
 
 
 def test_failed_startup_is_cleaned_up_once(env):
@@ -167,36 +167,36 @@ def test_failed_startup_is_cleaned_up_after_autoscaler_restart(env):
 def test_machine_that_never_registers_is_released_and_retried(env, every_generation):
     env.restart_autoscaler(generation=every_generation)
     env.group(slots=2)
-    env.mute.update({"lab-0"})
+    env.never_registers.update({"lab-0"})
     env.pod()
-    env.until(lambda: env.wanted() == ["lab-0"])
+    env.until(lambda: env.requested_slots() == ["lab-0"])
     (first,) = env.claims()
     env.until(lambda: first.uid not in {claim.uid for claim in env.claims() if claim.wants_machine})
     assert env.journal("SizeNotFixed") == []
     assert env.journal("SizeFixed") == []
-    env.mute.clear()
+    env.never_registers.clear()
     env.until(env.running)
 
 
 @pytest.mark.slow
 def test_decrease_by_three_releases_only_the_unregistered_machine(env):
     env.group(slots=3, maxSize=3)
-    env.mute.add("lab-2")
+    env.never_registers.add("lab-2")
     pods = [env.pod() for _ in range(3)]
     env.until(lambda: env.journal("TookBack"))
     assert [entry.text for entry in env.journal("TookBack")] == ["-3"]
-    assert [slot for slot in env.wanted() if slot != "lab-2"] == ["lab-0", "lab-1"]
+    assert [slot for slot in env.requested_slots() if slot != "lab-2"] == ["lab-0", "lab-1"]
     assert len(env.running()) == len(pods) - 1
 
 
 @pytest.mark.slow
 def test_unregistered_machine_causes_no_lasting_size_mismatch(env):
     env.group(slots=3)
-    env.mute.add("lab-1")
+    env.never_registers.add("lab-1")
     for _ in range(2):
         env.pod()
     env.tick(30, loops=80)
-    assert env.autoscaler.memory.mismatch_since == {}
+    assert env.autoscaler.state.mismatch_since == {}
     assert env.journal("SizeNotFixed") == []
 
 
@@ -222,7 +222,7 @@ def test_scale_down_respects_min_size(env):
     for name in names_of_pods:
         del env.cluster.pods_by_name[name]
     env.tick(60, loops=60)
-    assert len(env.wanted()) == 1
+    assert len(env.requested_slots()) == 1
 
 
 @pytest.mark.slow
@@ -243,17 +243,17 @@ def test_node_keeps_its_group_until_deleted(env, every_generation):
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-92")
 def test_scale_down_completes_after_autoscaler_restart(running):
-    day = running
-    day.off_time = 300.0
-    day.cluster.pods_by_name.clear()
-    day.until(lambda: day.journal("NodeDeleted"))
-    day.restart_autoscaler()
-    day.tick()
-    node = day.store.get(CoreNode, "lab-0")
+    env = running
+    env.off_time = 300.0
+    env.cluster.pods_by_name.clear()
+    env.until(lambda: env.journal("NodeDeleted"))
+    env.restart_autoscaler()
+    env.tick()
+    node = env.store.get(CoreNode, "lab-0")
     assert not [taint for taint in node.spec.taints if taint.key == names.TAINT_TO_BE_DELETED]
-    assert day.cloud.target_size("lab") == 0
-    day.until(lambda: not day.ready_nodes())
-    assert day.claims() == []
+    assert env.cloud.target_size("lab") == 0
+    env.until(lambda: not env.ready_nodes())
+    assert env.claims() == []
 
 
 @pytest.mark.slow
@@ -265,7 +265,7 @@ def test_scale_up_completes_after_autoscaler_restart(env):
     env.tick(loops=5)
     env.restart_autoscaler()
     env.until(env.running)
-    assert env.wanted() == ["lab-0"]
+    assert env.requested_slots() == ["lab-0"]
     assert len(env.claims()) == 1
 
 
@@ -285,7 +285,7 @@ def test_options_are_complete_for_every_autoscaler_version(env, every_generation
     env.restart_autoscaler(generation=every_generation)
     env.group(slots=1, scaleDownUnneededTime="3m", maxNodeProvisionTime="25m")
     options = env.cloud.group_options("lab")
-    assert (options.unneeded_time, options.provision_time) == (180, 1500)
+    assert (options.unneeded_time, options.provision_time) == (3 * 60, 25 * 60)
     assert options.unready_time == env.options.times.scale_down_unready_time
     assert options.utilization_threshold == env.options.utilization_threshold
 
@@ -304,10 +304,10 @@ def test_group_with_options_scales_up_and_down(env, every_generation):
 def test_zero_or_max_group_scales_as_a_whole(env):
     env.group(slots=3, zeroOrMaxNodeScaling=True)
     env.pod()
-    env.until(lambda: len(env.wanted()) == 3)
+    env.until(lambda: len(env.requested_slots()) == 3)
     env.broken.add("lab-1")
     env.until(lambda: any(claim.phase == "failed" for claim in env.claims()))
-    env.until(lambda: not env.wanted(), loops=5)
+    env.until(lambda: not env.requested_slots(), loops=5)
 
 
 @pytest.mark.slow
@@ -325,39 +325,39 @@ def test_powered_off_machines_do_not_block_autoscaling(env):
 
 @pytest.mark.slow
 def test_manually_powered_off_machine_is_released(running):
-    day = running
-    stamp = format_time(day.clock.now() - timedelta(hours=1))
-    node = day.store.get(CoreNode, "lab-0")
+    env = running
+    stamp = format_time(env.clock.now() - timedelta(hours=1))
+    node = env.store.get(CoreNode, "lab-0")
     off = [{"type": "Ready", "status": "Unknown", "lastTransitionTime": stamp}]
-    day.store.change(node, {"metadata": {"creationTimestamp": stamp}, "status": {"conditions": off}})
-    day.cluster.pods_by_name.clear()
-    day.until(lambda: not day.wanted())
+    env.store.change(node, {"metadata": {"creationTimestamp": stamp}, "status": {"conditions": off}})
+    env.cluster.pods_by_name.clear()
+    env.until(lambda: not env.requested_slots())
 
 
 @pytest.mark.slow
 def test_reclaimed_machine_is_not_counted_or_drained(running):
-    day = running
-    day.store.put(
+    env = running
+    env.store.put(
         NodeReclaim.from_json(
             {"metadata": {"name": "lab-0", "namespace": "pool"}, "spec": {"slotRef": {"name": "lab-0"}}}
         )
     )
-    (claim,) = day.claims()
-    day.store.change(claim, {"status": {"phase": "failed", "reason": "EmergencyReclaim"}})
-    day.cluster.pods_by_name.clear()
-    day.tick(60, loops=30)
-    assert day.journal("ScaleDownStarted") == []
-    assert day.cloud.target_size("lab") == 0
-    assert day.ready_nodes() == ["lab-0"]
+    (claim,) = env.claims()
+    env.store.change(claim, {"status": {"phase": "failed", "reason": "EmergencyReclaim"}})
+    env.cluster.pods_by_name.clear()
+    env.tick(60, loops=30)
+    assert env.journal("ScaleDownStarted") == []
+    assert env.cloud.target_size("lab") == 0
+    assert env.ready_nodes() == ["lab-0"]
 
 
 def test_cordoned_node_triggers_scale_up(running):
-    day = running
-    node = day.store.get(CoreNode, "lab-0")
-    day.store.change(node, {"spec": {"unschedulable": True}})
-    day.pod("3")
-    day.until(lambda: len(day.running()) == 2)
-    assert day.wanted() == ["lab-0", "lab-1"]
+    env = running
+    node = env.store.get(CoreNode, "lab-0")
+    env.store.change(node, {"spec": {"unschedulable": True}})
+    env.pod("3")
+    env.until(lambda: len(env.running()) == 2)
+    assert env.requested_slots() == ["lab-0", "lab-1"]
 
 
 @pytest.mark.slow
@@ -372,31 +372,31 @@ def test_scale_down_disabled_annotation_protects_manual_claim(env):
     node = env.store.get(CoreNode, "lab-0")
     env.store.change(node, {"metadata": {"annotations": {names.ANNOTATION_SCALE_DOWN_DISABLED: "true"}}})
     env.tick(60, loops=30)
-    assert env.wanted() == ["lab-0"]
+    assert env.requested_slots() == ["lab-0"]
 
 
 @pytest.mark.requirement("FAULT-96")
 def test_claim_follows_slot_to_another_group(running):
-    day = running
-    day.group("other")
-    slot = day.store.get(Node, "lab-0", "pool")
-    day.store.change(slot, {"metadata": {"labels": {names.LABEL_GROUP: "other"}}})
-    day.tick(loops=3)
-    assert (day.cloud.target_size("lab"), day.cloud.target_size("other")) == (0, 1)
-    assert day.journal("SizeNotFixed") == []
+    env = running
+    env.group("other")
+    slot = env.store.get(Node, "lab-0", "pool")
+    env.store.change(slot, {"metadata": {"labels": {names.LABEL_GROUP: "other"}}})
+    env.tick(loops=3)
+    assert (env.cloud.target_size("lab"), env.cloud.target_size("other")) == (0, 1)
+    assert env.journal("SizeNotFixed") == []
 
 
 @pytest.mark.slow
 def test_deleting_group_is_listed_until_its_machines_are_off(running):
-    day = running
-    group = day.store.get(Group, "lab", "pool")
-    day.store.change(group, {"metadata": {"deletionTimestamp": format_time(day.clock.now())}})
-    day.tick()
-    assert [known.id for known in day.cloud.groups()] == ["lab"]
-    day.cluster.pods_by_name.clear()
-    day.until(lambda: not day.ready_nodes())
-    day.tick()
-    assert day.cloud.groups() == []
+    env = running
+    group = env.store.get(Group, "lab", "pool")
+    env.store.change(group, {"metadata": {"deletionTimestamp": format_time(env.clock.now())}})
+    env.tick()
+    assert [known.id for known in env.cloud.groups()] == ["lab"]
+    env.cluster.pods_by_name.clear()
+    env.until(lambda: not env.ready_nodes())
+    env.tick()
+    assert env.cloud.groups() == []
 
 
 def test_scaled_options_divide_durations_but_not_call_timeout(options):

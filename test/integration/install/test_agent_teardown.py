@@ -47,21 +47,21 @@ def test_teardown_removes_agent_but_keeps_reclaim_requests_by_default(cluster):
     node = admin.list("/api/v1/nodes")["items"][0]["metadata"]["name"]
     config = {"metadata": {"name": f"reclaim-agent-{node}"}, "data": {"reclaim.toml": ""}}
     admin.create(f"/api/v1/namespaces/{names.AGENT_NAMESPACE}/configmaps", config)
-    marks = {
+    agent_metadata = {
         "labels": {names.LABEL_RECLAIM_AGENT: names.RECLAIM_AGENT_ENABLED},
         "annotations": dict.fromkeys(AGENT_ANNOTATIONS, "true"),
     }
-    admin.patch(f"/api/v1/nodes/{node}", {"metadata": marks})
+    admin.patch(f"/api/v1/nodes/{node}", {"metadata": agent_metadata})
 
     assert f"no manager has taken that down: {node} " in run_teardown(kubeconfig)
     kept = admin.get(f"/api/v1/nodes/{node}")["metadata"]
     assert names.LABEL_RECLAIM_AGENT not in kept["labels"]
     assert set(AGENT_ANNOTATIONS) <= kept["annotations"].keys()
-    left = kubectl(
+    remaining = kubectl(
         "get", KINDS, "-A", f"--selector=app.kubernetes.io/component={AGENT}", "--output=name", kubeconfig=kubeconfig
     )
     # Kubernetes 1.30 omits `items` from an empty policy list, so kubectl prints the list as an object.
-    assert [name for name in left.stdout.split() if not name.endswith("/<unknown>")] == []
+    assert [name for name in remaining.stdout.split() if not name.endswith("/<unknown>")] == []
 
     run_teardown(kubeconfig, "--with-requests")
     assert not set(AGENT_ANNOTATIONS) & (admin.get(f"/api/v1/nodes/{node}")["metadata"].get("annotations") or {}).keys()

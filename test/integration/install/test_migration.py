@@ -11,11 +11,11 @@ from homelab_autoscaler.runtime.testing import eventually
 from kube_sandbox.testing.backends import control_plane_from_env as running_control_plane
 
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
-OURS = "/apis/infra.homecluster.dev"
+API_GROUP_PATH = "/apis/infra.homecluster.dev"
 POD = {"image": "curlimages/curl:8.17.0", "args": ["http://bmc.example/on"]}
 
 
-def old_definition(kind, plural):
+def old_crd(kind, plural):
     anything = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
     version = {"name": "v1alpha1", "served": True, "storage": True, "schema": {"openAPIV3Schema": anything}}
     names = {"kind": kind, "plural": plural}
@@ -26,9 +26,9 @@ def old_definition(kind, plural):
 
 
 def wait_until_served(api, version, plural):
-    where = f"{OURS}/{version}/namespaces/default/{plural}"
-    eventually(lambda: api.request("GET", where).status == 200, 30, what=f"{where} is served")
-    return where
+    path = f"{API_GROUP_PATH}/{version}/namespaces/default/{plural}"
+    eventually(lambda: api.request("GET", path).status == 200, 30, what=f"{path} is served")
+    return path
 
 
 @pytest.mark.requirement("CLAIM-229")
@@ -36,7 +36,7 @@ def test_migrated_pool_is_accepted_by_new_crds(tmp_path):
     with running_control_plane() as plane:
         api = plane.api()
         for kind, plural in (("Group", "groups"), ("Node", "nodes")):
-            api.create(CRDS, old_definition(kind, plural))
+            api.create(CRDS, old_crd(kind, plural))
         slot = {"kubernetesNodeName": "pc-1", "powerState": "on", "startupPodSpec": POD, "shutdownPodSpec": POD}
         old = {
             "groups": {"metadata": {"name": "rack"}, "spec": {"name": "rack", "maxSize": 2, "nodeSelector": {}}},

@@ -12,8 +12,8 @@ pytestmark = [pytest.mark.timeout(300), pytest.mark.slow]
 
 
 def expiring_certificate_flags(folder):
-    now, life = datetime.now(UTC), timedelta(days=3)
-    pair = issue_server_certificate(create_ca("ours", now, life), ["localhost"], now, life)
+    now, lifetime = datetime.now(UTC), timedelta(days=3)
+    pair = issue_server_certificate(create_ca("ours", now, lifetime), ["localhost"], now, lifetime)
     (folder / "tls.crt").write_bytes(pair.certificate)
     (folder / "tls.key").write_bytes(pair.key)
     return [
@@ -24,26 +24,31 @@ def expiring_certificate_flags(folder):
     ]
 
 
+def subject_of(notification):
+    """Return the slot's name, or NAME from a certificate message of the form "... of NAME is ..."."""
+    return notification["slot"] or notification["message"].split(" of ")[1].split(" is ")[0]
+
+
 def test_manager_sends_each_notification_once_without_leaking_url(installed, pool, tmp_path):
-    stuck = installed.machine(pool, "stuck", on=True, slot={"shutdown": "fails"})
-    dead = installed.machine(pool, "dead", slot={"startup": "fails", "shutdown": "fails"})
-    desk = installed.machine(pool, "desk")
-    wanted = {("NeedsHuman", stuck), ("Exhausted", dead), ("PowerUnknown", dead), ("MachineReclaimed", desk)}
-    wanted |= {("CertificateExpiring", "admission"), ("CertificateExpiring", "the autoscaler's port")}
+    stuck = installed.add_machine(pool, "stuck", on=True, slot={"shutdown": "fails"})
+    dead = installed.add_machine(pool, "dead", slot={"startup": "fails", "shutdown": "fails"})
+    reclaimed = installed.add_machine(pool, "desk")
+    expected = {("NeedsHuman", stuck), ("Exhausted", dead), ("PowerUnknown", dead), ("MachineReclaimed", reclaimed)}
+    expected |= {("CertificateExpiring", "admission"), ("CertificateExpiring", "the autoscaler's port")}
     received = []
 
     def all_received():
-        while not box.empty():
-            notice = json.loads(box.next().body)
-            received.append((notice["reason"], notice["slot"] or notice["message"].split(" of ")[1].split(" is ")[0]))
-        return wanted <= set(received)
+        while not receiver.empty():
+            notification = json.loads(receiver.next().body)
+            received.append((notification["reason"], subject_of(notification)))
+        return expected <= set(received)
 
-    with notification_receiver() as box:
-        (tmp_path / "url").write_text(box.url)
+    with notification_receiver() as receiver:
+        (tmp_path / "url").write_text(receiver.url)
         flags = [f"--notify-url-file={tmp_path}/url", "--max-attempts=1", "--log-level=debug"]
         with installed.manager(*flags, *expiring_certificate_flags(tmp_path)):
-            pool.reclaim(desk)
-            pool.claim(dead)
+            pool.reclaim(reclaimed)
+            pool.create_claim(dead)
             pool.until("all notifications arrive", all_received, 200)
     assert len(received) == len(set(received))
     assert "notification sent" in installed.log()

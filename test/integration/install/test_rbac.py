@@ -39,21 +39,24 @@ def is_missing(client, kind, name, namespace=POOLS_NAMESPACE):
 def unused_permissions(decisions):
     """Return the granted permissions that no request used, as `scope: verb resource name`."""
     found = []
-    for right in MANAGER_PERMISSIONS:
-        for verb in right.verbs:
-            for name in right.names or ("",):
+    for permission in MANAGER_PERMISSIONS:
+        for verb in permission.verbs:
+            for name in permission.names or ("",):
                 used = any(
-                    (asked.verb, asked.group, asked.resource) == (verb, right.group, right.resource)
-                    and name in ("", asked.name)
-                    and (right.scope is PermissionScope.CLUSTER or asked.namespace == NAMESPACES[right.scope])
-                    for asked in decisions
+                    (decision.verb, decision.group, decision.resource) == (verb, permission.group, permission.resource)
+                    and name in ("", decision.name)
+                    and (
+                        permission.scope is PermissionScope.CLUSTER
+                        or decision.namespace == NAMESPACES[permission.scope]
+                    )
+                    for decision in decisions
                 )
                 if not used:
-                    found.append(f"{right.scope}: {verb} {right.resource} {name}".strip())
+                    found.append(f"{permission.scope}: {verb} {permission.resource} {name}".strip())
     return found
 
 
-def foreign_job(installed, name):
+def create_foreign_job(installed, name):
     """Create a suspended, unrelated Job with the name that the manager will use next."""
     container = {"name": "c", "image": "local", "command": ["true"], "securityContext": RESTRICTED_SECURITY_CONTEXT}
     pod = {"restartPolicy": "Never", "tolerations": [{"operator": "Exists"}], "containers": [container]}
@@ -71,10 +74,10 @@ def run_work(installed, node):
         }
         installed.client.create_json(Pod, body, "default")
     installed.kubectl("create", "poddisruptionbudget", "kept", "--selector=work=kept", "--min-available=1")
-    hold_a_volume(installed, node)
+    attach_volume(installed, node)
 
 
-def hold_a_volume(installed, node):
+def attach_volume(installed, node):
     """Keep a volume attached through a mirror pod, which a drain does not evict."""
     volume = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
     container = {"name": "c", "image": "local", "command": ["sleep", "600"]}
@@ -92,8 +95,8 @@ def hold_a_volume(installed, node):
 
 def deny_pod_creation(installed):
     """Deny pod creation after the foreign Job's pod, so the manager investigates why its Job has no pod."""
-    where = {"verb": "create", "resource": "/pods", "subresource": "", "namespace": POOLS_NAMESPACE}
-    installed.add_fault(Fault(kind="error", code=403, message="no pods", after=1, **where))
+    pod_creation = {"verb": "create", "resource": "/pods", "subresource": "", "namespace": POOLS_NAMESPACE}
+    installed.add_fault(Fault(kind="error", code=403, message="no pods", after=1, **pod_creation))
 
 
 def exercise_schedule(installed, pool):
@@ -110,9 +113,9 @@ def exercise_schedule(installed, pool):
 def exercise_reclaim(installed, pool, machine, node):
     """Reclaim the machine as the agent would, then return it to the cluster."""
 
-    def look_for(*programs):
+    def set_kill_if_commands(*programs):
         installed.client.patch(Node, machine, POOLS_NAMESPACE, MergePatch({"spec": {"killIfCommands": programs}}))
-        pool.until(f"the agent looks for {programs[-1]}", lambda: programs[-1] in agent_config())
+        pool.until(f"the agent config lists {programs[-1]}", lambda: programs[-1] in agent_config())
 
     def agent_config():
         try:
@@ -127,13 +130,13 @@ def exercise_reclaim(installed, pool, machine, node):
         except NotFoundError:
             return False
 
-    look_for("game")
-    look_for("game", "editor")
-    asked = {names.ANNOTATION_RECLAIM_REQUESTED: "true", names.ANNOTATION_RECLAIM_REASON: "game"}
-    installed.client.patch(CoreNode, node, None, MergePatch({"metadata": {"annotations": asked}}))
-    pool.until("the machine is its owner's, and no agent is there", lambda: is_reclaimed() and not agent_config())
+    set_kill_if_commands("game")
+    set_kill_if_commands("game", "editor")
+    annotations = {names.ANNOTATION_RECLAIM_REQUESTED: "true", names.ANNOTATION_RECLAIM_REASON: "game"}
+    installed.client.patch(CoreNode, node, None, MergePatch({"metadata": {"annotations": annotations}}))
+    pool.until("the machine is reclaimed and the agent config is gone", lambda: is_reclaimed() and not agent_config())
     installed.client.delete(NodeReclaim, machine, POOLS_NAMESPACE)
-    pool.until("the machine is given back", lambda: is_missing(installed.client, NodeReclaim, machine))
+    pool.until("the machine is returned", lambda: is_missing(installed.client, NodeReclaim, machine))
 
 
 def reclaim_unmanaged_node(installed, pool):
@@ -145,9 +148,9 @@ def reclaim_unmanaged_node(installed, pool):
 
     installed.client.create_json(CoreNode, {"metadata": {"name": "stray"}, "spec": {"unschedulable": True}}, None)
     for number in (1, 2):
-        asked = {names.ANNOTATION_RECLAIM_REQUESTED: "true", names.ANNOTATION_RECLAIM_REQUESTED_AT: str(number)}
-        installed.client.patch(CoreNode, "stray", None, MergePatch({"metadata": {"annotations": asked}}))
-        pool.until("its node says that nobody follows it", lambda number=number: event_count() == number)
+        annotations = {names.ANNOTATION_RECLAIM_REQUESTED: "true", names.ANNOTATION_RECLAIM_REQUESTED_AT: str(number)}
+        installed.client.patch(CoreNode, "stray", None, MergePatch({"metadata": {"annotations": annotations}}))
+        pool.until("an event reports the unhandled request", lambda number=number: event_count() == number)
     installed.client.delete(CoreNode, "stray")
 
 
@@ -156,7 +159,7 @@ def exercise_suspended_condition(installed, pool, node):
     entry = {"type": "Suspended", "status": "True", "reason": "SwitchedOff"}
     patch = StrategicMergePatch({"status": {"conditions": [entry]}})
     installed.client.patch(CoreNode, node, None, patch, subresource="status")
-    pool.until("it is said to be awake", lambda: pool.node(node).condition("Suspended").status == "False")
+    pool.until("the Suspended condition is cleared", lambda: pool.node(node).condition("Suspended").status == "False")
 
 
 def denial_messages(pool):
@@ -170,20 +173,21 @@ def count_name_taken_events(installed):
 
 @pytest.mark.requirement("FAULT-134", "CHANGE-14")
 def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
+    """No request is denied and no permission is unused, in a scenario that triggers every kind of request."""
     inspected.kubectl("apply", "-k", str(ROOT / "config" / "agent"))
     pool = inspected.pool()
     # The drain start is stored in whole seconds, so leave enough time for one round of evictions.
     pool.create_group(drain={"timeout": "5s", "force": True})
-    machine = inspected.machine(pool, announce_shutdown=True, stop_seconds=0.5)
+    machine = inspected.add_machine(pool, announce_shutdown=True, stop_seconds=0.5)
     foreign = f"{next_claim_name(pool.slot(machine))}-startup"
-    foreign_job(inspected, foreign)
+    create_foreign_job(inspected, foreign)
     with inspected.manager(), inspected.autoscaler() as channel:
         autoscaler = pb_grpc.CloudProviderStub(channel)
         deny_pod_creation(inspected)
         autoscaler.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(delta=1, id="pool"))
-        pool.until("the foreign Job is complained about again", lambda: count_name_taken_events(inspected) > 1)
+        pool.until("the foreign Job is reported a second time", lambda: count_name_taken_events(inspected) > 1)
         inspected.client.patch(Job, foreign, POOLS_NAMESPACE, MergePatch({"spec": {"suspend": False}}))
-        pool.until("it says that pods are refused", lambda: any("no pods" in text for text in denial_messages(pool)))
+        pool.until("the claim reports the denied pod", lambda: any("no pods" in text for text in denial_messages(pool)))
         inspected.clear_faults()
         exercise_schedule(inspected, pool)
         reclaim_unmanaged_node(inspected, pool)
@@ -191,8 +195,8 @@ def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
 
         node = pool.node(f"node-{machine}")
         run_work(inspected, node.name)
-        told = pb.ExternalGrpcNode(name=node.name, providerID=node.spec.provider_id)
-        autoscaler.NodeGroupDeleteNodes(pb.NodeGroupDeleteNodesRequest(nodes=[told], id="pool"))
+        grpc_node = pb.ExternalGrpcNode(name=node.name, providerID=node.spec.provider_id)
+        autoscaler.NodeGroupDeleteNodes(pb.NodeGroupDeleteNodesRequest(nodes=[grpc_node], id="pool"))
         pool.until("off", lambda: inspected.commands(machine) == ["on", "off"])
         inspected.client.delete(VolumeAttachment, "csi-data")
         pool.until("off, and its node object gone", lambda: pool.node(node.name) is None)
@@ -217,5 +221,5 @@ def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
     with inspected.manager("--webhook-host=admission.example"), inspected.autoscaler():
         pass
 
-    assert sorted({str(asked) for asked in inspected.decisions if not asked.allowed}) == []
+    assert sorted({str(decision) for decision in inspected.decisions if not decision.allowed}) == []
     assert unused_permissions(inspected.decisions) == []

@@ -15,10 +15,9 @@ from homelab_api import names
 from homelab_api.core import Job, Lease, Pod
 from homelab_api.revision import SCHEMA_REVISION
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.cli.builtin_kinds import CustomResourceDefinition
 from homelab_autoscaler.cli.commands.uninstall_check import uninstall_check
 from homelab_autoscaler.cli.errors import CommandError
-from homelab_autoscaler.cli.manager.preflight import SchemaGuard
+from homelab_autoscaler.cli.manager.preflight import CustomResourceDefinition, SchemaGuard
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import MergePatch, StopSignal, SystemClock, load_config
@@ -42,8 +41,8 @@ def set_schema_version(world, version):
 
 def test_manager_does_not_lead_with_outdated_crds(world):
     guard = SchemaGuard(load_config(world.kubeconfig), SystemClock(), interval=0.01)
-    for said in (None, "new", str(SCHEMA_REVISION - 1)):
-        set_schema_version(world, said)
+    for version in (None, "new", str(SCHEMA_REVISION - 1)):
+        set_schema_version(world, version)
         with pytest.raises(
             CommandError, match=rf"groups\.infra.* is older .* needed is {SCHEMA_REVISION}.* manifests crds"
         ):
@@ -64,9 +63,11 @@ def test_manager_does_not_lead_with_outdated_crds(world):
     ]
     command = [sys.executable, "-m", "homelab_autoscaler.cli", "manager", *flags]
     done = subprocess.run(command, capture_output=True, text=True, timeout=90, check=False)
-    assert (done.returncode, "does not lead" in done.stderr) == (1, True), done.stderr
+    assert done.returncode == 1, done.stderr
+    assert "does not lead" in done.stderr
     assert not world.client.list(Lease, OPERATOR_NAMESPACE).items
 
+    # A standby that started with newer CRDs checks them again when the Lease becomes free.
     set_schema_version(world, str(SCHEMA_REVISION + 1))
     held = {"holderIdentity": "another", "leaseDurationSeconds": 3600}
     world.client.create_json(Lease, {"metadata": {"name": LEADER_LEASE}, "spec": held}, OPERATOR_NAMESPACE)
@@ -75,10 +76,11 @@ def test_manager_does_not_lead_with_outdated_crds(world):
             assert any("starting" in line for line in standby.stdout)
             set_schema_version(world, str(SCHEMA_REVISION - 1))
             world.client.delete(Lease, LEADER_LEASE, OPERATOR_NAMESPACE)
-            said, _ = standby.communicate(timeout=120)
+            output, _ = standby.communicate(timeout=120)
         finally:
             standby.kill()
-    assert (standby.returncode, "does not lead" in said) == (1, True), said
+    assert standby.returncode == 1, output
+    assert "does not lead" in output
     assert world.pool().slot("rack-1").status.phase is None
 
 
@@ -91,20 +93,21 @@ def test_rollback_keeps_newer_fields_and_uninstall_matches_docs(world, tmp_path,
     (rollback,) = (text for text in code_blocks("upgrade.md", "sh") if "crd$" in text)
     world.shell(rollback, older.parent)
     SchemaGuard(load_config(world.kubeconfig), SystemClock()).check()
-    held = MergePatch({"metadata": {"finalizers": [names.FINALIZER_SLOT]}})
-    assert world.client.patch(Node, "rack-1", POOLS_NAMESPACE, held).spec.power == power is not None
+    add_finalizer = MergePatch({"metadata": {"finalizers": [names.FINALIZER_SLOT]}})
+    assert world.client.patch(Node, "rack-1", POOLS_NAMESPACE, add_finalizer).spec.power == power is not None
 
     world.kubectl("apply", "-k", str(older / "crd"))
-    pool.until("the older definition drops it", lambda: pool.slot("rack-1").spec.power is None)
+    pool.until("the older CRD drops spec.power", lambda: pool.slot("rack-1").spec.power is None)
 
     (group,) = world.client.list(Group, POOLS_NAMESPACE).items
-    world.client.patch(Group, group.name, POOLS_NAMESPACE, held)
+    world.client.patch(Group, group.name, POOLS_NAMESPACE, add_finalizer)
     with pytest.raises(CommandError, match="still needed"):
         uninstall_check(kubeconfig=world.kubeconfig)
     output = capsys.readouterr().out
     assert all(f"{POOLS_NAMESPACE}/{name}\n" in output for name in (group.name, "rack-1", "rack-2"))
     page = " ".join((DOCS / "install.md").read_text().split())
     assert [line for line in output.splitlines() if line.startswith("  ") and line.strip() not in page] == []
+    # Run the commands that the check printed. After that, the check passes.
     world.shell(output.partition("stay on:")[2].partition("Then keep")[0])
     uninstall_check(kubeconfig=world.kubeconfig)
 

@@ -40,7 +40,9 @@ def bearer(installed, account):
 
 
 def test_web_ui_delegates_auth_to_api_server_and_caches_results(installed):
-    clock, streams, requests = SteppedClock(), EventStreams(), []
+    clock = SteppedClock()
+    streams = EventStreams()
+    requests = []
     manager = Manager(ManagerOptions(config=load_config(installed.kubeconfig_of(MANAGER_USER)), clock=clock))
     manager.client.before_request(lambda request: requests.append(request.kind.resource.kind))
     routes = [web.get("/live", streams.serve), text_route("/{path:.*}", "seen")]
@@ -48,35 +50,41 @@ def test_web_ui_delegates_auth_to_api_server_and_caches_results(installed):
         serve_web_ui(manager, ":0", routes, OPERATOR_NAMESPACE)
 
     installed.kubectl("apply", "-f", f"{COMPONENT}/role.yaml", "-f", f"{COMPONENT}/reader_role.yaml")
-    typed = [installed.kubectl(*line.split()[1:]) for line in documented_commands("page.md", "kubectl")]
-    reader = {"Authorization": f"Bearer {typed[-1].stdout.strip()}"}
-    stranger, forged = bearer(installed, "stranger"), {"Authorization": "Bearer x"}
+    documented_results = [installed.kubectl(*line.split()[1:]) for line in documented_commands("page.md", "kubectl")]
+    reader = {"Authorization": f"Bearer {documented_results[-1].stdout.strip()}"}
+    unauthorized, forged = bearer(installed, "stranger"), {"Authorization": "Bearer x"}
     servers = []
 
-    def served():
+    def try_to_serve():
         # A real API server applies new roles after a short delay.
         with contextlib.suppress(UnsafeAddressError, ForbiddenError):
             servers.append(serve_web_ui(manager, ":0", routes, OPERATOR_NAMESPACE))
         return bool(servers)
 
-    eventually(served, TIMEOUT_SECONDS, what="the address is taken")
+    eventually(try_to_serve, TIMEOUT_SECONDS, what="the server has started")
     port = servers[0].port
     assert servers[0].expiry()["server"] > clock.now() + EXPIRY_WARNING
     tls = ssl.create_default_context(
         cadata=installed.client.get(Secret, WEB_UI_SERVICE, OPERATOR_NAMESPACE).decode_entry("ca.crt").decode()
     )
 
-    def statuses(path, at=port):
-        return [fetch_response(at, path, who, tls=tls).status for who in (reader, stranger, forged, {})]
+    def statuses(path, server_port=port):
+        """Return the HTTP status for the reader, an unauthorized user, a forged token and no token."""
+        return [
+            fetch_response(server_port, path, headers, tls=tls).status for headers in (reader, unauthorized, forged, {})
+        ]
 
-    def a_while_later():
+    def statuses_after_cache_expiry():
         clock.passed += REVIEW_CACHE_SECONDS
         return statuses("/")
 
     with run_in_thread(manager.run):
-        with installed.manager(f"--page-address=:{(whole := free_port())}"):
-            assert statuses("/dashboard", whole) == statuses("/api/v1/pool", whole) == [200, 403, 401, 401]
-        assert typed[-1].stdout.strip() not in installed.log()
+        manager_port = free_port()
+        with installed.manager(f"--page-address=:{manager_port}"):
+            assert (
+                statuses("/dashboard", manager_port) == statuses("/api/v1/pool", manager_port) == [200, 403, 401, 401]
+            )
+        assert documented_results[-1].stdout.strip() not in installed.log()
 
         assert statuses("/") == statuses("/api/v1/machines") == [200, 403, 401, 401]
         assert statuses("/api/v1/summary") == [200, 200, 401, 401], "every account may get /api/*"
@@ -90,13 +98,13 @@ def test_web_ui_delegates_auth_to_api_server_and_caches_results(installed):
         with open_response(port, "/live", reader, tls=tls) as live:
             assert live.readline() == b":\n"
             installed.kubectl("delete", "clusterrolebinding", "page-reader")
-            eventually(lambda: a_while_later()[0] == 403, TIMEOUT_SECONDS, what="access is revoked")
+            eventually(lambda: statuses_after_cache_expiry()[0] == 403, TIMEOUT_SECONDS, what="access is revoked")
             streams.publish(event("row", "news"))
             assert b"news" not in live.read()
 
         installed.kubectl("delete", "clusterrolebinding", WEB_UI_SERVICE)
         eventually(
-            lambda: a_while_later() == [503, 503, 503, 401],
+            lambda: statuses_after_cache_expiry() == [503, 503, 503, 401],
             TIMEOUT_SECONDS,
             what="requests fail when tokens cannot be reviewed",
         )

@@ -9,7 +9,7 @@ from installed.cluster import MANAGER_USER
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, MergePatch
-from homelab_autoscaler.runtime.certs.model import ValidatingWebhookConfiguration
+from homelab_autoscaler.runtime.certs.serving import ValidatingWebhookConfiguration
 
 pytestmark = [pytest.mark.any_control_plane, pytest.mark.timeout(300), pytest.mark.slow]
 
@@ -28,7 +28,7 @@ def manager(installed):
 
 def first_claim(pool, slot):
     """Create an active claim for the slot and wait until it is booting."""
-    claim = pool.claim(slot, Call.MANUAL)
+    claim = pool.create_claim(slot, Call.MANUAL)
     pool.until("booting", lambda: pool.phase(claim) == "booting")
     return claim
 
@@ -36,25 +36,25 @@ def first_claim(pool, slot):
 @pytest.mark.requirement("CLAIM-23", "STATE-143")
 @pytest.mark.usefixtures("manager")
 def test_second_active_claim_is_rejected_with_documented_message(installed, pool, user_client):
-    slot = installed.machine(pool, "seed", boot_seconds=60)
+    slot = installed.add_machine(pool, "seed", boot_seconds=60)
     first = first_claim(pool, slot)
     error = api_error(lambda: create_claim(user_client, "second", slot))
     assert error.message == (
         f'admission webhook "nodeclaim-v2alpha1.kb.io" denied the request: spec.slotRef: Forbidden: slot "{slot}" '
         f'already has the live NodeClaim "{first.name}" in phase "booting": one live claim per slot'
     )
-    shown = installed.kubectl(
+    result = installed.kubectl(
         "create", "-f", "-", user="person", check=False, stdin=str(claim_body("second", slot)).replace("'", '"')
     )
     # kubectl only adds the file name to the server's message.
-    assert shown.stderr.replace('error when creating "STDIN": ', "").strip() == f"Error from server: {error.message}"
+    assert result.stderr.replace('error when creating "STDIN": ', "").strip() == f"Error from server: {error.message}"
     assert [claim.name for claim in pool.claims() if claim.slot_name == slot] == [first.name]
 
 
 @pytest.mark.requirement("CLAIM-29", "STATE-144", "FAULT-112", "FIELD-132")
 @pytest.mark.usefixtures("manager")
 def test_webhook_does_not_block_deletes_status_or_finalizers(installed, pool, user_client):
-    slot = installed.machine(pool, "kept", boot_seconds=60)
+    slot = installed.add_machine(pool, "kept", boot_seconds=60)
     claim = first_claim(pool, slot)
     patch = {"status": {"shutdownAttempts": 0}}
     user_client.patch(NodeClaim, claim.name, POOLS_NAMESPACE, MergePatch(patch), subresource="status")
@@ -77,17 +77,17 @@ def test_users_cannot_use_manager_credentials_or_create_adopt_claims(installed, 
     )
     assert "spec.startupPodSpec.serviceAccount: Forbidden" in error.message
     assert "spec.shutdownPodSpec.volumes[0].secretName: Forbidden" in error.message
-    slot = installed.machine(pool, "adopted")
+    slot = installed.add_machine(pool, "adopted")
     error = api_error(lambda: create_claim(user_client, "adopt", slot, call="Adopt"))
     assert re.search(r'spec\.call: Forbidden: "Adopt" and "Schedule" are for the manager alone', error.message)
-    with_right = installed.client_for(MANAGER_USER)
-    assert create_claim(with_right, "adopt", slot, call="Adopt").spec.call == "Adopt"
+    manager_client = installed.client_for(MANAGER_USER)
+    assert create_claim(manager_client, "adopt", slot, call="Adopt").spec.call == "Adopt"
 
 
 @pytest.mark.requirement("CLAIM-215", "FAULT-133")
 @pytest.mark.usefixtures("manager")
 def test_creating_reclaim_requires_reclaim_verb(installed, pool, user_client):
-    slot = installed.machine(pool, "owned")
+    slot = installed.add_machine(pool, "owned")
     body = {"metadata": {"name": slot}, "spec": {"slotRef": {"name": slot}, "source": "Manual"}}
     error = api_error(lambda: user_client.create_json(NodeReclaim, body, POOLS_NAMESPACE))
     assert isinstance(error, ForbiddenError)

@@ -10,19 +10,19 @@ pytestmark = [pytest.mark.any_control_plane, pytest.mark.timeout(300), pytest.ma
 
 @pytest.mark.requirement("CLAIM-24", "CLAIM-69", "STATE-145", "FAULT-110", "FAULT-122", "FIELD-134")
 def test_controllers_enforce_rules_when_webhook_was_down(installed, pool, user_client):
-    slot = installed.machine(pool, "blind", boot_seconds=60)
+    slot = installed.add_machine(pool, "blind", boot_seconds=60)
     create_claim(user_client, "one", slot)
     create_claim(user_client, "two", slot)
     pool.create_slot("sly", "sly", startup={"image": "local", "serviceAccount": MANAGER})
-    sly = create_claim(user_client, "sly", "sly")
+    forbidden_claim = create_claim(user_client, "sly", "sly")
     with installed.manager():
         # Claims created in the same second are ordered by UID, so either one may win.
         pool.until(
             "one of the two owns the slot",
             lambda: outcomes(pool, slot) == [("booting", None), ("failed", "Superseded")],
         )
-        pool.until("the slot says why", lambda: pod_not_allowed_conditions(pool.slot("sly")))
-        pool.until("its claim ended", lambda: pool.phase(sly) == "failed")
+        pool.until("the slot reports PodNotAllowed", lambda: pod_not_allowed_conditions(pool.slot("sly")))
+        pool.until("its claim ended", lambda: pool.phase(forbidden_claim) == "failed")
         assert not [job for job in pool.jobs() if job.name.startswith("sly")]
 
 

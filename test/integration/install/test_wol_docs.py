@@ -33,13 +33,13 @@ def component_state(world):
 @pytest.mark.slow
 def test_documented_commands_add_and_remove_component(tmp_path):
     apply, label = documented_commands("power/wake-on-lan.md", "kubectl")
-    (take_off,) = code_blocks("power/pod-networks.md", "", "sh")
-    assert all(line in take_off for line in documented_commands("power/pod-networks.md", "kubectl"))
+    (remove_component,) = code_blocks("power/pod-networks.md", "", "sh")
+    assert all(line in remove_component for line in documented_commands("power/pod-networks.md", "kubectl"))
     file = shutil.copytree(ROOT / "config", tmp_path / "config") / "default" / "kustomization.yaml"
-    without = file.read_text()
+    original_text = file.read_text()
     with InstalledCluster(tmp_path) as world:
         component = "  - ../components/wake-on-lan"
-        file.write_text(without.replace("# components:", "components:").replace(f"# {component}", component))
+        file.write_text(original_text.replace("# components:", "components:").replace(f"# {component}", component))
         world.shell(apply, tmp_path)
         assert component_state(world) == (POLICIES, "privileged", True)
 
@@ -47,6 +47,6 @@ def test_documented_commands_add_and_remove_component(tmp_path):
         world.shell(label.replace("NODE", "sender"), tmp_path)
         assert world.kubectl("get", "nodes", "-l", names.LABEL_LAN, "-o", "name").stdout == "node/sender\n"
 
-        file.write_text(without)
-        world.shell(take_off, tmp_path)
+        file.write_text(original_text)
+        world.shell(remove_component, tmp_path)
         assert component_state(world) == ({WAKE_IMAGE_POLICY}, "restricted", False)

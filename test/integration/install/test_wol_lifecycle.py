@@ -33,15 +33,19 @@ def test_claim_sends_wake_packet_and_slot_records_address(world):
         card.bind(("127.0.0.1", 0))
         card.settimeout(120)
         wake = {"mac": MAC, "broadcast": "127.0.0.1", "port": card.getsockname()[1]}
-        machine = world.machine(pool, slot={"startupPodSpec": None, "power": {"startup": {"wakeOnLan": wake}}})
-        claim = pool.claim(machine)
+        machine = world.add_machine(pool, slot={"startupPodSpec": None, "power": {"startup": {"wakeOnLan": wake}}})
+        claim = pool.create_claim(machine)
+        # A magic packet is six 0xff bytes followed by 16 copies of the MAC address.
         assert card.recv(2048) == b"\xff" * 6 + bytes.fromhex(MAC.replace(":", "")) * 16
         world.on_machine(machine, lambda found: found.press_button())
         pool.until("the machine is ready", lambda: pool.phase(claim) == "ready")
         job = world.client.get(Job, f"{claim.name}-startup", POOLS_NAMESPACE)
         assert job.spec.template["spec"]["hostNetwork"] is True
         pool.until("the Job has ended", lambda: world.client.get(Job, job.name, POOLS_NAMESPACE).status.succeeded == 1)
-        pool.until("it is remembered", lambda: pool.slot(machine).metadata.annotations.get(names.ANNOTATION_ADDRESS))
+        pool.until(
+            "the slot records the address",
+            lambda: pool.slot(machine).metadata.annotations.get(names.ANNOTATION_ADDRESS),
+        )
         pool.delete_claim(claim)
         pool.until("the machine is off", lambda: pool.phase(claim) in {"completed", "gone"})
         # The "on" command is the button press that stands in for the network card.

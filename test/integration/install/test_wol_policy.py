@@ -29,13 +29,13 @@ from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job
 from homelab_autoscaler.power.request import Action
 from homelab_autoscaler.runtime.testing import eventually
 
-OWN, POOLS = "wake-system", "wake-pools"
+MANAGER_NAMESPACE, POOLS = "wake-system", "wake-pools"
 IMAGE = "registry.lab/manager:1"
 PODS_PATH = f"/api/v1/namespaces/{POOLS}/pods"
 JOBS_PATH = f"/apis/batch/v1/namespaces/{POOLS}/jobs"
 PERSON, CONTROLLER = "person", "system:serviceaccount:kube-system:job-controller"
-MANAGER_USER = f"system:serviceaccount:{OWN}:{MANAGER}"
-PLAIN = {
+MANAGER_USER = f"system:serviceaccount:{MANAGER_NAMESPACE}:{MANAGER}"
+PLAIN_POD = {
     "metadata": {"name": "plain"},
     "spec": {
         "securityContext": {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}},
@@ -58,22 +58,25 @@ def deployment(image=IMAGE, *flags):
     return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": MANAGER}, "spec": spec}
 
 
-def job(name="wake", way=Action.ON):
+def job(name="wake", action=Action.ON):
     """Build the manager's Job for a slot that uses Wake-on-LAN with a SecureOn password."""
     wake = {"mac": "52:54:00:12:34:56", "secureOnSecretName": "rack-1"}
     power = {"startup": {"wakeOnLan": wake}, "shutdown": {"ssh": {"host": "10.0.0.31", "secretName": "root"}}}
     slot = Builders.slot(spec={"startupPodSpec": None, "shutdownPodSpec": None, "power": power})
-    kind = {Action.ON: "startup", Action.OFF: "shutdown", Action.QUERY: "probe"}[way]
-    runs = build_mac_lookup_command(slot, IMAGE) if way is Action.QUERY else build_power_command(slot, way, IMAGE)
-    body = build_job(name, kind, slot, Builders.claim(), runs, JobOptions())
+    kind = {Action.ON: "startup", Action.OFF: "shutdown", Action.QUERY: "probe"}[action]
+    if action is Action.QUERY:
+        command = build_mac_lookup_command(slot, IMAGE)
+    else:
+        command = build_power_command(slot, action, IMAGE)
+    body = build_job(name, kind, slot, Builders.claim(), command, JobOptions())
     body["metadata"]["namespace"] = POOLS
     del body["metadata"]["ownerReferences"]
     return body
 
 
-def pod(name="wake-x7k2p", way=Action.ON):
+def pod(name="wake-x7k2p", action=Action.ON):
     """Build the pod that the Job controller would create for that Job."""
-    template = copy.deepcopy(job(way=way)["spec"]["template"])
+    template = copy.deepcopy(job(action=action)["spec"]["template"])
     owner = {"apiVersion": "batch/v1", "kind": "Job", "name": "wake", "uid": "u", "controller": True}
     return {**template, "metadata": {**template["metadata"], "name": name, "ownerReferences": [owner]}}
 
@@ -81,62 +84,62 @@ def pod(name="wake-x7k2p", way=Action.ON):
 def with_field(body, path, value):
     """Return a copy with one field set, or removed if the value is None."""
     found = copy.deepcopy(body)
-    at = found
-    *way, last = path.split("/")
-    for part in way:
-        at = at[int(part)] if isinstance(at, list) else at.setdefault(part, {})
+    parent = found
+    *parents, last = path.split("/")
+    for part in parents:
+        parent = parent[int(part)] if isinstance(parent, list) else parent.setdefault(part, {})
     if value is None:
-        at.pop(last, None)
-    elif isinstance(at, list):
-        at.append(value)
+        parent.pop(last, None)
+    elif isinstance(parent, list):
+        parent.append(value)
     else:
-        at[last] = value
+        parent[last] = value
     return found
 
 
 @pytest.fixture(scope="module")
-def wire(control_plane):
+def http(control_plane):
     return RawHttpClient(control_plane.kubeconfig)
 
 
 @pytest.fixture(scope="module")
-def send(wire):
+def send(http):
     """Return a function that sends a request with full permissions and returns status and message."""
 
-    def ask(user, method, path, body=None, content_type="application/json"):
+    def send_as(user, method, path, body=None, content_type="application/json"):
         headers = {"Impersonate-User": user, "Impersonate-Group": "system:masters"}
-        status, answer = wire.send(method, path, body and json.dumps(body), content_type, **headers)
-        return status, answer.get("message", "") if isinstance(answer, dict) else answer
+        status, response = http.send(method, path, body and json.dumps(body), content_type, **headers)
+        return status, response.get("message", "") if isinstance(response, dict) else response
 
-    return ask
+    return send_as
 
 
 @pytest.fixture(scope="module", autouse=True)
 def installed(control_plane, send):
     """Install the policies for a pools namespace and wait until each is enforced."""
     kubeconfig = str(control_plane.kubeconfig)
-    objects = wake_on_lan_objects(InstallNamespaces(manager=OWN), [POOLS])
+    objects = wake_on_lan_objects(InstallNamespaces(manager=MANAGER_NAMESPACE), [POOLS])
     # Use apply, because the namespaces still exist if an xdist worker returns to this module.
-    own = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": OWN}}
+    own = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": MANAGER_NAMESPACE}}
     manager = {**deployment(), "apiVersion": "apps/v1", "kind": "Deployment"}
     kubectl(
         "apply",
         "-n",
-        OWN,
+        MANAGER_NAMESPACE,
         "-f",
         "-",
         kubeconfig=kubeconfig,
         stdin=yaml.dump_all([own, manager], Dumper=yaml.CSafeDumper),
     )
     kubectl("apply", "-f", "-", kubeconfig=kubeconfig, stdin=yaml.dump_all(objects, Dumper=yaml.CSafeDumper))
-    in_force = {
-        POOL_PODS_POLICY: lambda: create_pod(send, PERSON, with_field(PLAIN, "spec/hostPID", True)),
+    denied_requests = {
+        POOL_PODS_POLICY: lambda: create_pod(send, PERSON, with_field(PLAIN_POD, "spec/hostPID", True)),
         WAKE_IMAGE_POLICY: lambda: create_pod(send, CONTROLLER, with_field(pod(), f"{CONTAINER}/image", "busybox")),
         WAKE_PODS_POLICY: lambda: create_pod(send, PERSON, pod()),
         WAKE_JOBS_POLICY: lambda: send(PERSON, "POST", f"{JOBS_PATH}?dryRun=All", job()),
         CONNECTIONS_POLICY: lambda: send(PERSON, "POST", f"{PODS_PATH}/nobody/exec?command=sh"),
     }
-    for policy, attempt in in_force.items():
+    for policy, attempt in denied_requests.items():
         eventually(
             lambda policy=policy, attempt=attempt: is_denied_by(policy, attempt()), 60, what=f"{policy} is applied"
         )
@@ -150,17 +153,18 @@ def create_pod(send, user, body):
     return send(user, "POST", f"{PODS_PATH}?dryRun=All", body)
 
 
-def is_denied_by(policy, answer):
-    return (answer[0], f"ValidatingAdmissionPolicy '{policy}'" in answer[1]) == (403, True)
+def is_denied_by(policy, response):
+    status, message = response
+    return f"ValidatingAdmissionPolicy '{policy}'" in message and status == 403
 
 
 def test_manager_jobs_and_their_pods_are_allowed(send):
     assert send(MANAGER_USER, "POST", f"{JOBS_PATH}?dryRun=All", job())[0] == 201
     assert create_pod(send, CONTROLLER, pod()) == (201, "")
-    assert create_pod(send, CONTROLLER, pod(way=Action.OFF)) == (201, "")
-    assert create_pod(send, CONTROLLER, pod(way=Action.QUERY)) == (201, "")
-    assert is_denied_by(WAKE_PODS_POLICY, create_pod(send, PERSON, pod(way=Action.QUERY)))
-    assert create_pod(send, PERSON, PLAIN) == (201, "")
+    assert create_pod(send, CONTROLLER, pod(action=Action.OFF)) == (201, "")
+    assert create_pod(send, CONTROLLER, pod(action=Action.QUERY)) == (201, "")
+    assert is_denied_by(WAKE_PODS_POLICY, create_pod(send, PERSON, pod(action=Action.QUERY)))
+    assert create_pod(send, PERSON, PLAIN_POD) == (201, "")
 
 
 CONTEXT, CONTAINER = "spec/securityContext", "spec/containers/0"
@@ -170,7 +174,7 @@ UNRESTRICTED_CONTAINER = {"name": "unheld", "image": "i"}
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("path", "value", "said"),
+    ("path", "value", "expected_error"),
     [
         ("spec/hostPID", True, "no hostPID"),
         ("spec/hostIPC", True, "no hostPID and no hostIPC"),
@@ -203,30 +207,33 @@ UNRESTRICTED_CONTAINER = {"name": "unheld", "image": "i"}
     ],
     ids=lambda value: value.rpartition("/")[2] if isinstance(value, str) and "/" in value else "",
 )
-def test_restricted_pod_security_violations_are_denied(send, path, value, said):
-    answer = create_pod(send, PERSON, with_field(PLAIN, path, value))
-    assert is_denied_by(POOL_PODS_POLICY, answer)
-    assert said in answer[1]
+def test_restricted_pod_security_violations_are_denied(send, path, value, expected_error):
+    response = create_pod(send, PERSON, with_field(PLAIN_POD, path, value))
+    assert is_denied_by(POOL_PODS_POLICY, response)
+    assert expected_error in response[1]
 
 
 def test_privileged_container_is_denied(send):
     privileged = {"privileged": True, "capabilities": {"drop": ["ALL"]}}
-    answer = create_pod(send, PERSON, with_field(PLAIN, CONTAINER_CONTEXT, privileged))
+    response = create_pod(send, PERSON, with_field(PLAIN_POD, CONTAINER_CONTEXT, privileged))
     # The server may forbid privileged containers globally, and that check runs first.
-    assert is_denied_by(POOL_PODS_POLICY, answer) or "disallowed by cluster policy" in answer[1]
+    assert is_denied_by(POOL_PODS_POLICY, response) or "disallowed by cluster policy" in response[1]
 
 
 TOKEN = {"name": "t", "projected": {"sources": [{"serviceAccountToken": {"path": "token"}}]}}
 RESTRICTED_CONTAINER = {
-    **PLAIN["spec"]["containers"][0],
+    **PLAIN_POD["spec"]["containers"][0],
     "name": "second",
-    "securityContext": {**PLAIN["spec"]["containers"][0]["securityContext"], **PLAIN["spec"]["securityContext"]},
+    "securityContext": {
+        **PLAIN_POD["spec"]["containers"][0]["securityContext"],
+        **PLAIN_POD["spec"]["securityContext"],
+    },
 }
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("path", "value", "said"),
+    ("path", "value", "expected_error"),
     [
         (f"{CONTAINER}/image", "busybox", "its image is that of the manager's Deployment"),
         (f"{CONTAINER}/command", ["sh", "-c", "id"], "it runs `homelab-autoscaler power run`"),
@@ -249,10 +256,10 @@ RESTRICTED_CONTAINER = {
     ],
     ids=lambda value: value.rpartition("/")[2] if isinstance(value, str) and "/" in value else "",
 )
-def test_host_network_is_denied_for_modified_wake_pod(send, path, value, said):
-    answer = create_pod(send, CONTROLLER, with_field(pod(), path, value))
-    assert re.search(said, answer[1])
-    assert answer[0] == 403
+def test_host_network_is_denied_for_modified_wake_pod(send, path, value, expected_error):
+    response = create_pod(send, CONTROLLER, with_field(pod(), path, value))
+    assert re.search(expected_error, response[1])
+    assert response[0] == 403
 
 
 def test_wake_pod_cannot_use_host_pid(send):
@@ -262,7 +269,7 @@ def test_wake_pod_cannot_use_host_pid(send):
 @pytest.mark.parametrize("user", [PERSON, MANAGER_USER, "system:serviceaccount:kube-system:replicaset-controller"])
 def test_only_job_controller_can_create_host_network_pod(send, user):
     assert is_denied_by(WAKE_PODS_POLICY, create_pod(send, user, pod()))
-    assert is_denied_by(WAKE_PODS_POLICY, create_pod(send, user, with_field(PLAIN, "spec/hostNetwork", True)))
+    assert is_denied_by(WAKE_PODS_POLICY, create_pod(send, user, with_field(PLAIN_POD, "spec/hostNetwork", True)))
 
 
 def test_host_network_pod_is_immutable_except_for_finalizers(send, admin):
@@ -275,52 +282,56 @@ def test_host_network_pod_is_immutable_except_for_finalizers(send, admin):
     debug = {"spec": {"ephemeralContainers": [{**RESTRICTED_CONTAINER, "name": "debug"}]}}
     assert is_denied_by(WAKE_PODS_POLICY, send(PERSON, "PATCH", f"{PODS_PATH}/kept/ephemeralcontainers", debug, merge))
     # Finalizers must be removable even if the Deployment has changed its image or was deleted.
-    admin.delete(f"/apis/apps/v1/namespaces/{OWN}/deployments/{MANAGER}")
+    admin.delete(f"/apis/apps/v1/namespaces/{MANAGER_NAMESPACE}/deployments/{MANAGER}")
     try:
-        eventually(lambda: "failed to configure" in create_pod(send, CONTROLLER, pod())[1], 60, what="it is missed")
-        letting_go = {"metadata": {"finalizers": None}}
-        answer = send(CONTROLLER, "PATCH", f"{PODS_PATH}/kept", letting_go, "application/merge-patch+json")
-        assert answer[0] == 200
+        eventually(
+            lambda: "failed to configure" in create_pod(send, CONTROLLER, pod())[1],
+            60,
+            what="the policy has seen the deletion",
+        )
+        remove_finalizers = {"metadata": {"finalizers": None}}
+        response = send(CONTROLLER, "PATCH", f"{PODS_PATH}/kept", remove_finalizers, "application/merge-patch+json")
+        assert response[0] == 200
     finally:
-        admin.create(f"/apis/apps/v1/namespaces/{OWN}/deployments", deployment())
-        eventually(lambda: create_pod(send, CONTROLLER, pod())[0] == 201, 60, what="it is back")
+        admin.create(f"/apis/apps/v1/namespaces/{MANAGER_NAMESPACE}/deployments", deployment())
+        eventually(lambda: create_pod(send, CONTROLLER, pod())[0] == 201, 60, what="the policy sees the new Deployment")
         admin.delete(f"{PODS_PATH}/kept", {"gracePeriodSeconds": 0})
 
 
 def test_driver_image_flag_is_allowed_like_manager_image(send, admin):
-    place = f"/apis/apps/v1/namespaces/{OWN}/deployments/{MANAGER}"
-    admin.patch(place, {"spec": deployment("manager:2", f"--driver-image={IMAGE}")["spec"]})
+    path = f"/apis/apps/v1/namespaces/{MANAGER_NAMESPACE}/deployments/{MANAGER}"
+    admin.patch(path, {"spec": deployment("manager:2", f"--driver-image={IMAGE}")["spec"]})
     own = with_field(pod(), f"{CONTAINER}/image", "manager:2")
     eventually(lambda: create_pod(send, CONTROLLER, own)[0] == 201, 60, what="the new image is known")
     assert create_pod(send, CONTROLLER, pod())[0] == 201
-    admin.patch(place, {"spec": deployment()["spec"]})
+    admin.patch(path, {"spec": deployment()["spec"]})
     eventually(lambda: create_pod(send, CONTROLLER, own)[0] == 403, 60, what="the first image is back")
 
 
 def test_only_manager_can_create_wake_jobs_or_change_their_template(send, admin):
     for user in (PERSON, "system:serviceaccount:kube-system:cronjob-controller"):
         assert is_denied_by(WAKE_JOBS_POLICY, send(user, "POST", JOBS_PATH, job()))
-    assert send(PERSON, "POST", f"{JOBS_PATH}?dryRun=All", job(way=Action.OFF))[0] == 201
+    assert send(PERSON, "POST", f"{JOBS_PATH}?dryRun=All", job(action=Action.OFF))[0] == 201
     assert send(MANAGER_USER, "POST", JOBS_PATH, job())[0] == 201
     merge = "application/merge-patch+json"
-    order = {"spec": {"template": {"metadata": {"annotations": {names.ANNOTATION_POWER_ORDER: "{}"}}}}}
+    power_request = {"spec": {"template": {"metadata": {"annotations": {names.ANNOTATION_POWER_REQUEST: "{}"}}}}}
     try:
-        assert is_denied_by(WAKE_JOBS_POLICY, send(PERSON, "PATCH", f"{JOBS_PATH}/wake", order, merge))
-        assert send(MANAGER_USER, "PATCH", f"{JOBS_PATH}/wake", order, merge)[0] == 200
+        assert is_denied_by(WAKE_JOBS_POLICY, send(PERSON, "PATCH", f"{JOBS_PATH}/wake", power_request, merge))
+        assert send(MANAGER_USER, "PATCH", f"{JOBS_PATH}/wake", power_request, merge)[0] == 200
         assert send(PERSON, "PATCH", f"{JOBS_PATH}/wake", {"metadata": {"labels": {"a": "b"}}}, merge)[0] == 200
     finally:
         admin.delete(f"{JOBS_PATH}/wake", {"propagationPolicy": "Background"})
 
 
-@pytest.mark.parametrize("door", ["exec?command=sh", "attach", "portforward?ports=2379", "proxy"])
-def test_connecting_to_pod_is_denied(send, admin, door):
-    admin.create(PODS_PATH, PLAIN)
+@pytest.mark.parametrize("subresource", ["exec?command=sh", "attach", "portforward?ports=2379", "proxy"])
+def test_connecting_to_pod_is_denied(send, admin, subresource):
+    admin.create(PODS_PATH, PLAIN_POD)
     try:
-        assert is_denied_by(CONNECTIONS_POLICY, send(PERSON, "POST", f"{PODS_PATH}/plain/{door}"))
+        assert is_denied_by(CONNECTIONS_POLICY, send(PERSON, "POST", f"{PODS_PATH}/plain/{subresource}"))
     finally:
         admin.delete(f"{PODS_PATH}/plain", {"gracePeriodSeconds": 0})
 
 
 def test_policies_ignore_other_namespaces(send, namespace):
     path = f"/api/v1/namespaces/{namespace}/pods?dryRun=All"
-    assert send(PERSON, "POST", path, with_field(PLAIN, "spec/hostNetwork", True))[0] == 201
+    assert send(PERSON, "POST", path, with_field(PLAIN_POD, "spec/hostNetwork", True))[0] == 201

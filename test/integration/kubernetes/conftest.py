@@ -22,14 +22,14 @@ def install(api):
     def create(body):
         made = api.create(CRDS, body)
         spec = made["spec"]
-        where = f"/apis/{spec['group']}/v1/{spec['names']['plural']}"
+        path = f"/apis/{spec['group']}/v1/{spec['names']['plural']}"
 
         def served():
             conditions = api.get(f"{CRDS}/{made['metadata']['name']}")["status"].get("conditions") or []
             established = any(item["type"] == "Established" and item["status"] == "True" for item in conditions)
-            return established and api.request("GET", where).status == 200
+            return established and api.request("GET", path).status == 200
 
-        eventually(served, 30, what=f"{where} is served")
+        eventually(served, 30, what=f"{path} is served")
         return made
 
     return create

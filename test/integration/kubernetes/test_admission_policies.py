@@ -36,9 +36,9 @@ def enforce_policy(api, namespace, config_maps):
 
     An extra validation that denies the name "probe" shows when the policy is active.
     """
-    here = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}}}
+    in_test_namespace = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}}}
 
-    def enforce(bound=None, **spec):
+    def enforce(binding_spec=None, **spec):
         body = policy(namespace, **spec)
         probe = {
             "expression": "object == null || !has(object.metadata) || object.metadata.name != 'probe'",
@@ -46,7 +46,7 @@ def enforce_policy(api, namespace, config_maps):
         }
         body["spec"]["validations"] = [probe, *body["spec"]["validations"]]
         api.create(POLICIES, body)
-        api.create(BINDINGS, binding(namespace, matchResources=here, **(bound or {})))
+        api.create(BINDINGS, binding(namespace, matchResources=in_test_namespace, **(binding_spec or {})))
 
         def applied():
             try:
@@ -118,13 +118,13 @@ def test_policy_applies_only_when_all_match_conditions_hold(api, enforce_policy,
     assert (caught.value.code, caught.value.reason) == (422, "Invalid")
 
 
-@pytest.mark.parametrize(("failure_policy", "refused"), [("Fail", True), ("Ignore", False)])
-def test_expression_error_follows_failure_policy(api, enforce_policy, config_maps, failure_policy, refused):
+@pytest.mark.parametrize(("failure_policy", "is_denied"), [("Fail", True), ("Ignore", False)])
+def test_expression_error_follows_failure_policy(api, enforce_policy, config_maps, failure_policy, is_denied):
     variables = [{"name": "size", "expression": "object.data.size"}]
     validations = [{"expression": "object.metadata.name == 'small' || variables.size != '9'"}]
     enforce_policy(failurePolicy=failure_policy, variables=variables, validations=validations)
     api.create(config_maps, colour("small", "blue"))
-    if refused:
+    if is_denied:
         with pytest.raises(ApiStatusError, match="resulted in error"):
             api.create(config_maps, colour("a", "blue"))
     else:
@@ -150,12 +150,12 @@ def test_policy_uses_params_named_by_binding(api, namespace, enforce_policy, con
     # The policy also applies to its own parameter object.
     api.delete(f"{config_maps}/wanted")
 
-    def missed():
+    def reports_missing_params():
         with pytest.raises(ApiStatusError) as caught:
             api.create(config_maps, colour("b", "blue"), dryRun="All")
         return "failed to configure binding: no params found for policy binding with `Deny`" in str(caught.value)
 
-    eventually(missed, 60, what="the object is missed")
+    eventually(reports_missing_params, 60, what="the missing params are reported")
 
 
 def test_missing_params_allow_request_when_action_is_allow(api, namespace, enforce_policy, config_maps):
@@ -177,7 +177,7 @@ def test_missing_params_allow_request_when_action_is_allow(api, namespace, enfor
             return False
         return True
 
-    eventually(allowed, 60, what="there is nothing to go by")
+    eventually(allowed, 60, what="the policy has no params")
 
 
 def test_binding_can_omit_param_ref(api, enforce_policy, config_maps):
@@ -189,14 +189,14 @@ def test_binding_can_omit_param_ref(api, enforce_policy, config_maps):
 def test_policy_can_deny_pod_connections(api, wire, namespace, enforce_policy):
     connecting = rule(resources=["pods/exec", "pods/portforward"], operations=["CONNECT"])
     constraints = {"resourceRules": [rule(), connecting]}
-    refusal = {"expression": "request.operation != 'CONNECT'", "message": "no shell", "reason": "Forbidden"}
-    enforce_policy(matchConstraints=constraints, validations=[refusal])
+    deny_connect = {"expression": "request.operation != 'CONNECT'", "message": "no shell", "reason": "Forbidden"}
+    enforce_policy(matchConstraints=constraints, validations=[deny_connect])
     pods = f"/api/v1/namespaces/{namespace}/pods"
     api.create(pods, {"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "i"}]}})
     for path in ("exec?command=sh", "portforward?ports=80"):
-        status, answer = wire.send("POST", f"{pods}/p/{path}")
-        assert (status, answer["reason"]) == (403, "Forbidden")
-        assert answer["message"].endswith("denied request: no shell")
+        status, response = wire.send("POST", f"{pods}/p/{path}")
+        assert (status, response["reason"]) == (403, "Forbidden")
+        assert response["message"].endswith("denied request: no shell")
     assert wire.send("POST", f"{pods}/p/attach")[0] != 403
 
 
@@ -239,9 +239,9 @@ def test_warn_action_returns_warning_header(api, namespace, config_maps):
     api.create(BINDINGS, binding(namespace, validationActions=["Warn"]))
 
     def warned():
-        answer = api.request("POST", config_maps, query={"dryRun": "All"}, body=colour("a", "red"))
-        assert answer.status == 201
-        return [text for name, text in answer.headers if name.lower() == "warning"]
+        response = api.request("POST", config_maps, query={"dryRun": "All"}, body=colour("a", "red"))
+        assert response.status == 201
+        return [text for name, text in response.headers if name.lower() == "warning"]
 
     try:
         eventually(warned, 60, what="the policy warns")
@@ -255,11 +255,9 @@ def test_warn_action_returns_warning_header(api, namespace, config_maps):
 def test_policy_gets_defaults_and_generation(api, namespace):
     made = api.create(POLICIES, policy(namespace))
     matching = made["spec"]["matchConstraints"]
-    assert (made["spec"]["failurePolicy"], matching["matchPolicy"], made["metadata"]["generation"]) == (
-        "Fail",
-        "Equivalent",
-        1,
-    )
+    assert made["spec"]["failurePolicy"] == "Fail"
+    assert matching["matchPolicy"] == "Equivalent"
+    assert made["metadata"]["generation"] == 1
     assert (matching["namespaceSelector"], matching["objectSelector"]) == ({}, {})
     assert matching["resourceRules"][0]["scope"] == "*"
     changed = api.patch(f"{POLICIES}/{namespace}", {"spec": {"failurePolicy": "Ignore"}})
@@ -346,8 +344,8 @@ def test_invalid_binding_is_rejected(api, namespace, spec, expected):
 def test_policies_and_bindings_have_table_columns(api, wire, namespace):
     api.create(POLICIES, policy(namespace))
     api.create(BINDINGS, binding(namespace))
-    form = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
-    tables = [wire.send("GET", f"{place}/{namespace}", **form)[1] for place in (POLICIES, BINDINGS)]
+    table_headers = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
+    tables = [wire.send("GET", f"{collection}/{namespace}", **table_headers)[1] for collection in (POLICIES, BINDINGS)]
     names = [[column["name"] for column in table["columnDefinitions"]] for table in tables]
     assert names == [["Name", "Validations", "ParamKind", "Age"], ["Name", "PolicyName", "ParamRef", "Age"]]
     assert [table["rows"][0]["cells"][:3] for table in tables] == [

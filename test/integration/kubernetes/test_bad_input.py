@@ -30,9 +30,9 @@ def no_server_errors(caplog):
     assert [message for message in messages if "unexpected error" in message.lower()] == []
 
 
-def is_well_formed(answer):
+def is_well_formed(response):
     """Return whether the response is a success or a well-formed error."""
-    status, body = answer
+    status, body = response
     if isinstance(body, dict) and body.get("kind") == "Status" and body["status"] == "Failure":
         return body["code"] == status and "unexpected error" not in body["message"]
     return status < 300 or status in {301, 404}
@@ -63,14 +63,14 @@ def is_well_formed(answer):
     ],
 )
 def test_unparsable_body_is_rejected(wire, no_server_errors, body, content_type, status, reason):
-    found, answer = wire.send("POST", CONFIG_MAPS, body, content_type)
-    assert (found, answer["reason"]) == (status, reason), answer
+    found, response = wire.send("POST", CONFIG_MAPS, body, content_type)
+    assert (found, response["reason"]) == (status, reason), response
 
 
 @pytest.mark.parametrize("name", ["A", "a_b", "-a", "a" * 254, "..", "a/b", "ä", "a b", ""])
 def test_invalid_name_is_rejected(wire, no_server_errors, name):
-    status, answer = wire.send("POST", CONFIG_MAPS, json.dumps({"metadata": {"name": name}}))
-    assert (status, answer["reason"]) == (422, "Invalid")
+    status, response = wire.send("POST", CONFIG_MAPS, json.dumps({"metadata": {"name": name}}))
+    assert (status, response["reason"]) == (422, "Invalid")
 
 
 @pytest.mark.parametrize("path", ["%00", "%ff%fe", "..%2f..%2fetc", "%2e%2e", "a%2Fb", "x" * 5000])
@@ -81,8 +81,8 @@ def test_malicious_path_returns_400_or_404(wire, no_server_errors, path):
 def test_body_over_three_mebibytes_is_rejected(wire, no_server_errors):
     head, tail = b'{"metadata": {"name": "large"}, "data": {"a": "', b'"}}'
     body = head + b"x" * (3 * 1024 * 1024 + 1 - len(head) - len(tail)) + tail
-    status, answer = wire.send("POST", CONFIG_MAPS, body)
-    assert (status, answer["reason"]) == (413, "RequestEntityTooLarge")
+    status, response = wire.send("POST", CONFIG_MAPS, body)
+    assert (status, response["reason"]) == (413, "RequestEntityTooLarge")
 
 
 def test_ten_megabyte_body_is_rejected_and_server_keeps_working(wire, api, no_server_errors):
@@ -235,8 +235,8 @@ paths = st.sampled_from(
 @given(paths, bodies)
 def test_fuzzed_object_gets_well_formed_response(wire, no_server_errors, target, body):
     path, api_version, kind = target
-    framed = {"apiVersion": api_version, "kind": kind, **body}
-    data = json.dumps(framed)
+    typed_body = {"apiVersion": api_version, "kind": kind, **body}
+    data = json.dumps(typed_body)
     assert is_well_formed(wire.send("POST", f"{path}?dryRun=All", data))
 
 
@@ -258,8 +258,8 @@ def test_fuzzed_patch_gets_well_formed_response(wire, no_server_errors, target, 
     path, api_version, name = target
     if kind.endswith("yaml") and isinstance(patch, dict):
         patch = {"apiVersion": api_version, "kind": name, **patch}
-    where = f"{path}/fuzzed?dryRun=All&fieldManager=fuzz"
-    assert is_well_formed(wire.send("PATCH", where, json.dumps(patch), kind))
+    url = f"{path}/fuzzed?dryRun=All&fieldManager=fuzz"
+    assert is_well_formed(wire.send("PATCH", url, json.dumps(patch), kind))
 
 
 @pytest.mark.slow
@@ -268,8 +268,8 @@ def test_fuzzed_patch_gets_well_formed_response(wire, no_server_errors, target, 
 def test_fuzzed_patch_of_existing_object_gets_well_formed_response(wire, no_server_errors, value, kind):
     wire.send("POST", CONFIG_MAPS, json.dumps({"metadata": {"name": "fuzzed"}, "data": {"a": "1"}}))
     patch = {"metadata": value} if kind == "merge-patch" else [{"op": "add", "path": "/metadata", "value": value}]
-    where = f"{CONFIG_MAPS}/fuzzed?dryRun=All"
-    assert is_well_formed(wire.send("PATCH", where, json.dumps(patch), f"application/{kind}+json"))
+    url = f"{CONFIG_MAPS}/fuzzed?dryRun=All"
+    assert is_well_formed(wire.send("PATCH", url, json.dumps(patch), f"application/{kind}+json"))
 
 
 @pytest.mark.slow

@@ -38,8 +38,8 @@ ADDRESS_RULES = [
 ]
 # Older servers estimate an unbounded cost for comparing two quantities.
 EQUALITY_RULES = [("quantity(self) == quantity('1Gi')", "1024Mi", "1G")]
-SINCE = {30: BASE_RULES, 31: ADDRESS_RULES, 32: EQUALITY_RULES}
-RULES = [(minor, *case) for minor, cases in SINCE.items() for case in cases]
+RULES_BY_MINOR_VERSION = {30: BASE_RULES, 31: ADDRESS_RULES, 32: EQUALITY_RULES}
+RULES = [(minor, *case) for minor, cases in RULES_BY_MINOR_VERSION.items() for case in cases]
 
 
 @pytest.fixture(scope="session")
@@ -63,10 +63,10 @@ def crd_with_rules(define, control_plane):
 def test_rule_accepts_valid_and_rejects_invalid_value(api, namespace, crd_with_rules, number):
     _, rule, good, bad = RULES[number]
     path = f"/apis/test.example.dev/v1/namespaces/{namespace}/ruleds"
-    frame = {"apiVersion": "test.example.dev/v1", "kind": "Ruled"}
-    api.create(path, {**frame, "metadata": {"name": "good"}, "spec": {f"f{number}": good}})
+    type_meta = {"apiVersion": "test.example.dev/v1", "kind": "Ruled"}
+    api.create(path, {**type_meta, "metadata": {"name": "good"}, "spec": {f"f{number}": good}})
     with pytest.raises(ApiStatusError) as caught:
-        api.create(path, {**frame, "metadata": {"name": "bad"}, "spec": {f"f{number}": bad}})
+        api.create(path, {**type_meta, "metadata": {"name": "bad"}, "spec": {f"f{number}": bad}})
     causes = [(cause["reason"], cause["field"]) for cause in caught.value.status["details"]["causes"]]
     assert causes == [("FieldValueInvalid", f"spec.f{number}")]
     assert f"failed rule: {rule}" in caught.value.status["message"]

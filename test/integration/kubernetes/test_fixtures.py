@@ -26,20 +26,21 @@ def test_namespace_cleanup_removes_objects_with_finalizers(control_plane):
 def test_cluster_runs_deployments_and_jobs_and_removes_its_nodes(control_plane, namespace):
     client = control_plane.client
     labels = {"app": "web"}
-    here = {"made-for": namespace}  # Other tests may have left Nodes without a kubelet.
-    template = {"metadata": {"labels": labels}, "spec": {"containers": [CONTAINER], "nodeSelector": here}}
+    node_labels = {"made-for": namespace}  # Other tests may have left Nodes without a kubelet.
+    template = {"metadata": {"labels": labels}, "spec": {"containers": [CONTAINER], "nodeSelector": node_labels}}
     spec = {"replicas": 2, "selector": {"matchLabels": labels}, "template": template}
     deployments = f"/apis/apps/v1/namespaces/{namespace}/deployments"
     jobs = f"/apis/batch/v1/namespaces/{namespace}/jobs"
-    job = {"restartPolicy": "Never", "containers": [CONTAINER], "nodeSelector": here}
+    job = {"restartPolicy": "Never", "containers": [CONTAINER], "nodeSelector": node_labels}
     broken = {"metadata": {"annotations": {EXIT_CODE: "1"}}, "spec": job}
-    node = NodeSpec(f"node-of-{namespace}", labels=here)
+    node = NodeSpec(f"node-of-{namespace}", labels=node_labels)
     with control_plane.run_cluster(replace(QUICK_CLUSTER, nodes=(node,))):
         client.create(deployments, {"metadata": {"name": "web"}, "spec": spec})
         client.create(jobs, {"metadata": {"name": "once"}, "spec": {"template": {"spec": job}}})
         client.create(jobs, {"metadata": {"name": "broken"}, "spec": {"backoffLimit": 0, "template": broken}})
         control_plane.eventually(
-            lambda: client.get(f"{deployments}/web").get("status", {}).get("availableReplicas") == 2, "both pods serve"
+            lambda: client.get(f"{deployments}/web").get("status", {}).get("availableReplicas") == 2,
+            "both pods are available",
         )
         control_plane.eventually(
             lambda: client.get(f"{jobs}/once").get("status", {}).get("succeeded"), "the Job succeeded"

@@ -20,6 +20,7 @@ def protobuf_delete(wire):
 
 
 def test_delete_honors_protobuf_options(api, config_maps, protobuf_delete):
+    """The field numbers of DeleteOptions are 1: grace period, 2: preconditions, 4: propagation, 5: dry run."""
     made = api.create(config_maps, {"metadata": {"name": "a", "finalizers": ["example.dev/hold"]}})
     path = f"{config_maps}/a"
     assert protobuf_delete(path, bytes_field(2, bytes_field(1, b"another uid"))) == (409, "Conflict")
@@ -47,6 +48,7 @@ def test_kubectl_server_side_apply_updates_last_applied_annotation(wire, api, co
     config = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "data": {"a": "<2>"}}
 
     def applied(manager):
+        """Apply as the field manager. Return the annotation and whether the manager's entry has a timestamp."""
         path = f"{config_maps}/a?fieldManager={manager}&force=true"
         status, answer = wire.send("PATCH", path, json.dumps(config), "application/apply-patch+yaml")
         assert status == 200, answer

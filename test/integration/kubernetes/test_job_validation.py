@@ -69,17 +69,17 @@ def validation_errors(api, spec, template=None):
 
 # Minimum server version per case. Older servers validate differently or use other messages.
 SINCE = {
-    "two variables of one name": "1.32",
-    "a value of a variable's name": "1.32",
+    "duplicate env names": "1.32",
+    "env name with an equals sign": "1.32",
     "a resource without a domain": "1.34",
     "storage": "1.34",
-    "half a pod": "1.34",
-    "a name of a quota": "1.34",
-    "half a device": "1.34",
-    "a little more than devices": "1.34",
-    "too many devices to count": "1.34",
-    "a long value of a label": "1.36",
-    "a comparison of a toleration": "1.36",
+    "fractional pods resource": "1.34",
+    "quota name as resource": "1.34",
+    "fractional device": "1.34",
+    "device count rounded up to 1m": "1.34",
+    "device count overflow": "1.34",
+    "label value too long": "1.36",
+    "toleration with operator Gt": "1.36",
 }
 
 
@@ -97,13 +97,13 @@ VALID = {
     "a node with a long name": not_named(f"{'a' * 63}.{'b' * 63}"),
     "empty selector term": node_affinity(),
     "equal limit in another unit": resources({"example.com/gpu": "1000m"}, {"example.com/gpu": "1"}),
-    "a resource of Kubernetes in parts": resources(requests={"kubernetes.io/part": "500m"}),
-    "pages with cpu": resources({"hugepages-2Mi": "4Mi", "cpu": "1"}),
-    "less than a thousandth": resources({"cpu": "1n"}, {"cpu": "2n"}),
-    "more than can be counted": resources({"example.com/gpu": "16Ei"}, {"example.com/gpu": "17Ei"}),
+    "fractional kubernetes.io resource": resources(requests={"kubernetes.io/part": "500m"}),
+    "huge pages with cpu": resources({"hugepages-2Mi": "4Mi", "cpu": "1"}),
+    "quantities below 1m": resources({"cpu": "1n"}, {"cpu": "2n"}),
+    "quantities above the int64 range": resources({"example.com/gpu": "16Ei"}, {"example.com/gpu": "17Ei"}),
     "any taint": tolerating(operator="Exists", effect="NoExecute", tolerationSeconds=-5),
     "explicit empty toleration value": tolerating(key="k", operator="Exists", value=""),
-    "two variables of one name": container(env=[{"name": "A B"}, {"name": "A B"}, {"name": ".."}]),
+    "duplicate env names": container(env=[{"name": "A B"}, {"name": "A B"}, {"name": ".."}]),
     "two spellings of a path": mounting(
         [secret("v"), secret("w")], {"name": "v", "mountPath": "/a"}, {"name": "w", "mountPath": "/a/"}
     ),
@@ -121,7 +121,7 @@ def test_valid_pod_template_is_accepted(api, spec):
 
 DEVICE = f"{RESOURCES}.limits[example.com/gpu]"
 INVALID = {
-    "a long value of a label": (
+    "label value too long": (
         labelled("NotIn", LONG),
         [f'{TERM}.matchExpressions[0].values[0]: Invalid value: "{LONG}": must be no more than 63 bytes'],
     ),
@@ -129,7 +129,7 @@ INVALID = {
         labelled("Near", "x"),
         [f'{TERM}.matchExpressions[0].operator: Invalid value: "Near": not a valid selector operator'],
     ),
-    "two numbers to compare with": (
+    "Gt with two values": (
         labelled("Gt", "1", "2"),
         [
             (
@@ -152,7 +152,7 @@ INVALID = {
         not_named("a", key="metadata.uid"),
         [f'{TERM}.matchFields[0].key: Invalid value: "metadata.uid": not a valid field selector key'],
     ),
-    "a field that exists": (
+    "field selector with Exists": (
         not_named(operator="Exists"),
         [f'{TERM}.matchFields[0].operator: Invalid value: "Exists": not a valid selector operator'],
     ),
@@ -167,14 +167,14 @@ INVALID = {
         resources({"storage": "1"}),
         [f'{RESOURCES}.limits[storage]: Invalid value: "storage": must be a standard resource for containers'],
     ),
-    "half a pod": (
+    "fractional pods resource": (
         resources({"pods": "500m"}),
         [
             f'{RESOURCES}.limits[pods]: Invalid value: "pods": must be a standard resource for containers',
             f'{RESOURCES}.limits[pods]: Invalid value: "500m": must be an integer',
         ],
     ),
-    "a name of a quota": (
+    "quota name as resource": (
         resources({"requests.example.com/gpu": "1"}),
         [
             (
@@ -191,28 +191,31 @@ INVALID = {
         resources({"cpu": "1"}, {"cpu": "1001m"}),
         [f'{RESOURCES}.requests: Invalid value: "1001m": must be less than or equal to cpu limit of 1'],
     ),
-    "half a device": (resources({"example.com/gpu": "500m"}), [f'{DEVICE}: Invalid value: "500m": must be an integer']),
-    "a little more than devices": (
+    "fractional device": (
+        resources({"example.com/gpu": "500m"}),
+        [f'{DEVICE}: Invalid value: "500m": must be an integer'],
+    ),
+    "device count rounded up to 1m": (
         resources({"example.com/gpu": "1u"}),
         [f'{DEVICE}: Invalid value: "1m": must be an integer'],
     ),
-    "too many devices to count": (
+    "device count overflow": (
         resources({"example.com/gpu": "99999999999999999999"}),
         [f'{DEVICE}: Invalid value: "99999999999999999999": must be an integer'],
     ),
-    "a device that is only asked for": (
+    "device request without limit": (
         resources(requests={"example.com/gpu": "1"}),
         [f"{RESOURCES}.limits: Required value: Limit must be set for non overcommitable resources"],
     ),
-    "devices that are shared": (
+    "device request below limit": (
         resources({"example.com/gpu": "2"}, {"example.com/gpu": "1"}),
         [f'{RESOURCES}.requests: Invalid value: "1": must be equal to example.com/gpu limit of 2'],
     ),
-    "pages alone": (
+    "huge pages without cpu or memory": (
         resources({"hugepages-2Mi": "4Mi"}),
         [f"{RESOURCES}: Forbidden: HugePages require cpu or memory"],
     ),
-    "a page and a half": (
+    "fractional huge page": (
         resources({"hugepages-2Mi": "3Mi", "cpu": "1"}),
         [
             (
@@ -221,11 +224,11 @@ INVALID = {
             )
         ],
     ),
-    "a comparison of a toleration": (
+    "toleration with operator Gt": (
         tolerating(key="k", operator="Gt", value="1"),
         [f'{SPEC}.tolerations[0].operator: Unsupported value: "Gt": supported values: "Equal", "Exists", "Lt", "Gt"'],
     ),
-    "a value of a variable's name": (
+    "env name with an equals sign": (
         container(env=[{"name": "a=b"}]),
         [
             (
@@ -235,7 +238,7 @@ INVALID = {
             )
         ],
     ),
-    "a mode": (
+    "file mode out of range": (
         mounting([{"name": "v", "secret": {"secretName": "s", "defaultMode": 512}}]),
         [
             (

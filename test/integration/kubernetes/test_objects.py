@@ -8,7 +8,7 @@ import pytest
 from homelab_autoscaler.runtime.testing import eventually
 from kube_sandbox.apimachinery.status import ApiStatusError
 
-HOLD = "example.dev/hold"
+FINALIZER = "example.dev/hold"
 
 
 @contextlib.contextmanager
@@ -22,7 +22,9 @@ def raises_status(code, reason, text=""):
 def test_created_object_gets_system_fields_and_defaults(api, widgets, widget):
     created = api.create(widgets, widget(spec={}, labels={"a": "b"}))
     metadata = created["metadata"]
-    assert (metadata["generation"], metadata["labels"], created["spec"]) == (1, {"a": "b"}, {"size": 1})
+    assert metadata["generation"] == 1
+    assert metadata["labels"] == {"a": "b"}
+    assert created["spec"] == {"size": 1}
     assert metadata["uid"]
     assert metadata["resourceVersion"].isdigit()
     assert metadata["creationTimestamp"].endswith("Z")
@@ -44,9 +46,13 @@ def test_status_and_spec_are_updated_separately(api, widgets, widget):
     api.create(widgets, {**widget(), "status": {"phase": "Ready"}})
     assert "status" not in api.get(f"{widgets}/w")
     changed = api.patch(f"{widgets}/w/status", {"status": {"phase": "Ready"}, "spec": {"size": 9}})
-    assert (changed["status"], changed["spec"]["size"], changed["metadata"]["generation"]) == ({"phase": "Ready"}, 3, 1)
+    assert changed["status"] == {"phase": "Ready"}
+    assert changed["spec"]["size"] == 3
+    assert changed["metadata"]["generation"] == 1
     changed = api.patch(f"{widgets}/w", {"status": {"phase": "Failed"}, "spec": {"size": 4}})
-    assert (changed["status"], changed["spec"]["size"], changed["metadata"]["generation"]) == ({"phase": "Ready"}, 4, 2)
+    assert changed["status"] == {"phase": "Ready"}
+    assert changed["spec"]["size"] == 4
+    assert changed["metadata"]["generation"] == 2
 
 
 def test_noop_write_keeps_resource_version(api, widgets, widget):
@@ -60,11 +66,12 @@ def test_noop_write_keeps_resource_version(api, widgets, widget):
 
 
 def test_deleted_object_remains_until_finalizers_are_removed(api, widgets, widget):
-    api.create(widgets, widget(finalizers=[HOLD]))
+    api.create(widgets, widget(finalizers=[FINALIZER]))
     deleted = api.delete(f"{widgets}/w")
-    assert (deleted["metadata"]["generation"], deleted["metadata"]["deletionGracePeriodSeconds"]) == (2, 0)
+    assert deleted["metadata"]["generation"] == 2
+    assert deleted["metadata"]["deletionGracePeriodSeconds"] == 0
     with raises_status(422, "Invalid", "no new finalizers can be added"):
-        api.patch(f"{widgets}/w", {"metadata": {"finalizers": [HOLD, "example.dev/new"]}})
+        api.patch(f"{widgets}/w", {"metadata": {"finalizers": [FINALIZER, "example.dev/new"]}})
     with raises_status(409, "AlreadyExists", "object is being deleted"):
         api.create(widgets, widget())
     api.patch(f"{widgets}/w", {"metadata": {"finalizers": None}})
@@ -97,16 +104,16 @@ def test_validation_error_reports_field_and_reason(api, widgets, widget, spec, f
 
 
 @pytest.mark.parametrize(
-    "said",
+    "expected_error",
     [
         "fixed is immutable",
         # Older servers print the type instead of the value.
         pytest.param('spec.fixed: Invalid value: "b": fixed is immutable', marks=pytest.mark.kubernetes_since("1.36")),
     ],
 )
-def test_transition_rule_applies_only_to_updates(api, widgets, widget, said):
+def test_transition_rule_applies_only_to_updates(api, widgets, widget, expected_error):
     api.create(widgets, widget(spec={"fixed": "a"}))
-    with raises_status(422, "Invalid", said):
+    with raises_status(422, "Invalid", expected_error):
         api.patch(f"{widgets}/w", {"spec": {"fixed": "b"}})
 
 
@@ -158,13 +165,15 @@ def test_selector_watch_reports_objects_entering_and_leaving(api, widgets, widge
 
 
 def test_core_event_is_visible_in_events_api(api, namespace):
-    about = {"kind": "Pod", "name": "p", "namespace": namespace}
+    involved_object = {"kind": "Pod", "name": "p", "namespace": namespace}
     api.create(
         f"/api/v1/namespaces/{namespace}/events",
-        {"metadata": {"name": "e"}, "involvedObject": about, "reason": "R", "message": "text", "count": 2},
+        {"metadata": {"name": "e"}, "involvedObject": involved_object, "reason": "R", "message": "text", "count": 2},
     )
     found = api.get(f"/apis/events.k8s.io/v1/namespaces/{namespace}/events/e")
-    assert (found["note"], found["regarding"]["name"], found["deprecatedCount"]) == ("text", "p", 2)
+    assert found["note"] == "text"
+    assert found["regarding"]["name"] == "p"
+    assert found["deprecatedCount"] == 2
 
 
 def test_eviction_is_graceful_and_respects_pdb(api, namespace):
@@ -172,19 +181,19 @@ def test_eviction_is_graceful_and_respects_pdb(api, namespace):
     spec = {"nodeName": "n1", "containers": [{"name": "main", "image": "example.dev/none"}]}
     api.create(pods, {"metadata": {"name": "p", "labels": {"app": "x"}}, "spec": spec})
     api.patch(f"{pods}/p/status", {"status": {"phase": "Running"}})
-    budgets = f"/apis/policy/v1/namespaces/{namespace}/poddisruptionbudgets"
+    pdbs = f"/apis/policy/v1/namespaces/{namespace}/poddisruptionbudgets"
     selector = {"matchLabels": {"app": "x"}}
-    api.create(budgets, {"metadata": {"name": "b"}, "spec": {"selector": selector, "minAvailable": 1}})
+    api.create(pdbs, {"metadata": {"name": "b"}, "spec": {"selector": selector, "minAvailable": 1}})
     status = {"observedGeneration": 1, "disruptionsAllowed": 0, "currentHealthy": 1, "desiredHealthy": 1}
-    api.patch(f"{budgets}/b/status", {"status": status})
+    api.patch(f"{pdbs}/b/status", {"status": status})
     eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "p"}}
     api.patch(f"{pods}/p/status", {"status": {"conditions": [{"type": "Ready", "status": "True"}]}})
     with raises_status(429, "TooManyRequests", "would violate the pod's disruption budget"):
         api.create(f"{pods}/p/eviction", eviction)
-    api.patch(f"{budgets}/b/status", {"status": {"disruptionsAllowed": 1}})
+    api.patch(f"{pdbs}/b/status", {"status": {"disruptionsAllowed": 1}})
     api.create(f"{pods}/p/eviction", eviction)
     assert api.get(f"{pods}/p")["metadata"]["deletionGracePeriodSeconds"] == 30
-    assert api.get(f"{budgets}/b")["status"]["disruptionsAllowed"] == 0
+    assert api.get(f"{pdbs}/b")["status"]["disruptionsAllowed"] == 0
 
 
 @pytest.fixture
@@ -235,9 +244,9 @@ def test_terminating_namespace_rejects_new_objects(api, namespace):
     api.delete(f"/api/v1/namespaces/{namespace}")
     with raises_status(403, "Forbidden", "because it is being terminated"):
         api.create(f"/api/v1/namespaces/{namespace}/configmaps", {"metadata": {"name": "late"}})
-    space = api.get(f"/api/v1/namespaces/{namespace}")
-    assert space["status"]["phase"] == "Terminating"
-    api.update(f"/api/v1/namespaces/{namespace}/finalize", {**space, "spec": {"finalizers": []}})
+    namespace_object = api.get(f"/api/v1/namespaces/{namespace}")
+    assert namespace_object["status"]["phase"] == "Terminating"
+    api.update(f"/api/v1/namespaces/{namespace}/finalize", {**namespace_object, "spec": {"finalizers": []}})
     with raises_status(404, "NotFound"):
         api.get(f"/api/v1/namespaces/{namespace}")
 
@@ -246,14 +255,14 @@ def test_crd_deletion_removes_objects_and_waits_for_finalizers(api, define, name
     made = define("dooms", "Doom", {"type": "object"}, group="doom.example.dev")
     crd = f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{made['metadata']['name']}"
     dooms = f"/apis/doom.example.dev/v1/namespaces/{namespace}/dooms"
-    frame = {"apiVersion": "doom.example.dev/v1", "kind": "Doom"}
-    api.create(dooms, {**frame, "metadata": {"name": "free"}})
-    api.create(dooms, {**frame, "metadata": {"name": "held", "finalizers": [HOLD]}})
+    type_meta = {"apiVersion": "doom.example.dev/v1", "kind": "Doom"}
+    api.create(dooms, {**type_meta, "metadata": {"name": "free"}})
+    api.create(dooms, {**type_meta, "metadata": {"name": "held", "finalizers": [FINALIZER]}})
     api.delete(crd)
     eventually(lambda: [item["metadata"]["name"] for item in api.list(dooms)["items"]] == ["held"], 60)
     assert "deletionTimestamp" in api.get(f"{dooms}/held")["metadata"]
     api.patch(f"{dooms}/held", {"metadata": {"finalizers": None}})
-    eventually(lambda: api.request("GET", crd).status == 404, 60, what="the definition is gone")
+    eventually(lambda: api.request("GET", crd).status == 404, 60, what="the CRD is gone")
 
     def unknown():
         answer = api.request("GET", dooms)
@@ -289,7 +298,8 @@ def test_pod_can_be_replaced_with_its_original_manifest(api, namespace):
     api.create(pods, {"metadata": {"name": "p"}, "spec": spec})
     spec["containers"][0]["image"] = "two"
     replaced = api.update(f"{pods}/p", {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec})
-    assert (replaced["spec"]["containers"][0]["image"], replaced["spec"]["priority"]) == ("two", 0)
+    assert replaced["spec"]["containers"][0]["image"] == "two"
+    assert replaced["spec"]["priority"] == 0
     with raises_status(422, "Invalid", "may not add or remove containers"):
         more = {"containers": [*spec["containers"], {"name": "d", "image": "i"}]}
         api.patch(f"{pods}/p", {"spec": more})

@@ -23,15 +23,15 @@ def user():
 def grant(api, namespace, user):
     """Return a function that grants the user a Role in the test namespace."""
 
-    def give(name, *rules):
-        where = f"{RBAC}/namespaces/{namespace}"
-        api.create(f"{where}/roles", {"metadata": {"name": name}, "rules": list(rules)})
+    def grant_role(name, *rules):
+        rbac_path = f"{RBAC}/namespaces/{namespace}"
+        api.create(f"{rbac_path}/roles", {"metadata": {"name": name}, "rules": list(rules)})
         subject = {"kind": "User", "apiGroup": "rbac.authorization.k8s.io", "name": user}
         reference = {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": name}
         binding = {"metadata": {"name": name}, "roleRef": reference, "subjects": [subject]}
-        api.create(f"{where}/rolebindings", binding)
+        api.create(f"{rbac_path}/rolebindings", binding)
 
-    return give
+    return grant_role
 
 
 def assert_forbidden(action, text):
@@ -60,12 +60,12 @@ def test_status_permission_does_not_cover_the_object(control_plane, api, namespa
     pods = f"/api/v1/namespaces/{namespace}/pods"
     api.create(pods, {"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "i"}]}})
     grant("keeper", rule("patch", "pods/status"))
-    keeper = control_plane.api(user)
+    status_writer = control_plane.api(user)
     retry_until_accepted(
-        lambda: keeper.patch(f"{pods}/p/status", {"status": {"phase": "Running"}}), "the role takes effect"
+        lambda: status_writer.patch(f"{pods}/p/status", {"status": {"phase": "Running"}}), "the role takes effect"
     )
     change = {"metadata": {"labels": {"a": "b"}}}
-    assert_forbidden(lambda: keeper.patch(f"{pods}/p", change), 'cannot patch resource "pods" in')
+    assert_forbidden(lambda: status_writer.patch(f"{pods}/p", change), 'cannot patch resource "pods" in')
 
 
 def test_privilege_escalation_is_denied(control_plane, namespace, user, grant, retry_until_accepted):
@@ -106,11 +106,11 @@ def test_service_account_belongs_to_its_namespace_group(control_plane, api, name
     assert_forbidden(
         lambda: robot.list(path), f'User "system:serviceaccount:{namespace}:robot" cannot list resource "secrets"'
     )
-    where = f"{RBAC}/namespaces/{namespace}"
-    api.create(f"{where}/roles", {"metadata": {"name": "all"}, "rules": [rule("list", "secrets")]})
+    rbac_path = f"{RBAC}/namespaces/{namespace}"
+    api.create(f"{rbac_path}/roles", {"metadata": {"name": "all"}, "rules": [rule("list", "secrets")]})
     subject = {"kind": "Group", "apiGroup": "rbac.authorization.k8s.io", "name": f"system:serviceaccounts:{namespace}"}
     reference = {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "all"}
-    api.create(f"{where}/rolebindings", {"metadata": {"name": "all"}, "roleRef": reference, "subjects": [subject]})
+    api.create(f"{rbac_path}/rolebindings", {"metadata": {"name": "all"}, "roleRef": reference, "subjects": [subject]})
     retry_until_accepted(lambda: robot.list(path), "the role takes effect for the group")
 
 

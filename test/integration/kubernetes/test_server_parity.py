@@ -18,31 +18,31 @@ from kube_sandbox.testing.backends import embedded_control_plane
 CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 PATCHES = ["merge-patch", "strategic-merge-patch"]
 # Use fixed examples so that the comparison is repeatable.
-compared = settings(max_examples=80, deadline=None, derandomize=True, database=None)
+fixed_examples = settings(max_examples=80, deadline=None, derandomize=True, database=None)
 
 
 @pytest.fixture(scope="module")
-def ours(api, widgets_defined):
+def embedded(api, widgets_defined):
     """Start an embedded server with the same CRD."""
     with embedded_control_plane() as plane:
         definition = api.get(f"{CRDS}/widgets.test.example.dev")
-        frame = {"apiVersion": "apiextensions.k8s.io/v1", "kind": definition["kind"]}
+        type_meta = {"apiVersion": "apiextensions.k8s.io/v1", "kind": definition["kind"]}
         metadata = {"name": definition["metadata"]["name"]}
-        plane.api().create(CRDS, {**frame, "metadata": metadata, "spec": definition["spec"]})
+        plane.api().create(CRDS, {**type_meta, "metadata": metadata, "spec": definition["spec"]})
         yield RawHttpClient(plane.kubeconfig)
 
 
 @pytest.fixture(scope="module")
-def send_to_both(wire, ours):
-    def ask(*request):
-        return [summarize(one.send(*request)) for one in (wire, ours)]
+def send_to_both(wire, embedded):
+    def send(*request):
+        return [summarize(one.send(*request)) for one in (wire, embedded)]
 
-    return ask
+    return send
 
 
-def summarize(answer):
+def summarize(response):
     """Return the parts of a response that clients act on: code, reason, details and causes."""
-    status, body = answer
+    status, body = response
     assert isinstance(body, dict), body
     if status < 300:
         return (status,)
@@ -59,28 +59,32 @@ def summarize(answer):
 def test_mutated_object_gets_same_response_from_both_servers(send_to_both, kind):
     path, good = VALID_OBJECTS[kind]
 
-    @compared
+    @fixed_examples
     @given(corrupted(good), st.sampled_from(["", "Strict"]))
     def check(body, validation):
-        theirs, ours = send_to_both("POST", f"{path}?dryRun=All&fieldValidation={validation}", json.dumps(body))
-        assert ours == theirs, body
+        expected, actual = send_to_both("POST", f"{path}?dryRun=All&fieldValidation={validation}", json.dumps(body))
+        assert actual == expected, body
 
     check()
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["ConfigMap", "Node", "Widget"])
-def test_mutated_patch_gets_same_response_from_both_servers(send_to_both, wire, ours, kind):
+def test_mutated_patch_gets_same_response_from_both_servers(send_to_both, wire, embedded, kind):
     path, good = VALID_OBJECTS[kind]
-    for server in (wire, ours):
+    for server in (wire, embedded):
         server.send("POST", path, json.dumps(good))
         eventually(lambda server=server: server.send("GET", f"{path}/x")[0] == 200)
-    body_without_frame = {key: value for key, value in good.items() if key not in {"apiVersion", "kind"}}
+    # Custom resources do not support strategic merge patches.
+    patch_types = ["merge-patch"] if kind == "Widget" else PATCHES
+    body_without_type_meta = {key: value for key, value in good.items() if key not in {"apiVersion", "kind"}}
 
-    @compared
-    @given(corrupted(body_without_frame), st.sampled_from(PATCHES[: 1 if kind == "Widget" else 2]))
-    def check(body, form):
-        theirs, ours = send_to_both("PATCH", f"{path}/x?dryRun=All", json.dumps(body), f"application/{form}+json")
-        assert ours == theirs, body
+    @fixed_examples
+    @given(corrupted(body_without_type_meta), st.sampled_from(patch_types))
+    def check(body, patch_type):
+        expected, actual = send_to_both(
+            "PATCH", f"{path}/x?dryRun=All", json.dumps(body), f"application/{patch_type}+json"
+        )
+        assert actual == expected, body
 
     check()

@@ -40,19 +40,22 @@ def test_node_ports_are_unique_and_stable(api, services):
 
 def test_changing_service_type_clears_type_specific_fields(api, services):
     made = api.create(services, service("s", type="LoadBalancer"))
-    assert (made["spec"]["allocateLoadBalancerNodePorts"], made["spec"]["externalTrafficPolicy"]) == (True, "Cluster")
-    inner = api.patch(f"{services}/s", {"spec": {"type": "ClusterIP"}})["spec"]
-    assert inner["clusterIP"] == made["spec"]["clusterIP"]
-    assert not {"allocateLoadBalancerNodePorts", "externalTrafficPolicy"} & inner.keys()
-    assert "nodePort" not in inner["ports"][0]
-    outer = api.patch(f"{services}/s", {"spec": {"type": "ExternalName", "externalName": "a.example"}})["spec"]
-    assert not {"clusterIP", "clusterIPs", "ipFamilies"} & outer.keys()
+    assert made["spec"]["allocateLoadBalancerNodePorts"] is True
+    assert made["spec"]["externalTrafficPolicy"] == "Cluster"
+    cluster_ip_spec = api.patch(f"{services}/s", {"spec": {"type": "ClusterIP"}})["spec"]
+    assert cluster_ip_spec["clusterIP"] == made["spec"]["clusterIP"]
+    assert not {"allocateLoadBalancerNodePorts", "externalTrafficPolicy"} & cluster_ip_spec.keys()
+    assert "nodePort" not in cluster_ip_spec["ports"][0]
+    external_name_spec = api.patch(f"{services}/s", {"spec": {"type": "ExternalName", "externalName": "a.example"}})[
+        "spec"
+    ]
+    assert not {"clusterIP", "clusterIPs", "ipFamilies"} & external_name_spec.keys()
 
 
 def test_headless_and_external_name_services_get_no_ip(api, services):
     headless = api.create(services, service("headless", clusterIP="None", selector={"a": "b"}))
     assert headless["spec"]["clusterIPs"] == ["None"]
-    elsewhere = api.create(
+    external = api.create(
         services, {"metadata": {"name": "x"}, "spec": {"type": "ExternalName", "externalName": "a.b"}}
     )
-    assert "clusterIP" not in elsewhere["spec"]
+    assert "clusterIP" not in external["spec"]

@@ -6,7 +6,7 @@ import pytest
 
 from homelab_autoscaler.runtime.testing import eventually
 
-WHO = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
+SELF_SUBJECT_REVIEWS = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
 
 
 @pytest.fixture
@@ -18,11 +18,11 @@ def account(api, namespace):
 
 @pytest.fixture
 def whoami(wire):
-    def ask(token):
-        status, answer = wire.send("POST", WHO, b"{}", Authorization=f"Bearer {token}")
-        return answer["status"]["userInfo"] if status == 201 else status
+    def review_token(token):
+        status, response = wire.send("POST", SELF_SUBJECT_REVIEWS, b"{}", Authorization=f"Bearer {token}")
+        return response["status"]["userInfo"] if status == 201 else status
 
-    return ask
+    return review_token
 
 
 def test_token_authenticates_until_service_account_is_deleted(api, wire, namespace, account, whoami):
@@ -32,7 +32,8 @@ def test_token_authenticates_until_service_account_is_deleted(api, wire, namespa
     assert f"system:serviceaccounts:{namespace}" in found["groups"]
     review = {"spec": {"token": made["status"]["token"]}}
     reviewed = api.create("/apis/authentication.k8s.io/v1/tokenreviews", review)["status"]
-    assert (reviewed["authenticated"], reviewed["user"]["uid"]) == (True, api.get(account)["metadata"]["uid"])
+    assert reviewed["authenticated"] is True
+    assert reviewed["user"]["uid"] == api.get(account)["metadata"]["uid"]
     api.delete(account)
     eventually(lambda: whoami(made["status"]["token"]) == 401, 30, what="the token has ended with its account")
 
@@ -50,9 +51,11 @@ def test_pod_bound_token_identifies_pod_and_node(api, namespace, account, whoami
     node = api.create("/api/v1/nodes", {"metadata": {"name": namespace}})
     pods = f"/api/v1/namespaces/{namespace}/pods"
     extras = {}
-    for name, place in (("here", namespace), ("there", "no-node-of-that-name"), ("nowhere", None)):
+    for name, node_name in (("here", namespace), ("there", "no-node-of-that-name"), ("nowhere", None)):
         spec = {"serviceAccountName": "robot", "containers": [{"name": "c", "image": "i"}]}
-        pod = api.create(pods, {"metadata": {"name": name}, "spec": {**spec, **({"nodeName": place} if place else {})}})
+        pod = api.create(
+            pods, {"metadata": {"name": name}, "spec": {**spec, **({"nodeName": node_name} if node_name else {})}}
+        )
         extra = whoami(api.create(f"{account}/token", bound_to(name))["status"]["token"])["extra"]
         extras[name] = {key.partition("/")[2]: value for key, value in extra.items()}
         assert extras[name].pop("credential-id")
@@ -69,12 +72,13 @@ def test_token_cannot_be_bound_to_pod_of_other_service_account(api, wire, namesp
     api.create(f"/api/v1/namespaces/{namespace}/serviceaccounts", {"metadata": {"name": "other"}})
     spec = {"serviceAccountName": "other", "containers": [{"name": "c", "image": "i"}]}
     api.create(f"/api/v1/namespaces/{namespace}/pods", {"metadata": {"name": "p"}, "spec": spec})
-    status, answer = wire.send("POST", f"{account}/token", json.dumps(bound_to("p")))
-    assert (status, "different serviceaccount name" in answer["message"]) == (400, True), answer
+    status, response = wire.send("POST", f"{account}/token", json.dumps(bound_to("p")))
+    assert status == 400, response
+    assert "different serviceaccount name" in response["message"], response
 
 
 @pytest.mark.parametrize(
-    ("spec", "status", "words"),
+    ("spec", "status", "expected_error"),
     [
         ({"expirationSeconds": 599}, 422, "less than 10 minutes"),
         ({"expirationSeconds": 2**32 + 1}, 422, "larger than 2^32 seconds"),
@@ -87,6 +91,7 @@ def test_token_cannot_be_bound_to_pod_of_other_service_account(api, wire, namesp
         ("none", 400, "of type v1.TokenRequestSpec"),
     ],
 )
-def test_invalid_token_request_is_rejected(wire, account, spec, status, words):
-    found, answer = wire.send("POST", f"{account}/token", json.dumps({"spec": spec}))
-    assert (found, words in answer["message"]) == (status, True), answer
+def test_invalid_token_request_is_rejected(wire, account, spec, status, expected_error):
+    found, response = wire.send("POST", f"{account}/token", json.dumps({"spec": spec}))
+    assert found == status, response
+    assert expected_error in response["message"], response

@@ -75,11 +75,11 @@ def register_webhook(api, hook, namespace, config_maps):
         ]
         api.create(CONFIGURATIONS, {"metadata": {"name": namespace}, "webhooks": webhooks})
 
-        def asked():
+        def was_called():
             api.create(config_maps, {"metadata": {"name": "probe"}}, dryRun="All")
             return any(review["namespace"] == namespace for review in hook["probes"])
 
-        eventually(asked, 30, what="the webhook is asked")
+        eventually(was_called, 30, what="the webhook is asked")
 
     hook["seen"].clear()
     hook["answer"].clear()
@@ -111,7 +111,7 @@ def test_failed_webhook_call_follows_failure_policy(api, register_webhook, widge
     with pytest.raises(ApiStatusError, match="failed calling webhook") as caught:
         api.create(widgets, widget())
     assert (caught.value.code, caught.value.reason) == (500, "InternalError")
-    name = widgets.split("/")[5]
+    name = widgets.split("/")[5]  # The configuration is named after the test namespace.
     change = [{"op": "replace", "path": "/webhooks/0/failurePolicy", "value": "Ignore"}]
     api.patch(f"{CONFIGURATIONS}/{name}", change, "application/json-patch+json")
     retry_until_accepted(lambda: api.create(widgets, widget()), "the failure is ignored")

@@ -9,9 +9,12 @@ from devices.snmp import Pdu
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
 
+from homelab_api.driver_catalog import DRIVERS
 from homelab_autoscaler.power.driver import ExitCode
-from homelab_autoscaler.power.drivers import DRIVERS, snmp, talos
+from homelab_autoscaler.power.drivers import snmp, talos
 from homelab_autoscaler.power.request import Action
+
+pytestmark = pytest.mark.requirement("CHANGE-15")
 
 REAL_SERVERS = [IpmiBmc, MqttPlug, OpenSshMachine]
 """These need real servers from Debian packages, which `make test-partners` installs."""
@@ -21,7 +24,6 @@ DEVICES = [
 ]
 
 
-@pytest.mark.requirement("CHANGE-15")
 def test_every_driver_is_covered():
     tried = {getattr(entry, "values", [entry])[0].driver for entry in DEVICES}
     assert tried >= DRIVERS.keys() - {"wakeOnLan"}, "wakeOnLan cannot confirm a result and is tested separately"
@@ -41,12 +43,13 @@ def action(device):
 
 
 def test_driver_sends_one_command_and_confirms_the_result(runner, device, action):
+    """A repeated action sends no second command. A driver that runs on the machine is unreachable once it is off."""
     assert runner.switch(device, action) is ExitCode.DONE, runner.messages
     assert device.commands() == [action]
-    if not device.is_the_machine:
+    if not device.runs_on_machine:
         assert runner.switch(device, Action.QUERY) is ExitCode.DONE, runner.messages
         assert "the machine is off" not in runner.messages[-1]
-    assert runner.switch(device, action) is (ExitCode.UNREACHABLE if device.is_the_machine else ExitCode.DONE)
+    assert runner.switch(device, action) is (ExitCode.UNREACHABLE if device.runs_on_machine else ExitCode.DONE)
     assert device.commands() == [action]
     if not device.off_only:
         assert runner.switch(device, Action.OFF) is ExitCode.DONE, runner.messages
@@ -57,16 +60,15 @@ def test_driver_sends_one_command_and_confirms_the_result(runner, device, action
 
 
 def test_wrong_credentials_are_reported_and_send_no_command(runner, device, action):
-    assert runner.switch(device, action, device.wrong) is ExitCode.CREDENTIALS, runner.messages
+    assert runner.switch(device, action, device.wrong_secrets) is ExitCode.CREDENTIALS, runner.messages
     assert device.commands() == []
 
 
 def test_unreachable_device_is_not_a_success(runner, device, action, monkeypatch):
     monkeypatch.setattr(snmp, "_RESPONSE_TIMEOUT", 0.05)
     device.stop()
-    assert runner.switch(device, action) is (ExitCode.UNREACHABLE if device.is_the_machine else ExitCode.CONNECTION), (
-        runner.messages
-    )
+    expected = ExitCode.UNREACHABLE if device.runs_on_machine else ExitCode.CONNECTION
+    assert runner.switch(device, action) is expected, runner.messages
 
 
 def test_ignored_command_is_reported_as_unconfirmed(runner, device, action):
@@ -76,5 +78,5 @@ def test_ignored_command_is_reported_as_unconfirmed(runner, device, action):
 
 
 def test_rejected_command_is_reported_as_rejected(runner, device, action):
-    device.machine.refusing = True
+    device.machine.rejects_commands = True
     assert runner.switch(device, action) is ExitCode.REJECTED, runner.messages

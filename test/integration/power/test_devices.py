@@ -16,14 +16,16 @@ from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
 
 def test_redfish_falls_back_to_the_power_button_for_shutdown(runner, tmp_path):
     with Redfish(tmp_path) as bmc:
-        bmc.resets, bmc.machine.on = ("On", "ForceOff", "PushPowerButton"), True
+        bmc.resets = ("On", "ForceOff", "PushPowerButton")
+        bmc.machine.on = True
         assert runner.switch(bmc, Action.OFF) is ExitCode.DONE, runner.messages
         assert bmc.commands() == ["off"]
 
 
 def test_redfish_without_graceful_shutdown_forces_off_only_if_allowed(runner, tmp_path):
     with Redfish(tmp_path) as bmc:
-        bmc.resets, bmc.machine.on = ("On", "ForceOff"), True
+        bmc.resets = ("On", "ForceOff")
+        bmc.machine.on = True
         assert runner.switch(bmc, Action.OFF) is ExitCode.REJECTED
         assert "knows no GracefulShutdown, only On, ForceOff" in runner.messages[-1]
         assert bmc.commands() == []
@@ -33,7 +35,7 @@ def test_redfish_without_graceful_shutdown_forces_off_only_if_allowed(runner, tm
 
 def test_redfish_error_includes_the_message_from_the_bmc(runner, tmp_path):
     with Redfish(tmp_path) as bmc:
-        bmc.machine.refusing = True
+        bmc.machine.rejects_commands = True
         runner.switch(bmc, Action.ON)
         assert "answered 400: The lid is open." in runner.messages[-1]
 
@@ -64,17 +66,19 @@ def test_redfish_follows_pagination_and_trailing_slash_redirects(runner, tmp_pat
 def test_terminated_job_does_not_force_power_off(runner, tmp_path):
     with Redfish(tmp_path) as bmc:
         bmc.machine.on = bmc.machine.ignores_commands = True
-        runner.clock.end_at = 20
+        runner.clock.end_at = 20  # The Job is terminated after 20 seconds.
         assert runner.switch(bmc, Action.OFF, hardAfterSeconds=40) is ExitCode.UNCONFIRMED
         assert bmc.commands() == ["off"]
         runner.clock.end_at = float("inf")
         assert runner.switch(bmc, Action.OFF, hardAfterSeconds=40) is ExitCode.UNCONFIRMED
+        # The second Job sent a graceful shutdown and then forced the power off.
         assert bmc.commands() == ["off", "off", "off"]
 
 
 def test_proxmox_reports_a_failed_task_and_an_unknown_vm(runner, tmp_path):
     with Proxmox(tmp_path) as host:
-        host.machine.ignores_commands, host.failure = True, "volume 'local:101/disk.qcow2' does not exist"
+        host.machine.ignores_commands = True
+        host.failure = "volume 'local:101/disk.qcow2' does not exist"
         assert runner.switch(host, Action.ON) is ExitCode.UNCONFIRMED
         assert "Proxmox says of its task: volume 'local:101/disk.qcow2' does not exist" in runner.messages[-1]
         assert runner.switch(host, Action.ON, vmid=102) is ExitCode.SETTING
@@ -91,12 +95,15 @@ def test_sequence_shuts_down_over_ssh_and_then_turns_off_the_plug(runner, tmp_pa
     """This is the usual sequence for a machine without a BMC."""
     with SshMachine(tmp_path) as machine, Shelly(tmp_path) as plug:
         plug.machine.on = True
+        # Make the plug measure the power draw of the SSH machine.
         plug.machine.__class__ = type("Behind", (type(plug.machine),), {"watts": property(lambda _: _watts(machine))})
         context = runner.context({**machine.secrets, **plug.secrets})
         runner.clock.settle = machine.settle
         steps = (DriverStep("ssh", machine.settings()), DriverStep("plug", {**plug.settings(), "idleBelowWatts": 8}))
         code, text = run.execute_request(PowerRequest(Action.OFF, steps, 300), context)
-        assert (code, machine.commands(), plug.commands()) == (ExitCode.DONE, ["off"], ["off"]), text
+        assert code == ExitCode.DONE, text
+        assert machine.commands() == ["off"], text
+        assert plug.commands() == ["off"], text
 
 
 def _watts(machine):
@@ -111,7 +118,7 @@ def test_ssh_command_on_another_host_powers_the_machine_on(runner, tmp_path):
         )
         assert "the command on 127.0.0.1 ended well" in runner.messages[-1]
         assert host.received_commands == ["virsh start rack-1"]
-        host.machine.refusing = True
+        host.machine.rejects_commands = True
         assert runner.switch(host, Action.ON, otherHost=True, command="virsh start rack-1") is ExitCode.UNCONFIRMED
         assert "ended with 1: sudo: a password is required" in runner.messages[-1]
 
@@ -160,7 +167,7 @@ def test_ssh_works_when_the_container_user_has_no_passwd_entry(runner, tmp_path,
         for name in ("HOME", "LOGNAME", "USER", "LNAME", "USERNAME"):
             monkeypatch.setenv(name, "")
             monkeypatch.delenv(name)
-        monkeypatch.setattr(pwd, "getpwuid", {}.__getitem__)
+        monkeypatch.setattr(pwd, "getpwuid", {}.__getitem__)  # Always raises KeyError.
         assert runner.switch(host, Action.OFF) is ExitCode.DONE, runner.messages
 
 

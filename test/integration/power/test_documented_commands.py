@@ -91,11 +91,11 @@ def test_talos_driver_accepts_the_talosconfig_that_talosctl_generates(runner, tm
     fields = {"ca.crt": "ca", "tls.crt": "crt", "tls.key": "key"}
     secret = {key: base64.b64decode(login[field]).decode() for key, field in fields.items()}
     ca = next(yaml.safe_load_all((tmp_path / "controlplane.yaml").read_text()))["machine"]["ca"]
-    authority = (
+    ca_pair = (
         x509.load_pem_x509_certificate(base64.b64decode(ca["crt"])),
         load_pem_private_key(base64.b64decode(ca["key"]).replace(b"ED25519 PRIVATE", b"PRIVATE"), None),
     )
-    with TalosMachine(tmp_path, authority) as machine:
+    with TalosMachine(tmp_path, ca_pair) as machine:
         assert machine.secrets["tls.key"].splitlines()[0] == secret["tls.key"].splitlines()[0]
         monkeypatch.setattr(talos, "_PORT", machine.port)
         assert runner.switch(machine, Action.OFF, secret) is ExitCode.DONE, runner.messages
@@ -104,9 +104,12 @@ def test_talos_driver_accepts_the_talosconfig_that_talosctl_generates(runner, tm
 
 def test_fingerprint_from_the_documented_openssl_command_pins_the_certificate(runner, tmp_path, control_plane):
     with SushyBmc(tmp_path) as bmc:
-        here = f"127.0.0.1:{bmc.port}"
-        printed = run_documented(*documented_commands("power/redfish.md", "openssl"), {"10.0.0.21:443": here})
-        assert run_documented(*documented_commands("power/proxmox.md", "openssl"), {"10.0.0.11:8006": here}) == printed
+        bmc_address = f"127.0.0.1:{bmc.port}"
+        printed = run_documented(*documented_commands("power/redfish.md", "openssl"), {"10.0.0.21:443": bmc_address})
+        assert (
+            run_documented(*documented_commands("power/proxmox.md", "openssl"), {"10.0.0.11:8006": bmc_address})
+            == printed
+        )
         pin = printed.strip().partition("=")[2].replace(":", "")
         assert runner.switch(bmc, Action.QUERY, caSecretName=None, certificateSha256=pin) is ExitCode.DONE, (
             runner.messages
@@ -118,7 +121,7 @@ def test_fingerprint_from_the_documented_openssl_command_pins_the_certificate(ru
             kubeconfig=str(control_plane.kubeconfig),
         ).stdout
         (container,) = json.loads(pod)["spec"]["containers"]
-        replacements = {"10.0.0.21": here, "autoscaler": f"admin:{bmc.secrets['password']}"}
+        replacements = {"10.0.0.21": bmc_address, "autoscaler": f"admin:{bmc.secrets['password']}"}
         assert "Members" in run_documented(shlex.join(["curl", *container["args"]]), replacements)
 
 
@@ -146,8 +149,8 @@ def host(tmp_path):
         yield machine
 
 
-def run_recipe(runner, host, slot, side, action):
-    documented = documented_manifest("power/ssh.md", slot)["spec"]["power"][side]["ssh"]
+def run_recipe(runner, host, slot, operation, action):
+    documented = documented_manifest("power/ssh.md", slot)["spec"]["power"][operation]["ssh"]
     assert runner.switch(host, action, **{**documented, **host.settings()}) is ExitCode.DONE, runner.messages
 
 
@@ -160,8 +163,8 @@ def test_documented_ssh_command_logs_in(host, tmp_path):
 
 
 def test_libvirt_recipe_is_idempotent(runner, host):
-    for side, action in [("startup", Action.ON)] * 2 + [("shutdown", Action.OFF)] * 2:
-        run_recipe(runner, host, "vm-1", side, action)
+    for operation, action in [("startup", Action.ON)] * 2 + [("shutdown", Action.OFF)] * 2:
+        run_recipe(runner, host, "vm-1", operation, action)
     assert host.commands() == ["on", "off"]
 
 
@@ -179,12 +182,14 @@ class AmtConsole(Redfish):
     path = "/redfish/v1/Systems/4c4c4544-0046-3510-8050-c2c04f365033"
 
 
-@pytest.mark.parametrize(("kind", "more"), [(PiKvm, {}), (AmtConsole, {"system": AmtConsole.path.rpartition("/")[2]})])
-def test_redfish_recipe_works_for_pikvm_and_amt(runner, tmp_path, kind, more):
+@pytest.mark.parametrize(
+    ("kind", "extra_settings"), [(PiKvm, {}), (AmtConsole, {"system": AmtConsole.path.rpartition("/")[2]})]
+)
+def test_redfish_recipe_works_for_pikvm_and_amt(runner, tmp_path, kind, extra_settings):
     documented = documented_manifest("power/redfish.md", "nuc-1")["spec"]["power"]["redfish"]
     with kind(tmp_path) as device:
         for action in (Action.ON, Action.OFF):
-            assert runner.switch(device, action, **{**documented, **device.settings(), **more}) is ExitCode.DONE, (
-                runner.messages
-            )
+            assert (
+                runner.switch(device, action, **{**documented, **device.settings(), **extra_settings}) is ExitCode.DONE
+            ), runner.messages
         assert device.commands() == ["on", "off"]

@@ -22,14 +22,16 @@ def test_device_that_never_responds_times_out(runner, tmp_path, monkeypatch, kin
         device.serve = lambda *_: release.wait(60)
         code = runner.switch(device, Action.ON)
         release.set()
-    assert (code, device.commands()) == (ExitCode.CONNECTION, []), runner.messages
+    assert code == ExitCode.CONNECTION, runner.messages
+    assert device.commands() == [], runner.messages
 
 
 def test_bmc_without_a_free_session_is_retried(runner, tmp_path):
     with Redfish(tmp_path) as bmc:
-        full = [(503, {"error": {"code": "Base.1.8.SessionLimitExceeded"}})] * 3
-        bmc.answer = lambda *asked: full.pop() if full else Redfish.answer(bmc, *asked)
-        assert (runner.switch(bmc, Action.ON), bmc.commands()) == (ExitCode.DONE, ["on"]), runner.messages
+        busy_responses = [(503, {"error": {"code": "Base.1.8.SessionLimitExceeded"}})] * 3
+        bmc.answer = lambda *request: busy_responses.pop() if busy_responses else Redfish.answer(bmc, *request)
+        assert runner.switch(bmc, Action.ON) == ExitCode.DONE, runner.messages
+        assert bmc.commands() == ["on"], runner.messages
 
 
 @pytest.mark.slow
@@ -40,11 +42,9 @@ def test_expired_certificate_is_named_in_the_message(runner, tmp_path):
 
 
 def is_subset(simulated, real):
-    return (
-        all(is_subset(value, real[key]) for key, value in simulated.items())
-        if isinstance(simulated, dict)
-        else simulated == real
-    )
+    if isinstance(simulated, dict):
+        return all(is_subset(value, real[key]) for key, value in simulated.items())
+    return simulated == real
 
 
 def test_home_assistant_simulator_matches_recorded_responses(tmp_path):

@@ -37,6 +37,7 @@ def test_implausible_values_are_omitted(nonsense):
 
 def test_meter_is_not_read_when_less_than_45_seconds_remain(runner, tmp_path):
     with Shelly(tmp_path) as plug:
+        # The clock stands still. The deadline is 10 s before the timeout, so a timeout of 55 s leaves 45 s.
         runner.clock.monotonic = lambda: 100
         assert (
             run_and_read_meter(runner, plug, Action.QUERY, timeout=54)

@@ -58,7 +58,8 @@ def test_job_powers_on_and_writes_the_termination_message(bmc):
 def test_job_without_an_unsuspend_token_sends_no_command(bmc):
     variables, message = environment(bmc)
     done = subprocess.run(COMMAND, env=variables, capture_output=True, text=True, check=False)
-    assert (done.returncode, bmc.commands()) == (ExitCode.SETTING, [])
+    assert done.returncode == ExitCode.SETTING
+    assert bmc.commands() == []
     assert "was not released" in message.read_text()
 
 
@@ -67,8 +68,8 @@ def test_terminated_job_reports_that_it_sent_a_command(bmc):
     bmc.machine.ignores_commands = True
     variables, message = environment(bmc, **{ENV_RELEASED: "lease/1/claim"})
     job = subprocess.Popen(COMMAND, env=variables, stdout=subprocess.DEVNULL)
-    pause, end = threading.Event(), time.monotonic() + 60
-    while not bmc.commands() and time.monotonic() < end:
+    pause, end_time = threading.Event(), time.monotonic() + 60
+    while not bmc.commands() and time.monotonic() < end_time:
         pause.wait(0.01)
     job.send_signal(signal.SIGTERM)
     assert job.wait(60) == ExitCode.UNCONFIRMED
@@ -96,44 +97,57 @@ def main(bmc, capsys):
 
 
 @pytest.mark.parametrize(
-    ("way", "settings", "options", "code", "start"),
+    ("action", "settings", "options", "code", "message_prefix"),
     [
-        (Action.ON, {}, {}, 0, "on: redfish: went on"),
-        (Action.QUERY, {}, {"query_only": True, "released": ""}, 0, "off: redfish: the machine is off"),
-        (Action.ON, {}, {"query_only": True}, 10, "setting: this Job may only ask"),
-        (Action.ON, {}, {"released": ""}, 10, "setting: this Job was not released"),
-        (Action.ON, {"address": 1}, {}, 10, "setting: redfish.address: "),
-        (Action.ON, {"secretName": "x"}, {}, 10, 'setting: redfish: Secret "x" has no key "username" (it is empty)'),
+        (Action.ON, {}, {}, ExitCode.DONE, "on: redfish: went on"),
+        (Action.QUERY, {}, {"query_only": True, "released": ""}, ExitCode.DONE, "off: redfish: the machine is off"),
+        (Action.ON, {}, {"query_only": True}, ExitCode.SETTING, "setting: this Job may only ask"),
+        (Action.ON, {}, {"released": ""}, ExitCode.SETTING, "setting: this Job was not released"),
+        (Action.ON, {"address": 1}, {}, ExitCode.SETTING, "setting: redfish.address: "),
+        (
+            Action.ON,
+            {"secretName": "x"},
+            {},
+            ExitCode.SETTING,
+            'setting: redfish: Secret "x" has no key "username" (it is empty)',
+        ),
         (
             Action.ON,
             {"caSecretName": "device"},
             {},
-            10,
+            ExitCode.SETTING,
             'setting: redfish: Secret "device" has no key "ca.crt" (it has p',
         ),
     ],
 )
-def test_job_reports_its_result_in_exit_code_and_termination_message(bmc, main, way, settings, options, code, start):
+def test_job_reports_its_result_in_exit_code_and_termination_message(
+    bmc, main, action, settings, options, code, message_prefix
+):
     result, message = main(
-        PowerRequest(way, (DriverStep("redfish", bmc.settings() | settings),), 60).to_json(), **options
+        PowerRequest(action, (DriverStep("redfish", bmc.settings() | settings),), 60).to_json(), **options
     )
-    assert (result, message[: len(start)]) == (code, start)
-    assert bmc.commands() == (["on"] if start.startswith("on") else [])
+    assert (result, message[: len(message_prefix)]) == (code, message_prefix)
+    assert bmc.commands() == (["on"] if message_prefix.startswith("on") else [])
 
 
 def test_job_reports_an_invalid_request_or_secret_as_a_setting_error(bmc, main):
-    assert main("{}") == (10, "setting: no power order: KeyError('steps') in '{}'")
+    assert main("{}") == (ExitCode.SETTING, "setting: no power order: KeyError('steps') in '{}'")
     request = PowerRequest(
         Action.ON, (DriverStep("redfish", bmc.settings() | {"caSecretName": "device"}),), 60
     ).to_json()
     (bmc.folder / "device" / "ca.crt").write_text("invalid")
-    assert main(request) == (10, 'setting: redfish: ca.crt of Secret "device" is no certificate in PEM form')
+    assert main(request) == (
+        ExitCode.SETTING,
+        'setting: redfish: ca.crt of Secret "device" is no certificate in PEM form',
+    )
     (bmc.folder / "device" / "ca.crt").write_bytes(b"\xff")
-    assert main(request) == (10, "setting: the driver failed: UnicodeDecodeError")
+    assert main(request) == (ExitCode.SETTING, "setting: the driver failed: UnicodeDecodeError")
 
 
-@pytest.mark.parametrize(("timeout", "starts", "end"), [(40, [0, 16.5, 28], 31.5), (210, [0, 85.5, 145], 202.5)])
-def test_steps_share_the_timeout_and_continue_after_an_unconfirmed_result(bmc, timeout, starts, end):
+@pytest.mark.parametrize(
+    ("timeout", "command_times", "end_time"), [(40, [0, 16.5, 28], 31.5), (210, [0, 85.5, 145], 202.5)]
+)
+def test_steps_share_the_timeout_and_continue_after_an_unconfirmed_result(bmc, timeout, command_times, end_time):
     """The deadline is 10 s before the timeout. Each later step gets an equal share, at most 60 s."""
     waits, commands = [], []
     clock = SimpleNamespace(monotonic=lambda: 1000 + sum(waits), wait=waits.append)
@@ -142,4 +156,6 @@ def test_steps_share_the_timeout_and_continue_after_an_unconfirmed_result(bmc, t
     code, _ = run.execute_request(
         PowerRequest(Action.ON, steps, timeout), DriverContext([bmc.folder / "device"], clock)
     )
-    assert (code, commands, sum(waits)) == (ExitCode.UNCONFIRMED, starts, end)
+    assert code == ExitCode.UNCONFIRMED
+    assert commands == command_times
+    assert sum(waits) == end_time

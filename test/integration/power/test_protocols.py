@@ -54,11 +54,14 @@ class ScriptedServer(HttpDevice):
 
     def __init__(self, pages):
         super().__init__(None)
-        self.pages, self.bodies, self.logins = pages, [], []
+        self.pages = pages
+        self.bodies = []
+        self.logins = []
 
     def serve(self, request, method):
         body = request.rfile.read(int(request.headers.get("Content-Length", 0))).decode()
-        self.bodies += [body] if method == "POST" else []
+        if method == "POST":
+            self.bodies.append(body)
         self.logins.append(request.headers.get("Authorization"))
         page = next((page for end, page in self.pages.items() if (request.path + body).endswith(end)), (404, ""))
         request.close_connection = page is None
@@ -73,17 +76,20 @@ class ScriptedServer(HttpDevice):
 
 
 def system(power="On", **reset):
+    """Return the pages of a Redfish BMC with one system."""
     members = {"Members": [{"@odata.id": "/Systems/1/"}, {}, None]}
     actions = {"#ComputerSystem.Reset": {"target": "/reset", **reset}}
     return {"/Systems": members, "/1/": {"PowerState": power, "Actions": actions}, '"}': (204, "")}
 
 
 def button_only(power):
+    """Return the pages of a Redfish BMC that has no GracefulShutdown, only a power button."""
     parameters = [None, {"Name": "Other"}, {"Name": "ResetType", "AllowableValues": ["ForceOn", "PushPowerButton"]}]
     return {**system(power, **{"@Redfish.ActionInfo": "/info"}), "/info": {"Parameters": parameters}}
 
 
 def task(status, result=None):
+    """Return the pages of a Proxmox host whose start task has the given status."""
     pages = {"/start": {"data": "T"}, "/current": {"data": {"status": "running"}}}
     return {**pages, "/T/status": {"data": {"status": status, "exitstatus": result}}}
 
@@ -93,16 +99,18 @@ def tasmota(relays, **energy):
 
 
 def sensor(state, unit=None):
+    """Return the pages of a Home Assistant with the switch `s.a` and the sensor `s.b`."""
     return {".a": {"state": "on"}, ".b": {"state": state, "attributes": {"unit_of_measurement": unit}}}
 
 
+# Each device is a pair of driver name and settings.
 BMC, VM = ("redfish", {}), ("proxmox", {"node": "pve", "vmid": 101})
 SHELLY, SHELLY_1, SHELLY_2 = (("plug", {"kind": "shelly", "entity": entity}) for entity in (None, "1", "2"))
 TASMOTA, TASMOTA_2 = (("plug", {"kind": "tasmota", "entity": entity, "secretName": None}) for entity in (None, "2"))
-HOUSE = ("plug", {"kind": "homeassistant", "entity": "s.a", "powerEntity": "s.b", "energyEntity": "s.b"})
+HOME_ASSISTANT = ("plug", {"kind": "homeassistant", "entity": "s.a", "powerEntity": "s.b", "energyEntity": "s.b"})
 TWO_RELAYS = {"/shelly": {}, "/status": {"relays": [{"ison": False}, {"ison": True}], "meters": [{"power": 7}]}}
 MOVED = {"/new": {"data": {"status": "stopped"}}, "": (301, "", ("Location", "/new"))}
-ALL = "read watts watt_hours"
+ALL_READINGS = "read watts watt_hours"
 
 
 @pytest.mark.parametrize(
@@ -132,34 +140,35 @@ ALL = "read watts watt_hours"
         (BMC, system(target="http://127.0.0.2/"), "force_off", "CommandRejectedError: names another host"),
         (BMC, {**system(), "/1/": {}}, "force_off", "NotSupportedError: offers no reset"),
         (BMC, button_only("PoweringOff"), "power_off", "BusyError: between on and off"),
-        (SHELLY, TWO_RELAYS, ALL, ["off", 7, None]),
-        (SHELLY_1, TWO_RELAYS, ALL, ["on", None, None]),
+        (SHELLY, TWO_RELAYS, ALL_READINGS, ["off", 7, None]),
+        (SHELLY_1, TWO_RELAYS, ALL_READINGS, ["on", None, None]),
         (SHELLY_2, TWO_RELAYS, "read", "SettingError: has 2 relays"),
         (SHELLY_2, {"/shelly": {}, "/status": {}}, "read", "SettingError: has 0 relays"),
-        (SHELLY_1, {"/shelly": {}, "/status": {"relays": [{}, {}]}}, ALL, ["unknown", None, None]),
-        (SHELLY_1, {"/shelly": {"gen": 2}, "id=1": {"output": True}}, ALL, ["on", None, None]),
+        (SHELLY_1, {"/shelly": {}, "/status": {"relays": [{}, {}]}}, ALL_READINGS, ["unknown", None, None]),
+        (SHELLY_1, {"/shelly": {"gen": 2}, "id=1": {"output": True}}, ALL_READINGS, ["on", None, None]),
         (SHELLY, {"": "text"}, "read", "SettingError: no Shelly answers"),
         (("plug", {"kind": "shelly", "entity": "a"}), {}, "read", "SettingError: is no number"),
-        (TASMOTA, tasmota({"POWER1": "OFF"}, Power=[3, 4], Total=[1, 2]), ALL, ["off", 3, 1000]),
-        (TASMOTA_2, tasmota({"POWER2": "ON"}, Power=[3, 4], Total=9), ALL, ["on", 4, None]),
-        (TASMOTA_2, tasmota({"POWER2": "ON"}, Power=[3]), ALL, ["on", None, None]),
+        (TASMOTA, tasmota({"POWER1": "OFF"}, Power=[3, 4], Total=[1, 2]), ALL_READINGS, ["off", 3, 1000]),
+        (TASMOTA_2, tasmota({"POWER2": "ON"}, Power=[3, 4], Total=9), ALL_READINGS, ["on", 4, None]),
+        (TASMOTA_2, tasmota({"POWER2": "ON"}, Power=[3]), ALL_READINGS, ["on", None, None]),
         (TASMOTA_2, tasmota({"POWER": "ON"}), "read", "SettingError: has no relay 2"),
         (TASMOTA, {"": None}, "read", "ConnectError: "),
         (TASMOTA, {"": None}, "watt_hours", "ConnectError: "),
         (TASMOTA, {"": None}, "power_on", "UnconfirmedError: "),
-        (HOUSE, sensor("0.5", "kW"), ALL, ["on", 500, None]),
-        (HOUSE, sensor("none", "kW"), "watts", [None]),
-        (HOUSE, sensor("3", "Wh"), "watt_hours", [3]),
-        (HOUSE, sensor("3", "MWh"), "watt_hours", [3_000_000]),
-        (HOUSE, sensor("unavailable"), "read", "ConnectError: s.b is unavailable"),
-        (HOUSE, {"": (503, "")}, "read", "BusyError: 503"),
-        (("plug", {"kind": "homeassistant", "entity": "s.a"}), sensor("3"), ALL, ["on", None, None]),
+        (HOME_ASSISTANT, sensor("0.5", "kW"), ALL_READINGS, ["on", 500, None]),
+        (HOME_ASSISTANT, sensor("none", "kW"), "watts", [None]),
+        (HOME_ASSISTANT, sensor("3", "Wh"), "watt_hours", [3]),
+        (HOME_ASSISTANT, sensor("3", "MWh"), "watt_hours", [3_000_000]),
+        (HOME_ASSISTANT, sensor("unavailable"), "read", "ConnectError: s.b is unavailable"),
+        (HOME_ASSISTANT, {"": (503, "")}, "read", "BusyError: 503"),
+        (("plug", {"kind": "homeassistant", "entity": "s.a"}), sensor("3"), ALL_READINGS, ["on", None, None]),
         (("plug", {"kind": "homeassistant", "entity": "a"}), {}, "read", "SettingError: is no entity"),
     ],
 )
 def test_http_response_becomes_a_reading_or_a_specific_error(run, device, pages, methods, expected):
     with ScriptedServer(pages) as server:
-        assert_result(run(device[0], {"address": server.address, **device[1]}, methods), expected)
+        driver, settings = device
+        assert_result(run(driver, {"address": server.address, **settings}, methods), expected)
 
 
 @pytest.mark.parametrize(
@@ -174,7 +183,8 @@ def test_http_response_becomes_a_reading_or_a_specific_error(run, device, pages,
 )
 def test_http_command_uses_the_parameters_that_the_device_supports(run, device, pages, methods, bodies):
     with ScriptedServer(pages) as server:
-        assert set(run(device[0], {"address": server.address, **device[1]}, methods)) == {None}
+        driver, settings = device
+        assert set(run(driver, {"address": server.address, **settings}, methods)) == {None}
     assert server.bodies == bodies
 
 
@@ -283,12 +293,14 @@ def closed_port():
 
 def test_unreachable_device_is_a_connection_error_unless_a_command_may_have_arrived(run, closed_port, monkeypatch):
     monkeypatch.setattr(snmp, "_RESPONSE_TIMEOUT", 0.05)
-    where = f"127.0.0.1:{closed_port}"
+    address = f"127.0.0.1:{closed_port}"
     pdu = {"address": "127.0.0.1", "port": closed_port, "outlet": 3}
-    assert_result(run("snmp", pdu, "read"), f"ConnectError: nothing answers SNMP at {where} ")
+    assert_result(run("snmp", pdu, "read"), f"ConnectError: nothing answers SNMP at {address} ")
     assert_result(run("snmp", pdu, "power_on"), "UnconfirmedError: no answer to the command")
-    assert_result(run("proxmox", {"address": f"http://{where}", **VM[1]}, "power_on"), "ConnectError: NewConnection")
-    assert_result(run("mqtt", {"broker": f"mqtt://{where}", **TOPICS}, "read"), f"ConnectError: answers at {where} ")
+    assert_result(run("proxmox", {"address": f"http://{address}", **VM[1]}, "power_on"), "ConnectError: NewConnection")
+    assert_result(
+        run("mqtt", {"broker": f"mqtt://{address}", **TOPICS}, "read"), f"ConnectError: answers at {address} "
+    )
 
 
 TOPICS = {"commandTopic": "set", "stateTopic": "out", "queryTopic": "get"}
@@ -414,6 +426,7 @@ def ipmi_bmc(requests, code=0, power=0, login=0):
     ],
 )
 def test_ipmi_sends_chassis_commands_and_interprets_completion_codes(run, code, power, methods, expected, requests):
+    """Each request is (network function, command, data): (0, 1) reads the status and (0, 2, n) controls power."""
     received = []
     with ipmi_bmc(received, code, power) as port:
         assert_result(run("ipmi", {"address": "127.0.0.1", "port": port}, methods), expected)
@@ -453,7 +466,9 @@ def test_talos_host_that_refuses_connections_is_not_reported_as_off(runner, tmp_
 
 def test_talos_key_of_another_certificate_is_reported_as_a_setting_error(runner, tmp_path):
     host = TalosMachine(tmp_path)
-    assert runner.switch(host, Action.OFF, host.secrets | {"tls.key": host.wrong["tls.key"]}) is ExitCode.SETTING
+    assert (
+        runner.switch(host, Action.OFF, host.secrets | {"tls.key": host.wrong_secrets["tls.key"]}) is ExitCode.SETTING
+    )
     assert 'tls.crt and tls.key of Secret "device"' in runner.messages[-1]
 
 
@@ -466,7 +481,7 @@ def test_unmounted_secret_is_not_read_from_the_working_directory(runner, tmp_pat
 @pytest.mark.parametrize(("command", "expected"), [(None, "systemctl poweroff"), ("halt -p", "halt -p")])
 def test_ssh_runs_the_configured_command_or_poweroff(runner, tmp_path, command, expected):
     with SshMachine(tmp_path) as host:
-        host.machine.refusing = True
+        host.machine.rejects_commands = True
         runner.switch(host, Action.OFF, command=command)
     assert expected in host.received_commands[0]
 
@@ -475,7 +490,9 @@ def test_invalid_ssh_settings_send_no_command(runner, tmp_path, closed_port):
     with SshMachine(tmp_path) as host:
         assert runner.switch(host, Action.OFF, {"ssh-privatekey": "not-a-key"}) is ExitCode.SETTING
         assert runner.switch(host, Action.OFF, hostKey="ssh-ed25519 AAAAAAAA") is ExitCode.SETTING
-        assert runner.switch(host, Action.ON, host.wrong, otherHost=True, command="true") is ExitCode.CREDENTIALS
+        assert (
+            runner.switch(host, Action.ON, host.wrong_secrets, otherHost=True, command="true") is ExitCode.CREDENTIALS
+        )
         assert runner.switch(host, Action.OFF, port=closed_port) is ExitCode.CONNECTION
         assert host.received_commands == []
 
@@ -494,7 +511,10 @@ def test_ssh_exit_status_shows_whether_the_command_may_have_run(runner, tmp_path
     class Failing(SshMachine):
         async def _run(self, process):
             process.stderr.write("first\nsecond\nthird\nlast\n")
-            process.close() if status is None else process.exit(status)
+            if status is None:
+                process.close()
+            else:
+                process.exit(status)
 
     with Failing(tmp_path) as host:
         assert runner.switch(host, Action.OFF, command="halt", otherHost=other_host) is code

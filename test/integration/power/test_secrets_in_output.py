@@ -116,8 +116,10 @@ def test_key_printed_by_an_ssh_command_is_not_in_the_message(runner, tmp_path):
 
 
 def test_termination_message_is_redacted_before_it_is_truncated(runner):
-    tools = runner.context({"password": PASSWORD})
-    assert_no_secret(run.termination_message(ExitCode.REJECTED, "." * 380 + tools.secret("device", "password"), tools))
+    context = runner.context({"password": PASSWORD})
+    assert_no_secret(
+        run.termination_message(ExitCode.REJECTED, "." * 380 + context.secret("device", "password"), context)
+    )
 
 
 LEAKING_DRIVER = """

@@ -9,10 +9,10 @@ import grpc
 import pytest
 from devices.talos import TalosMachine
 
-from homelab_autoscaler.power import tls_tunnel
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import talos
 from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.tls import ConnectionLostError, unary_call
 
 EMPTY_SETTINGS_FRAME = b"\0\0\0\x04\0\0\0\0\0"
 GOAWAY_FRAME = b"\0\0\x08\x07\0\0\0\0\0" + b"\0" * 8
@@ -32,8 +32,8 @@ def connection():
 def test_connection_closed_before_any_response_is_reported_as_such(connection):
     client, server = connection
     server.shutdown(socket.SHUT_WR)
-    with pytest.raises(tls_tunnel.ConnectionLostError) as caught:
-        tls_tunnel.unary_call(client, "/a.B/C", b"", metadata=(), timeout=10)
+    with pytest.raises(ConnectionLostError) as caught:
+        unary_call(client, "/a.B/C", b"", metadata=(), timeout=10)
     assert not caught.value.has_responded
 
 
@@ -48,19 +48,19 @@ def test_connection_lost_during_a_call_is_not_reported_as_a_status_from_the_serv
     server.settimeout(10)
     server.sendall(EMPTY_SETTINGS_FRAME)
     with ThreadPoolExecutor(1) as executor:
-        call = executor.submit(tls_tunnel.unary_call, client, "/a.B/C", b"payload", metadata=(), timeout=10)
+        call = executor.submit(unary_call, client, "/a.B/C", b"payload", metadata=(), timeout=10)
         received = b""
         while b"payload" not in received:
             received += server.recv(4096)
         end_connection(server)
-        with pytest.raises(tls_tunnel.ConnectionLostError) as caught:
+        with pytest.raises(ConnectionLostError) as caught:
             call.result(20)
     assert caught.value.has_responded
 
 
 def test_call_times_out_when_the_server_does_not_respond(connection):
     with pytest.raises(grpc.RpcError) as caught:
-        tls_tunnel.unary_call(connection[0], "/a.B/C", b"", metadata=(), timeout=0.05)
+        unary_call(connection[0], "/a.B/C", b"", metadata=(), timeout=0.05)
     assert caught.value.code() is grpc.StatusCode.DEADLINE_EXCEEDED
 
 

@@ -14,16 +14,16 @@ from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
 
 pytestmark = pytest.mark.partners
 
-SLEEPING, LAST = "52:54:00:12:34:56", "52:54:00:00:00:01"
+SLEEPING_MAC, LAST = "52:54:00:12:34:56", "52:54:00:00:00:01"
 PACKETS = 3
 CARD_SCRIPT = f"""
 import socket
-heard = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.ntohs(3))
-heard.bind(("lan", 0))
+card = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.ntohs(3))
+card.bind(("lan", 0))
 print("listening", flush=True)
 last = 0
 while last < {PACKETS}:
-    frame = heard.recv(2048)
+    frame = card.recv(2048)
     start = frame.find(b"\\xff" * 6, 14)
     if start > 0 and frame[start + 6 : start + 102] == frame[start + 6 : start + 12] * 16:
         woken = frame[start + 6 : start + 12].hex(":")
@@ -99,7 +99,7 @@ def card(namespaces):
         process.kill()
 
 
-def wake(namespace, mac=SLEEPING, secrets="", action=Action.ON, **settings):
+def wake(namespace, mac=SLEEPING_MAC, secrets="", action=Action.ON, **settings):
     """Run a power Job's process in a namespace. Return its exit code and output."""
     request = PowerRequest(action, (DriverStep("wakeOnLan", {"mac": mac, **settings}),), 60)
     variables = {
@@ -130,7 +130,8 @@ def broadcasts_for(mac, password=""):
 )
 def test_packet_from_the_host_network_reaches_the_machine(namespaces, card, settings):
     code, output = wake(namespaces["node"], LAST, **settings)
-    assert (code, "no way to show it" in output) == (0, True), output
+    assert code == 0, output
+    assert "no way to show it" in output, output
     assert card() == broadcasts_for(LAST)
 
 
@@ -158,7 +159,8 @@ def test_packet_from_the_pod_network_is_lost_without_an_error(namespaces, card):
 
 def test_job_in_the_pod_network_reports_that_it_has_no_external_interface(namespaces):
     code, output = wake(namespaces["pod"], lastAddress="10.77.0.31")
-    assert (code, "no interface of this node leads to a network" in output) == (10, True), output
+    assert code == 10, output
+    assert "no interface of this node leads to a network" in output, output
 
 
 def test_probe_finds_the_mac_address_without_sending_a_wake_packet(namespaces, card):

@@ -35,16 +35,16 @@ def cluster(api):
 def test_increase_makes_one_write_per_machine_and_delete_makes_two(cluster, api):
     cluster.group(slots=3)
     with cluster.provider() as provider:
-        mark = api.writes()[-1].revision
+        revision_before = api.writes()[-1].revision
         provider.increase(2)
         claims = cluster.claims()
-        writes = [(write.resource, write.verb) for write in api.writes(mark)]
+        writes = [(write.resource, write.verb) for write in api.writes(revision_before)]
         assert writes == [("nodeclaims", "create")] * 2, "slots and groups must not be written"
         for claim in claims:
             cluster.commit(claim)
-        mark = api.writes()[-1].revision
+        revision_before = api.writes()[-1].revision
         provider.delete(*[claim_provider_id(claim) for claim in claims])
-        writes = sorted((write.resource, write.verb) for write in api.writes(mark))
+        writes = sorted((write.resource, write.verb) for write in api.writes(revision_before))
         assert writes == [("nodeclaims", "delete")] * 2 + [("nodeclaims", "patch")] * 2
 
 

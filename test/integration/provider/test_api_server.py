@@ -31,10 +31,10 @@ def cluster(control_plane, installed_crds, namespace):
 def test_increase_and_decrease_are_visible_in_the_next_call(cluster):
     cluster.group(slots=3)
     with cluster.provider() as provider:
-        for wanted in (1, 2, 3):
+        for expected_size in (1, 2, 3):
             provider.increase(1)
-            assert provider.target() == wanted
-            assert len(provider.instances()) == wanted
+            assert provider.target() == expected_size
+            assert len(provider.instances()) == expected_size
         provider.decrease(-2)
         assert provider.target() == 1
         assert len(cluster.claims()) == 1
@@ -59,10 +59,10 @@ def test_delete_removes_a_pending_claim_and_marks_a_committed_one_as_deleting(cl
         cluster.commit(first)
         provider.delete(claim_provider_id(first), claim_provider_id(second))
         assert provider.target() == 0
-        (left,) = cluster.claims()
-        assert left.uid == first.uid
-        assert left.deleting
-        assert left.metadata.annotations[names.ANNOTATION_END_REASON] == "NodeDeleted"
+        (remaining,) = cluster.claims()
+        assert remaining.uid == first.uid
+        assert remaining.deleting
+        assert remaining.metadata.annotations[names.ANNOTATION_END_REASON] == "NodeDeleted"
         provider.delete(claim_provider_id(first), claim_provider_id(second))
         assert provider.target() == 0
 
@@ -147,17 +147,17 @@ def test_simulated_autoscaler_requests_a_machine_for_a_pending_pod(cluster, admi
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("text", "says"),
+    ("text", "expected_error"),
     [("address: nowhere", "needs an address of the form host:port"), (None, "cannot read cloud-config")],
 )
-def test_simulated_autoscaler_exits_on_an_invalid_cloud_config(tmp_path, text, says):
+def test_simulated_autoscaler_exits_on_an_invalid_cloud_config(tmp_path, text, expected_error):
     path = tmp_path / "cloud-config"
     if text is not None:
         path.write_text(text)
     command = [sys.executable, "-m", "homelab_simulation.autoscaler", "--cloud-config", str(path)]
     with run_process(command, tmp_path / "log") as autoscaler:
         assert autoscaler.wait(100) == 1
-    assert says in (tmp_path / "log").read_text()
+    assert expected_error in (tmp_path / "log").read_text()
 
 
 @contextmanager

@@ -22,10 +22,10 @@ def delete_on_create(store):
 @pytest.mark.requirement("FIELD-77")
 def test_claim_deleted_before_create_returns_is_not_counted(store, stub, delete_on_create):
     store.listeners.append(delete_on_create)
-    ids = pb.NodeGroupTargetSizeRequest(id="lab")
+    size_request = pb.NodeGroupTargetSizeRequest(id="lab")
     for _ in range(40):
         stub.NodeGroupIncreaseSize(pb.NodeGroupIncreaseSizeRequest(id="lab", delta=1), timeout=5)
-        assert stub.NodeGroupTargetSize(ids, timeout=5).targetSize == 0
+        assert stub.NodeGroupTargetSize(size_request, timeout=5).targetSize == 0
         assert not stub.NodeGroupNodes(pb.NodeGroupNodesRequest(id="lab"), timeout=5).instances
 
 

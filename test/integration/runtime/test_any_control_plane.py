@@ -25,7 +25,7 @@ from homelab_autoscaler.runtime import (
     SystemClock,
 )
 from homelab_autoscaler.runtime.cache import Cache, ReflectorOptions
-from homelab_autoscaler.runtime.certs.model import ValidatingWebhookConfiguration
+from homelab_autoscaler.runtime.certs.serving import ValidatingWebhookConfiguration
 from homelab_autoscaler.runtime.client import Transport
 from homelab_autoscaler.runtime.metrics import Metrics
 from homelab_autoscaler.runtime.recorder import CoreEvent
@@ -94,8 +94,8 @@ def test_all_patch_types_work_on_a_built_in_kind(client, unique):
     body = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": unique, "labels": {"d": "4"}}}
     node = client.patch(CoreNode, unique, None, ApplyPatch(body, field_manager="applier"))
     assert {key: node.metadata.labels[key] for key in "abcd"} == {"a": "1", "b": "2", "c": "3", "d": "4"}
-    without = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": unique}}
-    node = client.patch(CoreNode, unique, None, ApplyPatch(without, field_manager="applier"))
+    without_labels = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": unique}}
+    node = client.patch(CoreNode, unique, None, ApplyPatch(without_labels, field_manager="applier"))
     assert "d" not in node.metadata.labels
     client.delete(CoreNode, unique)
 
@@ -104,14 +104,14 @@ def test_all_patch_types_work_on_a_built_in_kind(client, unique):
 def test_apply_conflicts_with_another_field_manager_unless_forced(client, unique):
     client.create(CoreNode(metadata=ObjectMeta(name=unique)))
 
-    def applied(value, manager, **options):
+    def apply_label(value, manager, **options):
         body = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": unique, "labels": {"x": value}}}
         return client.patch(CoreNode, unique, None, ApplyPatch(body, field_manager=manager, **options))
 
-    applied("1", "one")
+    apply_label("1", "one")
     with pytest.raises(ConflictError):
-        applied("2", "two")
-    assert applied("2", "two", force=True).metadata.labels["x"] == "2"
+        apply_label("2", "two")
+    assert apply_label("2", "two", force=True).metadata.labels["x"] == "2"
     client.delete(CoreNode, unique)
 
 
@@ -144,7 +144,7 @@ def test_long_list_is_paginated(client, namespace, monkeypatch):
     for number in range(7):
         client.create(job(f"j{number}", namespace))
     responses = []
-    client.on_answer(lambda *answer: responses.append(answer))
+    client.on_response(lambda *answer: responses.append(answer))
     monkeypatch.setattr("homelab_autoscaler.runtime.client.client.PAGE_SIZE", 3)
     assert {entry.name for entry in client.list(Job, namespace).items} == {f"j{number}" for number in range(7)}
     assert len(responses) == 3
@@ -216,9 +216,9 @@ def job_labeler(manager_for, config, namespace, **options):
     running = manager_for(config, **options)
     manager = running.manager
     manager.cache.informer(Job, namespace=namespace)
-    mark = LabelJobs(manager)
-    ControllerBuilder(manager, "mark").for_(Job, namespace=namespace).with_options(workers=2).complete(mark)
-    running.key = mark
+    reconciler = LabelJobs(manager)
+    ControllerBuilder(manager, "mark").for_(Job, namespace=namespace).with_options(workers=2).complete(reconciler)
+    running.reconciler = reconciler
     return running
 
 
@@ -256,7 +256,7 @@ def test_standby_becomes_leader_after_the_leader_stops(config, client, namespace
     second = candidate().start()
     client.create(job("one", namespace))
     eventually(lambda: "marked" in client.get(Job, "one", namespace).metadata.labels)
-    assert second.key.requests == []
+    assert second.reconciler.requests == []
     assert first.end() is None
     assert client.get(Lease, "lock", namespace).spec.holder_identity in {"", second.manager.leadership.identity}
     eventually(second.manager.leadership.is_leader)
@@ -330,7 +330,8 @@ def test_webhook_with_managed_certificates_denies_with_field_causes(config, clie
         eventually(denied, 20, what="the webhook being called")
         error = denied()
         assert 'metadata.labels[allowed]: must be "yes"' in error.message
-        assert error.causes()[0][1] == "metadata.labels[allowed]"
+        _, field, _ = error.causes()[0]
+        assert field == "metadata.labels[allowed]"
         assert client.create(job("good", namespace, checked=unique, allowed="yes")).name == "good"
     finally:
         client.delete(ValidatingWebhookConfiguration, unique)

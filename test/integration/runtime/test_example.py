@@ -51,6 +51,7 @@ class MirrorEnvironment:
         return found
 
     def ready(self, name):
+        """Return the status and reason of the Mirror's first condition, and the number of copies."""
         status = self.client.get(example.Mirror, name, self.namespace).status
         return next(((c.status, c.reason, status.copies) for c in status.conditions), None)
 
@@ -70,38 +71,35 @@ def world(control_plane, config, client, namespace, manager_for, namespaces):
 
 
 def test_copies_are_updated_recreated_and_deleted_with_the_mirror(world):
-    w = world
-    w.config_map("settings", color="blue")
-    w.mirror("m", "settings", [*w.others, w.namespace])
-    eventually(lambda: w.copies("settings") == {name: {"color": "blue"} for name in w.others})
-    eventually(lambda: w.ready("m") == ("True", "Copied", 2))
-    w.change("settings", color="red")
-    eventually(lambda: w.copies("settings") == {name: {"color": "red"} for name in w.others})
-    w.client.delete(example.ConfigMap, "settings", w.others[0])
-    eventually(lambda: len(w.copies("settings")) == 2)
-    w.client.patch(example.Mirror, "m", w.namespace, MergePatch({"spec": {"targets": w.others[1:]}}))
-    eventually(lambda: list(w.copies("settings")) == w.others[1:])
-    w.client.delete(example.Mirror, "m", w.namespace)
-    eventually(lambda: w.gone("m"))
-    assert w.copies("settings") == {}
-    assert w.client.get(example.ConfigMap, "settings", w.namespace).data == {"color": "red"}
-    assert any(e.reason == "Copied" for e in w.client.list(CoreEvent, w.namespace).items)
+    world.config_map("settings", color="blue")
+    world.mirror("m", "settings", [*world.others, world.namespace])
+    eventually(lambda: world.copies("settings") == {name: {"color": "blue"} for name in world.others})
+    eventually(lambda: world.ready("m") == ("True", "Copied", 2))
+    world.change("settings", color="red")
+    eventually(lambda: world.copies("settings") == {name: {"color": "red"} for name in world.others})
+    world.client.delete(example.ConfigMap, "settings", world.others[0])
+    eventually(lambda: len(world.copies("settings")) == 2)
+    world.client.patch(example.Mirror, "m", world.namespace, MergePatch({"spec": {"targets": world.others[1:]}}))
+    eventually(lambda: list(world.copies("settings")) == world.others[1:])
+    world.client.delete(example.Mirror, "m", world.namespace)
+    eventually(lambda: world.gone("m"))
+    assert world.copies("settings") == {}
+    assert world.client.get(example.ConfigMap, "settings", world.namespace).data == {"color": "red"}
+    assert any(e.reason == "Copied" for e in world.client.list(CoreEvent, world.namespace).items)
 
 
 def test_missing_source_is_reported_until_it_is_created(world):
-    w = world
-    w.mirror("m", "later", w.others)
-    eventually(lambda: w.ready("m") == ("False", "SourceMissing", 0))
-    w.config_map("later", answer="42")
-    eventually(lambda: w.ready("m") == ("True", "Copied", 2))
+    world.mirror("m", "later", world.others)
+    eventually(lambda: world.ready("m") == ("False", "SourceMissing", 0))
+    world.config_map("later", answer="42")
+    eventually(lambda: world.ready("m") == ("True", "Copied", 2))
 
 
 def test_missing_namespace_is_reported_and_other_copies_are_created(world):
-    w = world
-    w.config_map("settings", color="blue")
-    w.mirror("m", "settings", [*w.others, f"{w.namespace}-none"])
-    eventually(lambda: w.ready("m") == ("False", "NamespaceMissing", 2))
-    condition = w.client.get(example.Mirror, "m", w.namespace).status.conditions[0]
-    assert condition.message == f"no such namespace: {w.namespace}-none"
-    w.client.delete(example.Mirror, "m", w.namespace)
-    eventually(lambda: w.gone("m"))
+    world.config_map("settings", color="blue")
+    world.mirror("m", "settings", [*world.others, f"{world.namespace}-none"])
+    eventually(lambda: world.ready("m") == ("False", "NamespaceMissing", 2))
+    condition = world.client.get(example.Mirror, "m", world.namespace).status.conditions[0]
+    assert condition.message == f"no such namespace: {world.namespace}-none"
+    world.client.delete(example.Mirror, "m", world.namespace)
+    eventually(lambda: world.gone("m"))

@@ -114,25 +114,25 @@ def test_cache_converges_despite_list_and_watch_faults(embedded, client, start_c
     for number in range(4):
         client.create(node(f"before{number}"))
     embedded.add_fault(fault)
-    follower = start_cache(options=ReflectorOptions(streaming_list=fault.verb != "list"))
+    node_cache = start_cache(options=ReflectorOptions(streaming_list=fault.verb != "list"))
     if fault.verb == "list":
-        eventually(follower.informer.has_synced)
+        eventually(node_cache.informer.has_synced)
         embedded.clear_faults()
     for number in range(8):
         client.create(node(f"n{number}"))
         client.patch(CoreNode, f"n{number}", None, MergePatch({"metadata": {"labels": {"turn": "two"}}}))
     client.delete(CoreNode, "n3")
-    eventually(lambda: follower.state() == server_versions(embedded), 20, what="cache equals server")
-    eventually(lambda: follower.informer.pending == 0)
+    eventually(lambda: node_cache.state() == server_versions(embedded), 20, what="cache equals server")
+    eventually(lambda: node_cache.informer.pending == 0)
 
 
 @pytest.mark.requirement("FAULT-21", "FIELD-65", "RUNTIME-17")
 def test_stalled_watch_is_detected_and_reopened(embedded, client, start_cache):
-    follower = start_cache(inactivity=0.3)
-    eventually(follower.informer.has_synced)
+    node_cache = start_cache(inactivity=0.3)
+    eventually(node_cache.informer.has_synced)
     embedded.add_fault(Fault(kind="watch-stall", resource="nodes", seconds=30, count=1))
     client.create(node("unseen"))
-    eventually(lambda: "unseen" in follower.state(), 20)
+    eventually(lambda: "unseen" in node_cache.state(), 20)
 
 
 @pytest.mark.slow
@@ -142,15 +142,15 @@ def test_cache_is_replaced_when_the_server_restarts_empty(captured_logs):
         client = Client(load_config(str(first.kubeconfig)), SystemClock(), retry=FAST_RETRY)
         for number in range(5):
             client.create(node(f"old{number}"))
-        follower = NodeCache(first, options=ReflectorOptions(watch_timeout=3))
-        eventually(lambda: len(follower.state()) == 5)
+        node_cache = NodeCache(first, options=ReflectorOptions(watch_timeout=3))
+        eventually(lambda: len(node_cache.state()) == 5)
     try:
         with running_api_server(port=port):
             client.create(node("new"))
-            eventually(lambda: set(follower.state()) == {"new"}, 30, what="the cache matching the new server")
-            assert follower.informer.store.rewinds == 1
+            eventually(lambda: set(node_cache.state()) == {"new"}, 30, what="the cache matching the new server")
+            assert node_cache.informer.store.rewinds == 1
     finally:
-        follower.end()
+        node_cache.end()
         client.close()
 
 
@@ -303,8 +303,7 @@ def leader_candidate(manager_for, embedded, lease=60, **options):
 def test_leader_that_cannot_renew_stops_and_rejects_writes(embedded, client, manager_for, captured_logs):
     leader = leader_candidate(manager_for, embedded, lease=4).start()
     eventually(leader.manager.leadership.is_leader)
-    agent = Fault(kind="error", code=503, resource="*leases", verb="patch")
-    embedded.add_fault(agent)
+    embedded.add_fault(Fault(kind="error", code=503, resource="*leases", verb="patch"))
     embedded.add_fault(Fault(kind="error", code=503, resource="*leases", verb="get"))
     leader.thread.join(20)
     assert isinstance(leader.error, LeadershipLost)
@@ -331,8 +330,8 @@ def test_leader_survives_a_short_lease_outage(embedded, client, manager_for, cap
 
 
 def test_namespaced_informer_ignores_other_namespaces(embedded, client, start_cache):
-    follower = start_cache()
-    informer = follower.cache.informer(Job, namespace="default")
+    node_cache = start_cache()
+    informer = node_cache.cache.informer(Job, namespace="default")
     eventually(informer.has_synced)
     body = {"metadata": {"name": "j"}, "spec": {"template": {"spec": {"restartPolicy": "Never", "containers": [
         {"name": "c", "image": "i"}]}}}}  # fmt: skip
@@ -347,7 +346,8 @@ def test_namespaced_informer_ignores_other_namespaces(embedded, client, start_ca
 def test_lease_is_renewed_while_other_requests_are_blocked(embedded, manager_for, captured_logs, monkeypatch):
     leader = leader_candidate(manager_for, embedded).start()
     eventually(leader.manager.leadership.is_leader)
-    transport, unblock = leader.manager.client.transport, threading.Event()
+    transport = leader.manager.client.transport
+    unblock = threading.Event()
     send = transport.request
     monkeypatch.setattr(transport, "request", lambda *args, **kwargs: unblock.wait(60) and send(*args, **kwargs))
     readers = [threading.Thread(target=leader.manager.client.list, args=(CoreNode,)) for _ in range(8)]

@@ -21,7 +21,7 @@ from kube_sandbox.controllers.replicas import DEPLOYMENTS, REPLICA_SETS
 from kube_sandbox.kubelet.node_agent import NodeSpec
 from kube_sandbox.testing.world import World, run_scenario
 
-HOLD = "example.dev/hold"
+FINALIZER = "example.dev/hold"
 REVISION = "deployment.kubernetes.io/revision"
 
 
@@ -124,7 +124,7 @@ def test_recreated_owner_does_not_keep_old_dependents():
 def test_foreground_deletion_waits_for_blocking_dependents():
     async def scenario(world):
         owner = await config_map(world, "owner")
-        await config_map(world, "kid", owner, finalizers=[HOLD], blockOwnerDeletion=True)
+        await config_map(world, "kid", owner, finalizers=[FINALIZER], blockOwnerDeletion=True)
         await delete(world, CONFIG_MAPS, "owner", "Foreground")
 
         async def is_deleting():
@@ -144,8 +144,8 @@ def test_foreground_deletion_breaks_ownership_cycle():
     async def scenario(world):
         one = await config_map(world, "one")
         two = await config_map(world, "two", one, blockOwnerDeletion=True)
-        circle = {"metadata": {"ownerReferences": [reference(two, blockOwnerDeletion=True)]}}
-        await world.admin.patch(path(CONFIG_MAPS, "default", "one"), circle)
+        cycle = {"metadata": {"ownerReferences": [reference(two, blockOwnerDeletion=True)]}}
+        await world.admin.patch(path(CONFIG_MAPS, "default", "one"), cycle)
         await world.advance(1)
         await delete(world, CONFIG_MAPS, "one", "Foreground")
         await wait_until_gone(world, CONFIG_MAPS, "two")
@@ -168,8 +168,8 @@ def test_orphan_deletion_keeps_dependents():
 
 def test_dependent_of_unknown_kind_is_kept():
     async def scenario(world):
-        stranger = {"apiVersion": "example.dev/v1", "kind": "Thing", "metadata": {"name": "t", "uid": "u-1"}}
-        await config_map(world, "kid", stranger)
+        unknown_owner = {"apiVersion": "example.dev/v1", "kind": "Thing", "metadata": {"name": "t", "uid": "u-1"}}
+        await config_map(world, "kid", unknown_owner)
         await world.advance(120)
         assert await get_or_none(world, CONFIG_MAPS, "kid")
 
@@ -210,16 +210,16 @@ def test_namespace_deletion_removes_contents_first():
     async def scenario(world):
         await world.create(NAMESPACES, {"metadata": {"name": "doomed"}}, None)
         await config_map(world, "a", namespace="doomed")
-        await config_map(world, "held", namespace="doomed", finalizers=[HOLD])
+        await config_map(world, "held", namespace="doomed", finalizers=[FINALIZER])
         await world.admin.delete(path(NAMESPACES, name="doomed"))
         await wait_until_gone(world, CONFIG_MAPS, "a", "doomed")
 
         async def namespace_conditions():
-            space = await world.admin.get(path(NAMESPACES, name="doomed"))
-            return {item["type"]: item for item in space["status"].get("conditions", [])}
+            namespace = await world.admin.get(path(NAMESPACES, name="doomed"))
+            return {item["type"]: item for item in namespace["status"].get("conditions", [])}
 
-        conditions = await world.eventually(namespace_conditions, "the namespace says what holds it")
-        assert f"{HOLD} in 1 resource instances" in conditions["NamespaceFinalizersRemaining"]["message"]
+        conditions = await world.eventually(namespace_conditions, "the namespace reports what blocks its deletion")
+        assert f"{FINALIZER} in 1 resource instances" in conditions["NamespaceFinalizersRemaining"]["message"]
         assert "configmaps has 1 resource instances" in conditions["NamespaceContentRemaining"]["message"]
         await remove_finalizers(world, CONFIG_MAPS, "held", "doomed")
         await wait_until_gone(world, NAMESPACES, "doomed", None)
@@ -261,11 +261,11 @@ def test_deployment_handles_pod_deletion_scaling_and_rollout():
             path(DEPLOYMENTS, "default", "web"), {"spec": {"template": {"spec": {"containers": image}}}}
         )
 
-        async def renewed():
+        async def runs_new_image():
             pods = await world.items(PODS)
             return [pod["spec"]["containers"][0]["image"] for pod in pods] == ["y"]
 
-        await world.eventually(renewed, "the pod runs the new image", within=120)
+        await world.eventually(runs_new_image, "the pod runs the new image", within=120)
         assert len(await world.items(REPLICA_SETS)) == 2
         await delete(world, DEPLOYMENTS, "web")
 
@@ -281,9 +281,9 @@ def test_rollback_reuses_replica_set_as_newest_revision():
     async def scenario(world):
         made = await world.create(DEPLOYMENTS, deployment(1, image="one"))
         await wait_until_available(world, 1)
-        where = path(DEPLOYMENTS, "default", "web")
+        deployment_path = path(DEPLOYMENTS, "default", "web")
         other = {"spec": {"template": {"spec": {"containers": [{"name": "c", "image": "two"}]}}}}
-        await world.admin.patch(where, other)
+        await world.admin.patch(deployment_path, other)
 
         async def revisions():
             sets = await world.items(REPLICA_SETS)
@@ -294,15 +294,15 @@ def test_rollback_reuses_replica_set_as_newest_revision():
             deployed = (await world.get(DEPLOYMENTS, "web"))["metadata"]["annotations"][REVISION]
             return {**found, "deployed": deployed}
 
-        async def are(expected):
+        async def wait_for_revisions(expected):
             async def check():
                 return await revisions() == expected
 
             await world.eventually(check, f"the revisions are {expected}")
 
-        await are({"1": "one", "2": "two", "deployed": "2"})
-        await world.admin.patch(where, {"spec": {"template": made["spec"]["template"]}})
-        await are({"3": "one", "2": "two", "deployed": "3"})
+        await wait_for_revisions({"1": "one", "2": "two", "deployed": "2"})
+        await world.admin.patch(deployment_path, {"spec": {"template": made["spec"]["template"]}})
+        await wait_for_revisions({"3": "one", "2": "two", "deployed": "3"})
 
         async def settled():
             conditions = {item["type"]: item for item in (await world.get(DEPLOYMENTS, "web"))["status"]["conditions"]}
@@ -317,21 +317,21 @@ def test_new_rollout_removes_pods_of_stuck_rollout():
     async def scenario(world):
         await world.create(DEPLOYMENTS, deployment(2))
         await wait_until_available(world, 2)
-        where = path(DEPLOYMENTS, "default", "web")
+        deployment_path = path(DEPLOYMENTS, "default", "web")
         for image, ready in (("bad", "-1"), ("worse", "-1")):
             annotations = {"kube-sandbox/ready-seconds": ready}
             template = {
                 "metadata": {"annotations": annotations},
                 "spec": {"containers": [{"name": "c", "image": image}]},
             }
-            await world.admin.patch(where, {"spec": {"template": template}})
+            await world.admin.patch(deployment_path, {"spec": {"template": template}})
 
             async def rolled(image=image):
                 pods = await world.items(PODS)
                 images = sorted(pod["spec"]["containers"][0]["image"] for pod in pods)
                 return images == sorted([image, image, "x", "x"])
 
-            await world.eventually(rolled, f"the first image still serves beside {image}", within=120)
+            await world.eventually(rolled, f"the original pods still run next to {image}", within=120)
 
     run(scenario, "n1")
 
@@ -365,8 +365,8 @@ async def evict(world, name):
 def test_pdb_blocks_eviction_until_replacement_is_ready():
     async def scenario(world):
         await world.create(DEPLOYMENTS, deployment(2))
-        budget = {"metadata": {"name": "b"}, "spec": {"minAvailable": 2, "selector": {"matchLabels": {"app": "web"}}}}
-        await world.create(POD_DISRUPTION_BUDGETS, budget)
+        pdb = {"metadata": {"name": "b"}, "spec": {"minAvailable": 2, "selector": {"matchLabels": {"app": "web"}}}}
+        await world.create(POD_DISRUPTION_BUDGETS, pdb)
         await wait_until_available(world, 2)
         names = [pod["metadata"]["name"] for pod in await world.items(PODS)]
         assert (await evict(world, names[0])).status == 429

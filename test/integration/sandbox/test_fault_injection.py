@@ -56,7 +56,7 @@ def test_error_fault_fires_count_times_without_writing(server, api, maps, fault,
 
 def test_fault_ignores_non_matching_requests(server, api, maps):
     fault = Fault(kind="error", verb="patch", resource="configmaps", name="a*", user="system:serviceaccount:*")
-    identity = server.add_fault(fault)
+    fault_id = server.add_fault(fault)
     api.create(maps, {"metadata": {"name": "a1"}})
     api.create(maps, {"metadata": {"name": "b1"}})
     api.patch(f"{maps}/a1", {"data": {"a": "1"}})
@@ -64,7 +64,7 @@ def test_fault_ignores_non_matching_requests(server, api, maps):
     other.patch(f"{maps}/b1", {"data": {"a": "1"}})
     with pytest.raises(ApiStatusError):
         other.patch(f"{maps}/a1", {"data": {"a": "2"}})
-    assert server.run(lambda: server.server.faults.hits(identity)) == 1
+    assert server.run(lambda: server.server.faults.hits(fault_id)) == 1
 
 
 def test_dropped_reply_commits_write_but_reset_does_not(server, api, maps):

@@ -45,8 +45,8 @@ def expected_survivors(owners, deletes):
 
 @settings(max_examples=25, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(ownership_graphs())
-def test_garbage_collector_matches_model(family):
-    owners, blocking, deletes = family
+def test_garbage_collector_matches_model(graph):
+    owners, blocking, deletes = graph
 
     async def scenario(world):
         made = []
@@ -71,12 +71,12 @@ def test_garbage_collector_matches_model(family):
             except ApiStatusError as error:
                 if error.code != 404:
                     raise
-            wanted = {f"o{index}" for index in expected_survivors(owners, done)}
+            survivors = {f"o{index}" for index in expected_survivors(owners, done)}
 
-            async def settled(wanted=wanted):
-                return {item["metadata"]["name"] for item in await world.items(CONFIG_MAPS)} == wanted
+            async def settled(survivors=survivors):
+                return {item["metadata"]["name"] for item in await world.items(CONFIG_MAPS)} == survivors
 
-            await world.eventually(settled, f"{sorted(wanted)} are left after {done}", within=20)
+            await world.eventually(settled, f"{sorted(survivors)} are left after {done}", within=20)
             await world.advance(1)
         assert await settled(), "and they stay"
 

@@ -177,7 +177,7 @@ def test_job_waits_for_missing_secret():
         async def mount_failures():
             return [event for event in await world.items(EVENTS) if event["reason"] == "FailedMount"]
 
-        events = await world.eventually(mount_failures, "the missing secret is told")
+        events = await world.eventually(mount_failures, "the missing Secret is reported")
         assert 'secret "late" not found' in events[0]["message"]
         assert (await world.items(PODS))[0]["status"]["phase"] == "Pending"
         await world.create(SECRETS, {"metadata": {"name": "late"}, "stringData": {"token": "now"}})
@@ -228,11 +228,11 @@ def test_orphan_deletion_keeps_job_pod_running():
         await world.eventually(pods, "the pod runs")
         await world.admin.delete(path(JOBS, "default", "j"), {"propagationPolicy": "Orphan"})
 
-        async def freed():
+        async def is_orphaned():
             pod = (await world.items(PODS))[0]["metadata"]
             return not await world.items(JOBS) and "ownerReferences" not in pod and "finalizers" not in pod
 
-        await world.eventually(freed, "the pod belongs to nobody")
+        await world.eventually(is_orphaned, "the pod has no owner")
         assert (await world.items(PODS))[0]["status"]["phase"] == "Running"
 
     run(scenario)

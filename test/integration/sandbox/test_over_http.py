@@ -62,9 +62,9 @@ def test_setting_clock_changes_date_header_and_timestamps(cluster):
 @pytest.mark.slow
 @pytest.mark.parametrize("text", ["tomorrow", "2031-12-24T18:00:00", 5])
 def test_clock_rejects_anything_but_timestamp_with_zone(cluster, text):
-    with pytest.raises(urllib.error.HTTPError, match="400") as refused:
+    with pytest.raises(urllib.error.HTTPError, match="400") as rejected:
         urllib.request.urlopen(set_clock(cluster, text), timeout=30)
-    with refused.value as answer:
+    with rejected.value as answer:
         assert "must be an instant with its zone" in json.load(answer)["message"]
 
 
@@ -111,7 +111,8 @@ def test_command_serves_until_signalled(tmp_path, number):
             assert any(b'"name":"node-1"' in line for line in events)
         assert process.kubeconfig.exists()
         code, err = process.end(number)
-        assert (code, "Traceback" in err) == (0, False)
+        assert code == 0
+        assert "Traceback" not in err
     finally:
         process.process.kill()
         process.process.communicate()

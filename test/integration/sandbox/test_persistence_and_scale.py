@@ -73,7 +73,8 @@ def test_restart_keeps_objects_crds_and_resource_versions(tmp_path, signum):
 
 def test_active_watchers_get_all_events_despite_many_idle_watchers():
     with running_api_server() as server:
-        maps, events = "/api/v1/namespaces/default/configmaps", 300
+        maps = "/api/v1/namespaces/default/configmaps"
+        events = 300
 
         async def scenario():
             client = server.server.local()

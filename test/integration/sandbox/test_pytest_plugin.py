@@ -167,16 +167,16 @@ def test_stuck_namespace_on_existing_cluster_is_reported_with_reason(existing_cl
             plane.client.create(maps, {"metadata": {"name": "held", "finalizers": ["example.dev/ended"]}})
 
         def reports_finalizer():
-            with pytest.raises(RuntimeError, match=f"namespace {name} of a test is not gone") as refused:
+            with pytest.raises(RuntimeError, match=f"namespace {name} of a test is not gone") as caught:
                 plane.wait_for_namespace_deletion(timeout=0)
-            return "example.dev/ended in 1 resource instances" in str(refused.value)
+            return "example.dev/ended in 1 resource instances" in str(caught.value)
 
-        plane.eventually(reports_finalizer, "the cluster said what holds it")
+        plane.eventually(reports_finalizer, "the error names the finalizer")
         plane.client.patch(f"{maps}/held", {"metadata": {"finalizers": None}})
 
 
 @pytest.mark.parametrize(
-    ("environment", "said"),
+    ("environment", "expected_line"),
     [
         ({ASSETS_ENV: "/none"}, "no control plane: /none has no etcd"),
         ({KUBECONFIG_ENV: "/none"}, "no control plane: /none: No such file or directory"),
@@ -187,10 +187,10 @@ def test_stuck_namespace_on_existing_cluster_is_reported_with_reason(existing_cl
     ],
     ids=["no binaries", "no file", "two at once"],
 )
-def test_unavailable_control_plane_gives_one_line_error(project, monkeypatch, environment, said):
+def test_unavailable_control_plane_gives_one_line_error(project, monkeypatch, environment, expected_line):
     project.makepyfile("def test_it(namespace): pass")
     for name, value in environment.items():
         monkeypatch.setenv(name, value)
     result = project.runpytest_inprocess()
     result.assert_outcomes(errors=1)
-    result.stdout.fnmatch_lines([said])
+    result.stdout.fnmatch_lines([expected_line])

@@ -9,7 +9,7 @@ from capi.backend_harness import capi_cluster_body
 def test_machine_is_removed_with_cluster_and_recreated_with_it(world):
     kinds = world.capi.kinds
     world.define()
-    world.ready()
+    world.wait_until_ready()
     world.delete_object(kinds.cluster, "home")
     world.until("the Cluster is gone", lambda: world.raw(kinds.cluster, "home") is None, within=600)
     assert world.created().count("machines") == 1
@@ -19,7 +19,7 @@ def test_machine_is_removed_with_cluster_and_recreated_with_it(world):
     assert reason == "MachineCreationFailed"
     assert 'no Cluster "home"' in text
     world.create(kinds.cluster, capi_cluster_body(kinds))
-    world.ready()
+    world.wait_until_ready()
 
 
 def test_nothing_is_created_while_cluster_is_missing(world):
@@ -30,7 +30,7 @@ def test_nothing_is_created_while_cluster_is_missing(world):
     world.run(60)
     assert world.created() == []
     world.delete()
-    world.until("it goes", lambda: world.read() is None, within=60)
+    world.until("the ScheduledMachine is gone", lambda: world.read() is None, within=60)
 
 
 def test_no_machine_is_created_in_a_cluster_that_is_being_deleted(world):
@@ -39,7 +39,8 @@ def test_no_machine_is_created_in_a_cluster_that_is_being_deleted(world):
     world.define()
     world.run(1)
     assert world.reported()[1].startswith('Cluster "home" is being deleted')
-    assert (world.capi_objects, world.read().status.conditions[0].status) == ([], "False")
+    assert world.capi_objects == []
+    assert world.read().status.conditions[0].status == "False"
 
 
 def test_machine_is_created_when_the_operator_may_not_read_clusters(world):

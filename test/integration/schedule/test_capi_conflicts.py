@@ -17,9 +17,8 @@ def world():
 
 
 def kind_of(world, part):
-    return {"machine": world.capi.kinds.machine, "bootstrap": world.capi.kinds.bootstrap}.get(
-        part, world.capi.kinds.chassis
-    )
+    """Return the kind of a part, which is "machine", "bootstrap" or "chassis"."""
+    return getattr(world.capi.kinds, part)
 
 
 def body_of(world, part, **metadata):
@@ -43,10 +42,10 @@ FOREIGN = {
 
 
 @pytest.mark.parametrize("part", ["machine", "bootstrap", "chassis"])
-@pytest.mark.parametrize("whose", FOREIGN)
-def test_foreign_object_is_never_modified(world, part, whose):
+@pytest.mark.parametrize("ownership", FOREIGN)
+def test_foreign_object_is_never_modified(world, part, ownership):
     kind = kind_of(world, part)
-    metadata = dict(FOREIGN[whose])
+    metadata = dict(FOREIGN[ownership])
     if "ownerReferences" in metadata:
         node = world.create(resources.NODES, {"metadata": {"name": "n"}})
         metadata["ownerReferences"] = [{**metadata["ownerReferences"][0], "uid": node["metadata"]["uid"]}]
@@ -56,14 +55,14 @@ def test_foreign_object_is_never_modified(world, part, whose):
     reason, message = world.reported()
     assert reason == "ForeignObject"
     assert f'{kind.kind} "web"' in message
-    assert world.sm.outcome.error
+    assert world.reconciler.outcome.error
     world.set_window(is_open=False)
     world.run(MINUTE)
     world.delete()
     world.run(MINUTE)
     assert world.read() is None
     assert world.capi_objects == [part]
-    assert {what for _, what in world.writes()} == {"scheduledmachines/web"}
+    assert {target for _, target in world.writes()} == {"scheduledmachines/web"}
 
 
 def test_freed_name_is_noticed_within_five_minutes_or_on_spec_change(world):
@@ -72,7 +71,7 @@ def test_freed_name_is_noticed_within_five_minutes_or_on_spec_change(world):
     world.define()
     world.run(20 * MINUTE)
     world.delete_object(kind)
-    assert world.until("made", lambda: "machine" in world.capi_objects) <= 5 * MINUTE
+    assert world.until("the Machine is created", lambda: "machine" in world.capi_objects) <= 5 * MINUTE
     world.set_window(is_open=False)
     world.until("gone", lambda: not world.capi_objects)
 
@@ -81,7 +80,7 @@ def test_freed_name_is_noticed_within_five_minutes_or_on_spec_change(world):
     world.run(20 * MINUTE)
     world.delete_object(kind)
     world.edit(nodeDrainTimeout="1m")
-    assert world.until("made", lambda: "machine" in world.capi_objects) <= 1
+    assert world.until("the Machine is created", lambda: "machine" in world.capi_objects) <= 1
 
 
 @pytest.mark.requirement("SCHEDULE-45")
@@ -95,20 +94,21 @@ def test_creation_waits_for_terminating_object(world):
         "NoMachine",
         'SimulatedChassis "web" is being deleted: the machine is made when it is gone',
     )
-    assert not world.sm.outcome.error
-    assert (world.read().status.conditions[0].status, (world.sm.due - world.time.now()).seconds) == ("False", 5)
+    assert not world.reconciler.outcome.error
+    assert world.read().status.conditions[0].status == "False"
+    assert (world.reconciler.due - world.time.now()).seconds == 5
     world.patch(kind, "web", {"metadata": {"finalizers": None}})
-    world.ready()
+    world.wait_until_ready()
 
 
 @pytest.mark.requirement("SCHEDULE-46")
 def test_changing_kinds_of_running_machine_leaks_no_objects(world):
     world.define()
-    world.ready()
+    world.wait_until_ready()
     version = world.capi.kinds.version
-    later = {"apiVersion": f"bootstrap.cluster.x-k8s.io/{version}", "kind": "KubeadmConfig", "spec": {}}
+    bootstrap = {"apiVersion": f"bootstrap.cluster.x-k8s.io/{version}", "kind": "KubeadmConfig", "spec": {}}
     infrastructure = {"apiVersion": f"infrastructure.cluster.x-k8s.io/{version}", "kind": "Metal3Machine", "spec": {}}
-    world.edit(bootstrapSpec=later, infrastructureSpec=infrastructure)
+    world.edit(bootstrapSpec=bootstrap, infrastructureSpec=infrastructure)
     world.run(MINUTE)
     assert world.reported()[0] == "MachineReady"
     world.set_window(is_open=False)
@@ -128,31 +128,31 @@ def test_objects_without_machine_are_deleted_after_kind_change(world):
         world.edit(bootstrapSpec=other)
 
     world.define()
-    refused = world.deny("machines", edit)
+    denial = world.deny("machines", edit)
     world.run(MINUTE)
     assert world.reported()[0] == "MachineCreationFailed"
     assert world.capi_objects == ["bootstrap", "chassis"]
-    refused.clear()
+    denial.clear()
     world.set_window(is_open=False)
     world.until("gone", lambda: not world.capi_objects)
 
 
 def test_denied_machine_creation_is_retried_without_extra_writes(world):
     world.define()
-    refused = world.deny("machines")
+    denial = world.deny("machines")
     world.run(MINUTE)
     before = len(world.log())
     world.run(20 * MINUTE)
     assert len(world.log()) == before
-    refused.clear()
-    world.until("made", lambda: "machine" in world.capi_objects, within=5 * MINUTE)
+    denial.clear()
+    world.until("the Machine is created", lambda: "machine" in world.capi_objects, within=5 * MINUTE)
     assert world.created() == ["simulatedbootstraps", "simulatedchassis", "machines"]
 
 
 def test_unserved_version_error_lists_served_versions(world):
     version = world.capi.kinds.version
-    wanted = {"apiVersion": "infrastructure.cluster.x-k8s.io/v1alpha4", "kind": "SimulatedChassis", "spec": {}}
-    world.define(infrastructureSpec=wanted)
+    unserved = {"apiVersion": "infrastructure.cluster.x-k8s.io/v1alpha4", "kind": "SimulatedChassis", "spec": {}}
+    world.define(infrastructureSpec=unserved)
     world.run(1)
     assert world.reported()[0] == "KindNotServed"
     assert world.reported()[1].endswith(f"v1alpha4: it is served in {version}")
@@ -162,7 +162,7 @@ def test_kind_outside_cluster_api_groups_is_never_created(world):
     world.define(bootstrapSpec={"apiVersion": "batch/v1", "kind": "Job", "spec": {}})
     world.run(MINUTE)
     assert world.reported()[0] == "InvalidSpec"
-    assert {what for _, what in world.writes()} == {"scheduledmachines/web"}
+    assert {target for _, target in world.writes()} == {"scheduledmachines/web"}
 
 
 def test_missing_cluster_api_is_reported_until_installed(world):
@@ -176,7 +176,7 @@ def test_missing_cluster_api_is_reported_until_installed(world):
     assert world.capi_objects == []
     fresh = {"metadata": {"name": crd}, "spec": definition["spec"]}
     world.create(resources.CRDS, fresh)
-    world.until("made", lambda: "machine" in world.capi_objects, within=6 * MINUTE)
+    world.until("the Machine is created", lambda: "machine" in world.capi_objects, within=6 * MINUTE)
 
 
 def test_object_created_by_another_user_at_the_same_moment_is_reported_as_foreign(world):
@@ -187,4 +187,6 @@ def test_object_created_by_another_user_at_the_same_moment_is_reported_as_foreig
     world.deny("simulatedchassis", create_first)
     world.define()
     world.run(0)
-    assert (world.reported()[0], world.sm.errors, world.created()) == ("ForeignObject", [], ["simulatedbootstraps"])
+    assert world.reported()[0] == "ForeignObject"
+    assert world.reconciler.errors == []
+    assert world.created() == ["simulatedbootstraps"]

@@ -12,7 +12,7 @@ TAINT = {"key": "example.com/night", "value": "yes", "effect": "NoSchedule"}
 def start_machine(world):
     world.define({"bootSeconds": 1, "stopSeconds": 1}, nodeTaints=[TAINT])
     world.until("tainted", lambda: world.reported("NodeTainted")[0] == "Applied")
-    world.pod("work")
+    world.create_pod("work")
     world.run(5)
 
 
@@ -37,31 +37,31 @@ def set_kill_switch(world):
     world.until("gone", lambda: not world.capi_objects)
 
 
-def run(scenario, dies=None):
-    """Run the scenario, crashing after write number `dies`. Return the number of writes sent."""
+def run(scenario, crash_after=None):
+    """Run the scenario, crashing after write number `crash_after`. Return the number of writes sent."""
     with CapiBackendHarness() as world:
-        world.crash_after_write = dies
+        world.crash_after_write = crash_after
         scenario(world)
         assert world.capi_objects == []
         assert world.node() is None
         assert world.created() == ["simulatedbootstraps", "simulatedchassis", "machines"]
-        assert not world.sm.errors, world.sm.errors
-        assert world.crash_after_write is None, f"write {dies} never came"
+        assert not world.reconciler.errors, world.reconciler.errors
+        assert world.crash_after_write is None, f"write {crash_after} never came"
         return world.write_count
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize("story", [close_window, delete_scheduled_machine, set_kill_switch])
+@pytest.mark.parametrize("scenario", [close_window, delete_scheduled_machine, set_kill_switch])
 @pytest.mark.matrix
-def test_crash_at_any_write_converges_without_duplicates(story):
-    sent = run(story)
-    assert sent > 10
-    for number in range(1, sent + 1):
+def test_crash_at_any_write_converges_without_duplicates(scenario):
+    write_count = run(scenario)
+    assert write_count > 10
+    for number in range(1, write_count + 1):
         try:
-            run(story, dies=number)
+            run(scenario, crash_after=number)
         except AssertionError as error:
-            raise AssertionError(f"killed after write {number} of {sent}") from error
+            raise AssertionError(f"killed after write {number} of {write_count}") from error
 
 
 @pytest.mark.timeout(300)
@@ -72,12 +72,12 @@ def test_changing_kinds_after_crash_leaks_no_objects():
             world.crash_after_write = number
             world.define()
             world.until("killed", lambda world=world: world.crash_after_write is None)
-            where = f"cluster.x-k8s.io/{world.capi.kinds.version}"
+            group_version = f"cluster.x-k8s.io/{world.capi.kinds.version}"
             world.edit(
-                bootstrapSpec={"apiVersion": f"bootstrap.{where}", "kind": "Other", "spec": {}},
-                infrastructureSpec={"apiVersion": f"infrastructure.{where}", "kind": "Other", "spec": {}},
+                bootstrapSpec={"apiVersion": f"bootstrap.{group_version}", "kind": "Other", "spec": {}},
+                infrastructureSpec={"apiVersion": f"infrastructure.{group_version}", "kind": "Other", "spec": {}},
             )
-            left = world.capi_objects
+            remaining = world.capi_objects
             world.set_window(is_open=False)
-            world.until(f"gone after write {number}: {left}", lambda world=world: not world.capi_objects)
-    assert left == ["machine", "bootstrap", "chassis"]
+            world.until(f"gone after write {number}: {remaining}", lambda world=world: not world.capi_objects)
+    assert remaining == ["machine", "bootstrap", "chassis"]

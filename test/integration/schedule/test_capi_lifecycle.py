@@ -10,7 +10,7 @@ from homelab_autoscaler.runtime import MergePatch, TransportError
 from homelab_autoscaler.schedule.backend.capi.objects import SKIP_DETACH, SKIP_DRAIN
 from kube_sandbox.apimachinery import resources
 
-LONG_GONE = 600
+TEN_MINUTES = 600
 FAST = {"bootSeconds": 1, "stopSeconds": 1}
 one_version = pytest.mark.parametrize("world", ["v1beta2"], indirect=True)
 
@@ -19,11 +19,11 @@ def skip_annotations(machine):
     return {SKIP_DRAIN, SKIP_DETACH} & set(machine["metadata"].get("annotations") or {})
 
 
-def next_poll(world):
+def reconcile_and_get_delay(world):
     """Reconcile now and return the seconds until the next reconcile."""
-    world.sm.wake()
+    world.reconciler.wake()
     world.run(0)
-    return (world.sm.due - world.time.now()).total_seconds()
+    return (world.reconciler.due - world.time.now()).total_seconds()
 
 
 def statuses(world):
@@ -43,7 +43,7 @@ def deletion_timeouts(world):
 @pytest.mark.requirement("SCHEDULE-38")
 def test_window_creates_machine_and_closing_removes_all_objects(world):
     world.define()
-    world.ready()
+    world.wait_until_ready()
     assert world.capi_objects == ["machine", "bootstrap", "chassis"]
     assert world.read().status.node_ref.uid == world.node().uid
     assert world.read().status.provider_id == world.node().spec.provider_id
@@ -54,22 +54,22 @@ def test_window_creates_machine_and_closing_removes_all_objects(world):
     assert (status.machine_ref, status.bootstrap_ref, status.infrastructure_ref, status.node_ref) == (None,) * 4
     assert world.node() is None
     world.set_window(is_open=True)
-    world.ready()
-    assert not world.sm.errors
+    world.wait_until_ready()
+    assert not world.reconciler.errors
 
 
 def remove_timeouts(world):
     """Remove the timeouts, as on Machines from finos/5-spot. Cluster API then drains indefinitely."""
-    none = dict.fromkeys(("nodeDrainTimeout", "nodeVolumeDetachTimeout", "nodeDeletionTimeout"))
+    no_timeouts = dict.fromkeys(("nodeDrainTimeout", "nodeVolumeDetachTimeout", "nodeDeletionTimeout"))
     return world.patch(
-        world.capi.kinds.machine, "web", {"spec": none if world.capi.kinds.is_v1beta1 else {"deletion": None}}
+        world.capi.kinds.machine, "web", {"spec": no_timeouts if world.capi.kinds.is_v1beta1 else {"deletion": None}}
     )
 
 
 @pytest.mark.requirement("SCHEDULE-44")
 def test_references_are_recorded_before_objects_are_created(world):
     world.define()
-    world.ready()
+    world.wait_until_ready()
     writes = world.log()
     recorded = next(n for n, write in enumerate(writes) if (write.after.get("status") or {}).get("machineRef"))
     made = [n for n, write in enumerate(writes) if write.verb == "create"]
@@ -80,7 +80,7 @@ def test_references_are_recorded_before_objects_are_created(world):
 def test_machine_has_uid_annotation_labels_and_deletion_timeouts(world):
     template = {"labels": {"rack": "3"}, "annotations": {"note": "mine"}}
     made = world.define(machineTemplate=template, nodeDrainTimeout="0s")
-    world.ready()
+    world.wait_until_ready()
     machine = world.machine
     assert "ownerReferences" not in machine["metadata"]
     assert machine["metadata"]["annotations"] == {"note": "mine", ANNOTATION_MACHINE_UID: made.uid}
@@ -96,8 +96,8 @@ def test_machine_has_uid_annotation_labels_and_deletion_timeouts(world):
 @pytest.mark.requirement("SCHEDULE-48")
 def test_node_is_cordoned_and_drained_before_machine_deletion(world):
     world.define()
-    world.ready()
-    world.pod("a")
+    world.wait_until_ready()
+    world.create_pod("a")
     world.run(5)
     world.set_window(is_open=False)
     world.run(0.5)
@@ -114,8 +114,8 @@ def test_node_is_cordoned_and_drained_before_machine_deletion(world):
 @pytest.mark.requirement("SCHEDULE-48")
 def test_pdb_delays_machine_deletion_only_until_drain_timeout(world):
     world.define()
-    world.ready()
-    world.pod("kept", app="db")
+    world.wait_until_ready()
+    world.create_pod("kept", app="db")
     world.run(5)
     world.create_pdb("db", app="db")
     world.set_window(is_open=False)
@@ -131,13 +131,13 @@ def test_pdb_delays_machine_deletion_only_until_drain_timeout(world):
 def test_infrastructure_is_deleted_only_after_its_machine(world):
     """Cluster API deletes the objects that a Machine owns. The operator deletes only leftovers."""
     world.define()
-    world.ready()
+    world.wait_until_ready()
     world.set_window(is_open=False)
     world.until("gone", lambda: not world.capi_objects)
-    assert [what for verb, what in world.writes() if verb == "delete"] == ["machines/web"]
+    assert [target for verb, target in world.writes() if verb == "delete"] == ["machines/web"]
 
     world.set_window(is_open=True)
-    world.ready()
+    world.wait_until_ready()
     kinds = world.capi.kinds
     for kind in (kinds.bootstrap, kinds.chassis):
         world.patch(kind, "web", {"metadata": {"ownerReferences": None}})
@@ -146,15 +146,15 @@ def test_infrastructure_is_deleted_only_after_its_machine(world):
     world.run(1)
     world.set_window(is_open=False)
     world.until("gone", lambda: not world.capi_objects)
-    deleted = [what for verb, what in world.writes() if verb == "delete"]
+    deleted = [target for verb, target in world.writes() if verb == "delete"]
     assert deleted == ["machines/web", "simulatedbootstraps/web", "simulatedchassis/web"]
 
 
 @pytest.mark.requirement("SCHEDULE-48")
 def test_kill_switch_skips_drain(world):
     world.define()
-    world.ready()
-    world.pod("kept", app="db")
+    world.wait_until_ready()
+    world.create_pod("kept", app="db")
     world.run(5)
     world.create_pdb("db", app="db")
     world.edit(killSwitch=True)
@@ -168,14 +168,14 @@ def test_kill_switch_skips_drain(world):
 @pytest.mark.slow
 def test_manually_deleted_machine_is_drained_with_timeout_and_recreated(world):
     world.define()
-    world.ready()
-    world.pod("kept", app="db")
+    world.wait_until_ready()
+    world.create_pod("kept", app="db")
     world.run(5)
     world.create_pdb("db", app="db")
     before = remove_timeouts(world)["metadata"]["uid"]
     world.delete_object(world.capi.kinds.machine)
     world.until("made again", lambda: (world.machine or {"metadata": {"uid": before}})["metadata"]["uid"] != before)
-    world.ready()
+    world.wait_until_ready()
     assert world.created() == ["simulatedbootstraps", "simulatedchassis", "machines"] * 2
 
 
@@ -184,28 +184,28 @@ def test_manually_deleted_machine_is_drained_with_timeout_and_recreated(world):
 def test_leftover_infrastructure_is_not_reused(world):
     """The Machine is force-deleted in an open window, and its infrastructure is slow to stop."""
     world.define({"stopSeconds": 200})
-    world.ready()
+    world.wait_until_ready()
     before = world.chassis["metadata"]["uid"]
     kind = world.capi.kinds.machine
     world.patch(kind, "web", {"metadata": {"finalizers": None}})
     world.delete_object(kind)
-    world.until("made again", lambda: world.machine is not None and world.sm.outcome.done)
+    world.until("made again", lambda: world.machine is not None and world.reconciler.outcome.done)
     assert world.chassis["metadata"]["uid"] != before
     assert world.created() == ["simulatedbootstraps", "simulatedchassis", "machines"] * 2
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("fault", "told"),
+    ("fault", "message_suffix"),
     [("Fails", ": the chassis does not answer)"), ("Hangs", " (Provisioning)"), ("NoNode", " (Provisioned)")],
 )
-def test_machine_without_node_reports_reason_and_is_deleted_promptly(world, fault, told):
+def test_machine_without_node_reports_reason_and_is_deleted_promptly(world, fault, message_suffix):
     world.define({"fault": fault}, gracefulShutdownTimeout="5m")
     world.run(120)
     reason, message = world.reported()
     assert reason == "MachineNotReady"
     assert message.startswith('Machine "web" has no node yet (')
-    assert message.endswith(told)
+    assert message.endswith(message_suffix)
     world.set_window(is_open=False)
     assert world.until("gone", lambda: not world.capi_objects) < 60
 
@@ -221,16 +221,16 @@ def test_missing_cluster_is_reported_until_it_is_created(world):
     assert world.capi_objects == []
     kinds = world.capi.kinds
     world.create(kinds.cluster, {**capi_cluster_body(kinds), "metadata": {"name": "hom"}})
-    world.ready()
+    world.wait_until_ready()
 
 
 def test_stuck_deletion_is_reported_and_can_be_abandoned(world):
     made = world.define({"fault": "NeverStops"})
-    world.ready()
+    world.wait_until_ready()
     world.delete()
     world.run(500)
     assert world.reported()[0] == "MachineNotReady"
-    world.run(LONG_GONE)
+    world.run(TEN_MINUTES)
     reason, message = world.reported()
     assert reason == "DeletionStuck"
     assert f"{ANNOTATION_ABANDON}: {made.uid}" in message
@@ -245,7 +245,7 @@ def test_stuck_deletion_is_reported_and_can_be_abandoned(world):
 
 def test_machine_is_deleted_even_when_patch_is_denied(world):
     world.define()
-    world.ready()
+    world.wait_until_ready()
     world.deny("machines", methods=("PATCH",))
     world.set_window(is_open=False)
     world.until("gone", lambda: not world.capi_objects)
@@ -253,14 +253,15 @@ def test_machine_is_deleted_even_when_patch_is_denied(world):
 
 def test_denied_deletion_is_reported_and_can_be_abandoned(world):
     made = world.define()
-    world.ready()
+    world.wait_until_ready()
     world.deny("machines", methods=("DELETE",))
     world.delete()
     world.run(60)
     reason, message = world.reported()
     assert reason == "DeletionStuck"
     assert message.startswith("the machine's removal is refused: no")
-    assert (next_poll(world), statuses(world)) == (60, {"MachineReady": "False"})
+    assert reconcile_and_get_delay(world) == 60
+    assert statuses(world) == {"MachineReady": "False"}
     world.annotate(**{ANNOTATION_ABANDON: made.uid})
     world.run(1)
     assert world.read() is None
@@ -268,7 +269,7 @@ def test_denied_deletion_is_reported_and_can_be_abandoned(world):
 
 def test_deleting_scheduled_machine_deletes_machine(world):
     world.define()
-    world.ready()
+    world.wait_until_ready()
     world.delete()
     world.until("gone", lambda: world.read() is None)
     assert world.capi_objects == []
@@ -279,17 +280,16 @@ def test_deleting_scheduled_machine_deletes_machine(world):
 def test_foreground_deletion_still_waits_for_drain(world):
     """Argo CD uses foreground deletion, which immediately deletes all dependents."""
     world.define()
-    world.ready()
-    world.pod("kept", app="db")
+    world.wait_until_ready()
+    world.create_pod("kept", app="db")
     world.run(5)
     world.create_pdb("db", app="db")
     path = f"/apis/5spot.finos.org/v1alpha1/namespaces/{NAMESPACE}/scheduledmachines/web"
     run_sync(world.admin.delete(path, {"propagationPolicy": "Foreground"}))
-    world.sm.wake()
+    world.reconciler.wake()
     world.run(60)
-    assert [part["metadata"].get("deletionTimestamp") for part in (world.machine, world.bootstrap, world.chassis)] == [
-        None
-    ] * 3
+    for part in (world.machine, world.bootstrap, world.chassis):
+        assert part["metadata"].get("deletionTimestamp") is None
     world.until("gone", lambda: world.read() is None)
     assert world.capi_objects == []
 
@@ -301,12 +301,12 @@ def test_workload_cluster_node_is_drained_by_cluster_api(world):
     world.until("it has a provider id", lambda: world.machine and world.machine["spec"].get("providerID"))
     world.create(resources.NODES, {"metadata": {"name": "far"}, "spec": {"providerID": "other://far"}})
     kind = world.capi.kinds.machine
-    far = {"name": "far", **({"uid": "uid-of-far"} if world.capi.kinds.is_v1beta1 else {})}
-    world.status(kind, "web", {"nodeRef": far})
+    node_ref = {"name": "far", **({"uid": "uid-of-far"} if world.capi.kinds.is_v1beta1 else {})}
+    world.status(kind, "web", {"nodeRef": node_ref})
     world.run(60)
     assert world.reported()[0] == "WorkloadCluster"
     assert world.reported("NodeTainted")[0] == "NoNodeYet"
-    assert next_poll(world) == 60
+    assert reconcile_and_get_delay(world) == 60
     remove_timeouts(world)
     world.set_window(is_open=False)
     world.run(0)
@@ -320,31 +320,35 @@ def test_workload_cluster_node_is_drained_by_cluster_api(world):
 @one_version
 def test_machine_is_polled_every_five_seconds_unless_its_node_is_ready(world):
     world.define(FAST, nodeTaints=[{"key": "example.com/night", "effect": "NoSchedule"}])
-    assert (next_poll(world), statuses(world)) == (5, {"MachineReady": "False", "NodeTainted": "Unknown"})
-    world.ready()
-    assert (next_poll(world), statuses(world)) == (60, {"MachineReady": "True", "NodeTainted": "True"})
+    assert reconcile_and_get_delay(world) == 5
+    assert statuses(world) == {"MachineReady": "False", "NodeTainted": "Unknown"}
+    world.wait_until_ready()
+    assert reconcile_and_get_delay(world) == 60
+    assert statuses(world) == {"MachineReady": "True", "NodeTainted": "True"}
     world.status(resources.NODES, "web", {"conditions": [{"type": "Ready", "status": "False"}]})
-    assert (next_poll(world), statuses(world)) == (5, {"MachineReady": "False", "NodeTainted": "False"})
+    assert reconcile_and_get_delay(world) == 5
+    assert statuses(world) == {"MachineReady": "False", "NodeTainted": "False"}
     assert world.reported("NodeTainted")[0] == "NodeNotReady"
     world.set_window(is_open=False)
-    assert next_poll(world) == 5
+    assert reconcile_and_get_delay(world) == 5
 
 
 @one_version
 def test_drain_starts_after_the_grace_period_names_three_blocked_pods_and_ends_at_its_timeout(world):
     world.define(FAST, gracefulShutdownTimeout="10s", nodeDrainTimeout="5s")
-    world.ready()
+    world.wait_until_ready()
     for name in "abcd":
-        world.pod(name, app="db")
+        world.create_pod(name, app="db")
     world.run(5)
     world.create_pdb("db", app="db")
     world.set_window(is_open=False)
-    assert next_poll(world) == 10
+    assert reconcile_and_get_delay(world) == 10
     assert world.until("cordoned", lambda: world.node().spec.unschedulable) == 10
     pods = "; ".join(f"lab/{name}: a disruption budget does not allow its eviction yet" for name in "abc")
     assert f"is drained: {pods} and 1 more; at " in world.reported()[1]
     run_sync(world.admin.delete(resources.path(resources.PODS, NAMESPACE, "d"), {"gracePeriodSeconds": 0}))
-    assert (next_poll(world), statuses(world)) == (1, {"MachineReady": "False"})
+    assert reconcile_and_get_delay(world) == 1
+    assert statuses(world) == {"MachineReady": "False"}
     assert f"is drained: {pods}; at " in world.reported()[1]
     assert world.until("deleted", lambda: world.machine["metadata"].get("deletionTimestamp")) == 5
     assert skip_annotations(world.machine) == {SKIP_DRAIN, SKIP_DETACH}
@@ -352,22 +356,22 @@ def test_drain_starts_after_the_grace_period_names_three_blocked_pods_and_ends_a
 
 @one_version
 @pytest.mark.parametrize(
-    ("plural", "method", "message", "late"),
+    ("plural", "method", "message", "seconds_late"),
     [("nodes", "PATCH", "it cannot be cordoned: no", 0), ("nodes", "PATCH", "", 1), ("pods", "POST", "failed: no", 0)],
 )
-def test_denied_drain_is_retried_every_15_seconds_until_its_timeout(world, plural, method, message, late):
+def test_denied_drain_is_retried_every_15_seconds_until_its_timeout(world, plural, method, message, seconds_late):
     world.define(FAST, nodeDrainTimeout="20s")
-    world.ready()
-    world.pod("a")
+    world.wait_until_ready()
+    world.create_pod("a")
     world.deny(plural, methods=(method,))
     world.delete()
-    assert next_poll(world) == 15
+    assert reconcile_and_get_delay(world) == 15
     assert message in world.reported()[1]
     world.run(15)
-    assert next_poll(world) == 5
-    world.sm.due = None
-    world.run(5 + late)
-    next_poll(world)
+    assert reconcile_and_get_delay(world) == 5
+    world.reconciler.due = None
+    world.run(5 + seconds_late)
+    reconcile_and_get_delay(world)
     assert world.machine["metadata"]["deletionTimestamp"]
 
 
@@ -379,11 +383,11 @@ def test_transient_error_on_a_machine_is_retried_without_skipping_a_step(world, 
 
     world.define({"bootSeconds": 1})
     if method != "POST":
-        world.ready()
+        world.wait_until_ready()
         world.set_window(is_open=False)
     outage = world.deny("machines", fail, (method,))
     world.run(0)
-    assert [error.message for error in world.sm.errors] == ["no reply"]
+    assert [error.message for error in world.reconciler.errors] == ["no reply"]
     outage.clear()
     world.run(1)
     assert skip_annotations(world.machine) == (set() if method == "POST" else {SKIP_DRAIN, SKIP_DETACH})
@@ -394,12 +398,12 @@ def test_transient_error_on_a_machine_is_retried_without_skipping_a_step(world, 
 def test_deletion_waits_for_a_denied_cleanup_until_the_machine_is_abandoned(world, plural, method):
     made = world.define(FAST)
     world.patch(world.capi.kinds.cluster, "home", {"spec": {"controlPlaneRef": None}})
-    world.ready()
+    world.wait_until_ready()
     world.set_window(is_open=False)
     world.until("gone", lambda: not world.capi_objects)
     world.deny(plural, methods=(method,))
     world.delete()
-    assert next_poll(world) == (5 if plural == "nodes" else 1)
+    assert reconcile_and_get_delay(world) == (5 if plural == "nodes" else 1)
     assert world.node().spec.unschedulable
     world.annotate(**{ANNOTATION_ABANDON: made.uid})
     world.run(0)
@@ -409,7 +413,7 @@ def test_deletion_waits_for_a_denied_cleanup_until_the_machine_is_abandoned(worl
 @one_version
 def test_abandon_annotation_does_not_skip_a_deletion_that_makes_progress(world):
     made = world.define(FAST)
-    world.ready()
+    world.wait_until_ready()
     world.annotate(**{ANNOTATION_ABANDON: made.uid})
     world.delete()
     world.until("gone", lambda: world.read() is None)
@@ -420,7 +424,7 @@ def test_abandon_annotation_does_not_skip_a_deletion_that_makes_progress(world):
 @pytest.mark.parametrize("evidence", ["status", "deletion"])
 def test_leftover_parts_are_deleted_before_the_next_machine_is_created(world, evidence):
     world.define(FAST)
-    world.ready()
+    world.wait_until_ready()
     kinds = world.capi.kinds
     for kind in (kinds.bootstrap, kinds.chassis, kinds.machine):
         world.patch(kind, "web", {"metadata": {"ownerReferences": None, "finalizers": None}})
@@ -429,10 +433,13 @@ def test_leftover_parts_are_deleted_before_the_next_machine_is_created(world, ev
         clear_status(world, "machineRef")
         world.patch(kinds.chassis, "web", {"metadata": {"finalizers": ["example.com/slow"]}})
         world.delete_object(kinds.chassis)
-    assert (next_poll(world), world.machine, world.bootstrap) == (5, None, None)
+    assert reconcile_and_get_delay(world) == 5
+    assert world.machine is None
+    assert world.bootstrap is None
     world.delete()
     world.run(0)
-    assert (world.read().deleting, world.capi_objects) == (True, ["chassis"])
+    assert world.read().deleting is True
+    assert world.capi_objects == ["chassis"]
 
 
 def clear_status(world, *fields):
@@ -455,8 +462,8 @@ def test_parts_are_found_through_the_machine_when_status_and_spec_no_longer_name
 @pytest.mark.parametrize(("labels", "cordoned"), [({}, False), ({names.LABEL_NODE: "m"}, True)])
 def test_drain_cordon_is_removed_in_a_window_unless_the_node_belongs_to_a_slot(world, labels, cordoned):
     world.define(FAST)
-    world.ready()
+    world.wait_until_ready()
     metadata = {"labels": labels, "annotations": {names.ANNOTATION_CORDONED_BY: "drain"}}
     world.patch(resources.NODES, "web", {"metadata": metadata, "spec": {"unschedulable": True}})
-    next_poll(world)
+    reconcile_and_get_delay(world)
     assert world.node().spec.unschedulable == cordoned

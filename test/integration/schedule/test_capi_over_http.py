@@ -56,12 +56,12 @@ def test_machine_follows_window_reclaim_and_deletion(control_plane, namespace, c
         status = client.get(ScheduledMachine, namespace, namespace).status
         return any(entry.reason == "MachineReady" for entry in status.conditions) and status
 
-    def reaches(phase):
+    def wait_for_phase(phase):
         control_plane.eventually(
             lambda: client.get(ScheduledMachine, namespace, namespace).status.phase == phase, phase
         )
 
-    def schedule(**fields):
+    def patch_schedule(**fields):
         client.patch(ScheduledMachine, namespace, namespace, MergePatch({"spec": {"schedule": fields}}))
 
     manager = InProcessManager(str(control_plane.kubeconfig), namespace, Settings(), cluster_api=True)
@@ -69,19 +69,19 @@ def test_machine_follows_window_reclaim_and_deletion(control_plane, namespace, c
         cluster = {"apiVersion": capi.kinds.cluster.api_version, "kind": "Cluster", **capi_cluster_body(capi.kinds)}
         control_plane.client.create(resources.path(capi.kinds.cluster, namespace), cluster)
         client.create_json(ScheduledMachine, scheduled_machine_body(namespace, capi.kinds.version), namespace)
-        status = control_plane.eventually(ready_status, "it serves")
+        status = control_plane.eventually(ready_status, "the machine is ready")
         assert status.provider_id == node(namespace).spec.provider_id
-        asked = {"metadata": {"annotations": {names.ANNOTATION_RECLAIM_REQUESTED: "true"}}}
-        client.patch(CoreNode, namespace, None, MergePatch(asked))
-        reaches("Disabled")
+        reclaim_request = {"metadata": {"annotations": {names.ANNOTATION_RECLAIM_REQUESTED: "true"}}}
+        client.patch(CoreNode, namespace, None, MergePatch(reclaim_request))
+        wait_for_phase("Disabled")
         assert node(namespace) is None
-        schedule(enabled=True)
+        patch_schedule(enabled=True)
         control_plane.eventually(ready_status, "it has returned")
-        schedule(exceptions=[{"from": "2000-01-01", "to": "2200-01-01"}])
-        reaches("Inactive")
+        patch_schedule(exceptions=[{"from": "2000-01-01", "to": "2200-01-01"}])
+        wait_for_phase("Inactive")
         assert node(namespace) is None
-        schedule(exceptions=None)
-        control_plane.eventually(ready_status, "its next window")
+        patch_schedule(exceptions=None)
+        control_plane.eventually(ready_status, "the machine is ready in its next window")
         path = f"/apis/5spot.finos.org/v1alpha1/namespaces/{namespace}/scheduledmachines/{namespace}"
         control_plane.client.delete(path)
         control_plane.eventually(gone, "gone")

@@ -27,9 +27,9 @@ def test_lifecycle_needs_exactly_the_cluster_api_permissions():
     decisions = []
     with CapiBackendHarness(server=ApiServerOptions(rbac=True)) as world:
         grant(world)
-        world.plane.server.on_decision(lambda user, asked, allowed: decisions.append((user.name, asked, allowed)))
+        world.plane.server.on_decision(lambda user, entry, allowed: decisions.append((user.name, entry, allowed)))
         world.define(nodeTaints=[{"key": "example.com/night", "effect": "NoSchedule"}])
-        world.ready()
+        world.wait_until_ready()
         kinds = world.capi.kinds
         # Force-delete the Machine so that the operator must delete the leftover objects.
         for kind in (kinds.bootstrap, kinds.chassis):
@@ -42,17 +42,20 @@ def test_lifecycle_needs_exactly_the_cluster_api_permissions():
         for kind in (kinds.bootstrap, kinds.chassis):
             world.create(kind, {"metadata": {"name": "web", "labels": {LABEL_SCHEDULED_MACHINE: "web"}}, "spec": {}})
         world.set_window(is_open=True)
-        world.ready()
-        world.pod("work")
+        world.wait_until_ready()
+        world.create_pod("work")
         world.run(5)
         world.delete()
         world.until("gone", lambda: world.read() is None)
-    asked = [(entry, allowed) for user, entry, allowed in decisions if user == MANAGER.name and entry.resource]
+    requests = [(entry, allowed) for user, entry, allowed in decisions if user == MANAGER.name and entry.resource]
     assert (
-        sorted({f"{entry.verb} {entry.group}/{entry.full_resource}" for entry, allowed in asked if not allowed}) == []
+        sorted({f"{entry.verb} {entry.group}/{entry.full_resource}" for entry, allowed in requests if not allowed})
+        == []
     )
-    used = {(entry.verb, entry.group) for entry, _ in asked}
-    rights = [right for right in CLUSTER_API_PERMISSIONS if right.group in {"cluster.x-k8s.io", *PROVIDERS}]
-    assert len(rights) == 4
-    assert {(verb, right.group) for right in rights for verb in right.verbs} - used == set()
-    assert {entry.group for entry, _ in asked} >= {GROUP, "cluster.x-k8s.io", *PROVIDERS}
+    used = {(entry.verb, entry.group) for entry, _ in requests}
+    permissions = [
+        permission for permission in CLUSTER_API_PERMISSIONS if permission.group in {"cluster.x-k8s.io", *PROVIDERS}
+    ]
+    assert len(permissions) == 4
+    assert {(verb, permission.group) for permission in permissions for verb in permission.verbs} - used == set()
+    assert {entry.group for entry, _ in requests} >= {GROUP, "cluster.x-k8s.io", *PROVIDERS}

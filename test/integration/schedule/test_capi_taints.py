@@ -19,9 +19,9 @@ def taints(world):
     return sorted(f"{taint.key}={taint.value or ''}" for taint in found if taint.key.startswith("example.com/"))
 
 
-def set_taints_externally(world, *wanted):
+def set_taints_externally(world, *new_taints):
     """Replace all taints of the node as another user."""
-    world.patch(resources.NODES, "web", {"spec": {"taints": list(wanted)}})
+    world.patch(resources.NODES, "web", {"spec": {"taints": list(new_taints)}})
 
 
 @pytest.fixture
@@ -67,9 +67,8 @@ def test_identical_foreign_taint_is_not_adopted(tainted_world):
     tainted_world.edit(nodeTaints=[NIGHT, GPU])
     tainted_world.run(1)
     assert tainted_world.reported("NodeTainted")[0] == "Applied"
-    assert [
-        entry["key"] for entry in json.loads(tainted_world.node().metadata.annotations[ANNOTATION_APPLIED_TAINTS])
-    ] == [NIGHT["key"]]
+    applied = json.loads(tainted_world.node().metadata.annotations[ANNOTATION_APPLIED_TAINTS])
+    assert [entry["key"] for entry in applied] == [NIGHT["key"]]
     tainted_world.edit(nodeTaints=[])
     tainted_world.run(1)
     assert taints(tainted_world) == ["example.com/gpu="]
@@ -83,7 +82,7 @@ def test_recreated_node_resets_taint_ownership(tainted_world):
     body = {"metadata": {"name": "web"}, "spec": {"providerID": provider_id, "taints": [{**NIGHT, "value": "other"}]}}
     tainted_world.create(resources.NODES, body)
     tainted_world.status(resources.NODES, "web", {"conditions": [{"type": "Ready", "status": "True"}]})
-    tainted_world.sm.wake()
+    tainted_world.reconciler.wake()
     tainted_world.run(5)
     assert tainted_world.node().uid != before.uid
     assert tainted_world.reported("NodeTainted")[0] == "TaintOwnershipConflict"
@@ -94,18 +93,18 @@ def test_recreated_node_resets_taint_ownership(tainted_world):
 @pytest.mark.requirement("SCHEDULE-59")
 def test_concurrently_added_taint_is_kept(tainted_world):
     """The Node changes between read and write, so the write conflicts and is recomputed."""
-    look = tainted_world.backend.observe
+    original_observe = tainted_world.backend.observe
 
-    def late(machine, now):
-        seen = look(machine, now)
-        tainted_world.backend.observe = look
+    def observe_then_add_taint(machine, now):
+        seen = original_observe(machine, now)
+        tainted_world.backend.observe = original_observe
         set_taints_externally(tainted_world, NIGHT, {"key": "example.com/disk", "effect": "NoSchedule"})
         return seen
 
-    tainted_world.backend.observe = late
+    tainted_world.backend.observe = observe_then_add_taint
     tainted_world.edit(nodeTaints=[NIGHT, GPU])
     tainted_world.run(5)
-    assert [type(error).__name__ for error in tainted_world.sm.errors] == ["ConflictError"]
+    assert [type(error).__name__ for error in tainted_world.reconciler.errors] == ["ConflictError"]
     assert taints(tainted_world) == ["example.com/disk=", "example.com/gpu=", "example.com/night=yes"]
 
 
@@ -121,7 +120,7 @@ def test_leftover_node_is_cordoned_between_windows_and_restored_on_deletion(tain
         assert tainted_world.node().spec.unschedulable
         assert tainted_world.reported() == ("NoMachine", "there is no Machine; its node web is left behind")
         tainted_world.set_window(is_open=True)
-        tainted_world.ready()
+        tainted_world.wait_until_ready()
         assert not tainted_world.node().spec.unschedulable
     tainted_world.delete()
     tainted_world.until("gone", lambda: tainted_world.read() is None)
@@ -135,14 +134,14 @@ def test_old_node_is_restored_when_machine_returns_under_new_name(tainted_world)
     tainted_world.patch(tainted_world.capi.kinds.cluster, "home", {"spec": {"controlPlaneRef": None}})
     tainted_world.set_window(is_open=False)
     tainted_world.until("gone", lambda: not tainted_world.capi_objects)
-    left = tainted_world.raw(resources.NODES)
-    metadata = {"name": "old", "annotations": left["metadata"]["annotations"]}
-    spec = {"unschedulable": True, "taints": left["spec"]["taints"]}
+    leftover_node = tainted_world.raw(resources.NODES)
+    metadata = {"name": "old", "annotations": leftover_node["metadata"]["annotations"]}
+    spec = {"unschedulable": True, "taints": leftover_node["spec"]["taints"]}
     tainted_world.delete_object(resources.NODES)
     tainted_world.create(resources.NODES, {"metadata": metadata, "spec": spec})
     tainted_world.status(SCHEDULED, "web", {"nodeRef": {"apiVersion": "v1", "kind": "Node", "name": "old"}})
     tainted_world.set_window(is_open=True)
-    tainted_world.ready()
+    tainted_world.wait_until_ready()
     old = tainted_world.node("old")
     assert not old.spec.unschedulable
     assert ANNOTATION_MACHINE_UID not in old.metadata.annotations
@@ -150,7 +149,7 @@ def test_old_node_is_restored_when_machine_returns_under_new_name(tainted_world)
 
 @pytest.mark.slow
 def test_reopened_window_removes_own_cordon_but_not_manual_cordon(tainted_world):
-    tainted_world.pod("kept", app="db")
+    tainted_world.create_pod("kept", app="db")
     tainted_world.run(5)
     tainted_world.create_pdb("db", app="db")
     tainted_world.set_window(is_open=False)

@@ -7,15 +7,15 @@ from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULE
 
 def object_ref(world, kind):
     """Build an object reference in the format that a Machine uses."""
-    where = {"apiVersion": kind.api_version} if world.capi.kinds.is_v1beta1 else {"apiGroup": kind.group}
-    return {**where, "kind": kind.kind, "name": "web"}
+    group_field = {"apiVersion": kind.api_version} if world.capi.kinds.is_v1beta1 else {"apiGroup": kind.group}
+    return {**group_field, "kind": kind.kind, "name": "web"}
 
 
 @pytest.mark.requirement("SCHEDULE-30")
 def test_five_spot_objects_are_adopted_and_later_deleted(world):
     """finos/5-spot sets an owner reference on the Machine, only labels on the other objects, and no annotation."""
     made = world.define()
-    world.sm = None
+    world.reconciler = None
     labels = {LABEL_SCHEDULED_MACHINE: "web", "cluster.x-k8s.io/cluster-name": "home"}
     kinds = world.capi.kinds
     bootstrap, chassis = (object_ref(world, kind) for kind in (kinds.bootstrap, kinds.chassis))
@@ -27,7 +27,7 @@ def test_five_spot_objects_are_adopted_and_later_deleted(world):
     uid = world.create(kinds.machine, {"metadata": metadata, "spec": spec})["metadata"]["uid"]
 
     world.start()
-    world.ready()
+    world.wait_until_ready()
     assert world.machine["metadata"]["uid"] == uid
     assert world.created() == []
     for part in (world.machine, world.bootstrap, world.chassis):

@@ -25,18 +25,18 @@ def create_machine(world, **seconds):
         {"kind": kind.kind, "name": "web", **({} if kinds.is_v1beta1 else {"apiGroup": kind.group})}
         for kind in (kinds.bootstrap, kinds.chassis)
     )
-    limits = (
+    timeouts = (
         {name: f"{value}s" for name, value in seconds.items()}
         if kinds.is_v1beta1
         else {"deletion": {f"{name}Seconds": value for name, value in seconds.items()}}
     )
-    spec = {"clusterName": "home", "bootstrap": {"configRef": bootstrap}, "infrastructureRef": chassis, **limits}
+    spec = {"clusterName": "home", "bootstrap": {"configRef": bootstrap}, "infrastructureRef": chassis, **timeouts}
     world.create(kinds.machine, {"metadata": {"name": "web"}, "spec": spec})
     world.until("it has a node", lambda: (world.machine.get("status") or {}).get("nodeRef"))
 
 
 def create_protected_pod(world):
-    world.pod("kept", app="db")
+    world.create_pod("kept", app="db")
     world.run(5)
     world.create_pdb("db", app="db")
 
@@ -48,31 +48,34 @@ def attach_a_volume(world):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("hold", "limit", "mark"),
+    ("block_deletion", "timeout_field", "skip_annotation"),
     [
         (create_protected_pod, "nodeDrainTimeout", SKIP_DRAIN),
         (attach_a_volume, "nodeVolumeDetachTimeout", SKIP_DETACH),
     ],
 )
-def test_deletion_without_timeout_blocks_until_skip_annotation_is_set(world, hold, limit, mark):
+def test_deletion_without_timeout_blocks_until_skip_annotation_is_set(
+    world, block_deletion, timeout_field, skip_annotation
+):
     """A timeout of 0 means no timeout."""
-    create_machine(world, **{limit: 0})
-    hold(world)
+    create_machine(world, **{timeout_field: 0})
+    block_deletion(world)
     world.delete_object(world.capi.kinds.machine)
     world.run(HOUR)
     assert world.capi_objects == ["machine", "bootstrap", "chassis"]
-    world.patch(world.capi.kinds.machine, "web", {"metadata": {"annotations": {mark: ""}}})
+    world.patch(world.capi.kinds.machine, "web", {"metadata": {"annotations": {skip_annotation: ""}}})
     world.until("gone", lambda: not world.capi_objects, within=60)
     assert world.node() is None
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("hold", "limit"), [(create_protected_pod, "nodeDrainTimeout"), (attach_a_volume, "nodeVolumeDetachTimeout")]
+    ("block_deletion", "timeout_field"),
+    [(create_protected_pod, "nodeDrainTimeout"), (attach_a_volume, "nodeVolumeDetachTimeout")],
 )
-def test_timeout_unblocks_deletion(world, hold, limit):
-    create_machine(world, **{limit: 300})
-    hold(world)
+def test_timeout_unblocks_deletion(world, block_deletion, timeout_field):
+    create_machine(world, **{timeout_field: 300})
+    block_deletion(world)
     world.delete_object(world.capi.kinds.machine)
     took = world.until("gone", lambda: not world.capi_objects)
     assert 300 <= took < 400
@@ -111,10 +114,10 @@ def test_node_is_untouched_when_cluster_has_no_control_plane_ref(world):
 def test_provider_failure_is_reported_in_cluster_api_format():
     with CapiBackendHarness("v1beta2") as world:
         world.define({"fault": "Fails"})
-        world.until("told", lambda: ((world.machine or {}).get("status") or {}).get("deprecated"))
+        world.until("the failure is reported", lambda: ((world.machine or {}).get("status") or {}).get("deprecated"))
         status = world.machine["status"]
-        where = "infrastructure.cluster.x-k8s.io/v1beta2, Kind=SimulatedChassis"
+        resource = "infrastructure.cluster.x-k8s.io/v1beta2, Kind=SimulatedChassis"
         assert status["phase"] == "Provisioning"
         assert status["deprecated"]["v1beta1"]["failureMessage"] == (
-            f'Failure detected from referenced resource {where} with name "web": the chassis does not answer'
+            f'Failure detected from referenced resource {resource} with name "web": the chassis does not answer'
         )

@@ -126,10 +126,10 @@ def test_node_is_ready_and_untainted_after_power_returns():
         world.fleet["m1"].command("on", "test")
         after = await wait_for_ready_status(world, "True")
 
-        async def clean():
+        async def has_no_taints():
             return taints(await world.get(NODES, "m1")) == []
 
-        await world.eventually(clean, "the taints are gone")
+        await world.eventually(has_no_taints, "the taints are gone")
         assert after["metadata"]["uid"] == before["metadata"]["uid"]
         assert after["status"]["nodeInfo"]["bootID"] != before["status"]["nodeInfo"]["bootID"]
         assert "Rebooted" in [event["reason"] for event in await world.items(EVENTS)]
@@ -163,11 +163,11 @@ def test_an_unchanged_status_is_reported_every_five_minutes():
 def test_a_hung_kubelet_makes_its_node_unknown_although_the_machine_is_on():
     async def scenario(world):
         await wait_for_ready_status(world, "True")
-        found = world.fleet["m1"]
-        found.change(found.behaviour.changed({"kubelet_hung": True}))
+        simulated = world.fleet["m1"]
+        simulated.change(simulated.behaviour.changed({"kubelet_hung": True}))
         await wait_for_ready_status(world, "Unknown")
-        assert found.power is Power.UP
-        found.change(found.behaviour.changed({"kubelet_hung": False}))
+        assert simulated.power is Power.UP
+        simulated.change(simulated.behaviour.changed({"kubelet_hung": False}))
         await wait_for_ready_status(world, "True")
 
     run(scenario)
@@ -191,10 +191,10 @@ def test_clock_skew_does_not_make_node_unknown(skew):
 def test_node_registers_only_once_join_is_allowed():
     async def scenario(world):
         await world.advance(300)
-        found = world.fleet["m1"]
-        assert found.power is Power.UP
+        simulated = world.fleet["m1"]
+        assert simulated.power is Power.UP
         assert await is_missing(world, NODES, "m1")
-        found.change(found.behaviour.changed({"join_refused": False}))
+        simulated.change(simulated.behaviour.changed({"join_refused": False}))
         await wait_for_ready_status(world, "True")
 
     run(scenario, machine(join_refused=True))
@@ -205,10 +205,10 @@ def test_startup_taint_is_removed_after_delay():
         found = await wait_for_ready_status(world, "True")
         assert ("agent-not-ready", "NoExecute") in taints(found)
 
-        async def clean():
+        async def has_no_taints():
             return taints(await world.get(NODES, "m1")) == []
 
-        await world.eventually(clean, "the taint is gone", within=20)
+        await world.eventually(has_no_taints, "the taint is gone", within=20)
 
     run(scenario, machine(startup_taints=(CILIUM,), startup_taints_clear=10.0))
 
@@ -218,13 +218,13 @@ def test_stuck_startup_taint_stays_until_fault_is_cleared():
         await wait_for_ready_status(world, "True")
         await world.advance(900)
         assert taints(await world.get(NODES, "m1")) == [("agent-not-ready", "NoExecute")]
-        found = world.fleet["m1"]
-        found.change(found.behaviour.changed({"startup_taints_clear": 0}))
+        simulated = world.fleet["m1"]
+        simulated.change(simulated.behaviour.changed({"startup_taints_clear": 0}))
 
-        async def clean():
+        async def has_no_taints():
             return taints(await world.get(NODES, "m1")) == []
 
-        await world.eventually(clean, "the taint is gone", within=20)
+        await world.eventually(has_no_taints, "the taint is gone", within=20)
 
     run(scenario, machine(startup_taints=(CILIUM,), startup_taints_clear=None))
 
@@ -413,7 +413,7 @@ def test_shortened_grace_period_applies_immediately():
 def test_pods_on_dead_node_are_evicted_and_remain_until_node_is_deleted():
     async def scenario(world):
         await world.create(PODS, pod("patient"))
-        hasty = [
+        short_toleration = [
             {
                 "key": "node.kubernetes.io/unreachable",
                 "operator": "Exists",
@@ -421,7 +421,7 @@ def test_pods_on_dead_node_are_evicted_and_remain_until_node_is_deleted():
                 "tolerationSeconds": 10,
             }
         ]
-        await world.create(PODS, pod("hasty", tolerations=hasty))
+        await world.create(PODS, pod("hasty", tolerations=short_toleration))
         await wait_for_pod_phase(world, "Running", "patient")
         await wait_for_pod_phase(world, "Running", "hasty")
         await world.advance(5)
@@ -436,7 +436,7 @@ def test_pods_on_dead_node_are_evicted_and_remain_until_node_is_deleted():
         assert condition(found, "DisruptionTarget")["reason"] == "DeletionByTaintManager"
         assert "deletionTimestamp" not in (await world.get(PODS, "patient"))["metadata"]
         assert condition(await world.get(PODS, "patient"))["reason"] == "NodeNotReady"
-        await world.advance(310)
+        await world.advance(310)  # The default toleration lasts 300 seconds.
         assert "deletionTimestamp" in (await world.get(PODS, "patient"))["metadata"]
         await world.admin.delete(path(NODES, name="m1"))
         await wait_for_pod_deletion(world, "hasty", within=60)

@@ -38,7 +38,7 @@ def cluster(room):
 
 
 def http(method, url, body=None):
-    data = None if body is None else body if isinstance(body, bytes) else json.dumps(body).encode()
+    data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
     request = urllib.request.Request(url, data, {"Content-Type": "application/json"}, method=method)
     try:
         with urllib.request.urlopen(request, timeout=30) as answer:
@@ -64,9 +64,11 @@ def test_machine_powered_on_over_http_becomes_ready_node(cluster, room):
     assert (status, json.loads(text)) == (200, {"machine": "m1", "result": "accepted"})
     cluster.eventually(lambda: ready(cluster, "m1"), "the node is ready")
     status, text = http("GET", f"{room.url}/machines/m1")
-    shown = json.loads(text)
-    assert (shown["power"], shown["on"], shown["node"]) == ("up", True, "m1")
-    assert [item["power"] for item in shown["history"]] == ["booting", "up"]
+    state = json.loads(text)
+    assert state["power"] == "up"
+    assert state["on"] is True
+    assert state["node"] == "m1"
+    assert [item["power"] for item in state["history"]] == ["booting", "up"]
     status, text = http("GET", f"{room.url}/ledger?machine=m1")
     entry = json.loads(text)
     assert (entry["machine"], entry["command"], entry["sender"], entry["result"]) == ("m1", "on", "me", "accepted")
@@ -89,12 +91,13 @@ def test_behaviour_and_events_can_be_set_over_http(cluster, room):
 
 
 def test_a_machine_can_be_added_while_the_cluster_runs(cluster, room):
-    declared = {"name": "m3", "labels": {"disk": "ssd"}, "initiallyOn": True, "behaviour": {"boot_seconds": 4}}
-    status, text = http("POST", f"{room.url}/machines", declared)
+    new_machine = {"name": "m3", "labels": {"disk": "ssd"}, "initiallyOn": True, "behaviour": {"boot_seconds": 4}}
+    status, text = http("POST", f"{room.url}/machines", new_machine)
     assert (status, json.loads(text)["behaviour"]["boot_seconds"]) == (201, 4 / SPEED)
     cluster.eventually(lambda: ready(cluster, "m3"), "the new node is ready")
-    status, text = http("POST", f"{room.url}/machines", declared)
-    assert (status, "declared twice" in text) == (400, True)
+    status, text = http("POST", f"{room.url}/machines", new_machine)
+    assert status == 400
+    assert "declared twice" in text
     status, text = http("POST", f"{room.url}/machines", {"nodeName": "x"})
     assert (status, json.loads(text)["error"]) == (400, "machine.name: every machine needs a name")
 
@@ -158,7 +161,7 @@ def simple_job():
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("method", "where", "body", "status", "message"),
+    ("method", "url_path", "body", "status", "message"),
     [
         ("POST", "/machines/m9/power", {"command": "on", "sender": "x"}, 404, 'no machine "m9": there is liar, m1'),
         ("POST", "/machines/m1/power", {"command": "on"}, 400, "sender: say who sends the command"),
@@ -180,8 +183,8 @@ def simple_job():
         ("POST", "/machines/m1/power", b"x" * 100_000, 413, "Too Large"),
     ],
 )
-def test_invalid_request_returns_clear_error(cluster, room, method, where, body, status, message):
-    found, text = http(method, room.url + where, body)
+def test_invalid_request_returns_clear_error(cluster, room, method, url_path, body, status, message):
+    found, text = http(method, room.url + url_path, body)
     assert found == status
     assert message in json.loads(text)["error"]
 

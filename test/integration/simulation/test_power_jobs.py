@@ -57,6 +57,7 @@ def test_job_sends_one_power_command_despite_api_faults(title):
     async def scenario(world):
         await world.advance(5)
         await world.create(JOBS, job_body(ON, suspend=True))
+        # The pattern matches system:kube-*, system:node:* and system:serviceaccount:*, but not system:admin.
         world.plane.server.faults.add(replace(FAULTS[title], user="system:[kns]*"))
         await world.advance(5)
         await world.admin.patch(path(JOBS, "default", "j"), {"spec": {"suspend": False}})

@@ -4,7 +4,12 @@ Terms:
     tick: One step of model time.
     intent: A normal user action, for example creating or deleting a claim.
     fault: A failure, for example a crash, a pause or a failing script.
-    hands: Manual changes to objects or metadata that the operator manages (chaos).
+    manual change: An edit of objects or metadata that the operator manages, for example with kubectl.
+    budget: How many intents, faults or manual changes a run may still contain.
+    committed: A claim that has the operator's finalizer, because its machine may have been powered on.
+    heartbeat memory: What an operator process remembers about the kubelet's Lease. It is lost in a crash.
+
+Object kinds are the names of the Python models: "Node" is the slot and "CoreNode" is the Kubernetes Node.
 
 Suggested reading order:
 

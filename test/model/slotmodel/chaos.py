@@ -13,7 +13,7 @@ from homelab_api import names
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from slotmodel import owner, schedules, world
 from slotmodel.fake_api import NODE, SLOT
-from slotmodel.object_store import CORRUPT, DATED, STRIPPED, store, timestamp_ago
+from slotmodel.object_store import ADDED_REQUEST_TIME, CORRUPT, STRIPPED, store, timestamp_ago
 from slotmodel.objects import is_ready
 
 _LOCK_ANNOTATIONS = (
@@ -24,7 +24,11 @@ _LOCK_ANNOTATIONS = (
     names.ANNOTATION_LOCK_LEASE,
     names.ANNOTATION_LOCK_SEEN,
 )
-_SHUTDOWN_ANNOTATIONS = (names.ANNOTATION_SHUTDOWN_SEQ, names.ANNOTATION_SHUTDOWN_LEDGER, names.ANNOTATION_POWER_DEBT)
+_SHUTDOWN_ANNOTATIONS = (
+    names.ANNOTATION_SHUTDOWN_SEQ,
+    names.ANNOTATION_SHUTDOWN_RECORD,
+    names.ANNOTATION_PENDING_SHUTDOWN,
+)
 
 
 def manual_changes(state):
@@ -42,19 +46,19 @@ def _reclaim_changes(state):
     if reclaim is None:
         return
     if reclaim.model.deleting:
-        yield "somebody strips the NodeReclaim of its finalizer, and it is gone", state.put(reclaim.key)
+        yield "a user strips the NodeReclaim of its finalizer, and it is gone", state.put(reclaim.key)
     elif reclaim.body["metadata"].get("finalizers"):
-        yield "somebody strips the NodeReclaim of its finalizer", state.put(_with_metadata(reclaim, finalizers=[]))
+        yield "a user strips the NodeReclaim of its finalizer", state.put(_with_metadata(reclaim, finalizers=[]))
     slot = state.find("Node", SLOT)
     if "deletionTimestamp" not in slot.body["metadata"]:
         kept = slot.body["metadata"].get("finalizers")
         yield (
-            "somebody deletes the slot",
+            "a user deletes the slot",
             state.put(_with_metadata(slot, deletionTimestamp=timestamp_ago()) if kept else slot.key),
         )
     node = state.find("CoreNode", NODE)
     if node is not None and not owner.pending_request(state.objects):
-        yield "somebody deletes the node object", state.put(node.key)
+        yield "a user deletes the node object", state.put(node.key)
 
 
 def _claim_changes(state):
@@ -63,12 +67,12 @@ def _claim_changes(state):
         if not model.committed or (model.status.power_requested_at and not has_pending_shutdown(state)):
             continue
         gone = schedules.with_dismissal(state.put(claim.key))
-        yield f"somebody takes claim {claim.name} away, finalizer and all", gone
+        yield f"a user force-deletes claim {claim.name}", gone
         if not model.deleting:  # Removing the finalizer of a deleting claim would delete it, which is the step above.
             stripped = _with_metadata(
                 claim, finalizers=[], annotations={**claim.body["metadata"]["annotations"], STRIPPED: ""}
             )
-            yield f"somebody strips claim {claim.name} of its finalizer", state.put(stripped)
+            yield f"a user strips claim {claim.name} of its finalizer", state.put(stripped)
 
 
 def _job_changes(state):
@@ -77,20 +81,20 @@ def _job_changes(state):
     for job in state.all("Job"):
         if job.body["metadata"]["labels"]:
             yield (
-                f"somebody rewrites labels and owners of Job {job.name}",
+                f"a user rewrites labels and owners of Job {job.name}",
                 state.put(_with_metadata(job, labels={}, ownerReferences=[])),
             )
         pod = pods.get(job.uid)
         if pod is not None:
             metadata = {**pod.body["metadata"], "ownerReferences": []}
             left = store("Pod", {**pod.body, "metadata": metadata, "job": ""})
-            yield f"somebody deletes Job {job.name} and leaves its pod", state.put(job.key, left)
+            yield f"a user deletes Job {job.name} and leaves its pod", state.put(job.key, left)
         if not job.model.finished:
             suspended = job.model.suspended
             spec = {**job.body["spec"], "suspend": not suspended}
-            does = "lets" if suspended else "suspends"
+            action = "unsuspends" if suspended else "suspends"
             yield (
-                f"somebody {does} Job {job.name}{' run' if suspended else ''}",
+                f"a user {action} Job {job.name}",
                 state.put(store("Job", {**job.body, "spec": spec})),
             )
 
@@ -99,23 +103,23 @@ def _slot_changes(state):
     slot = state.find("Node", SLOT)
     annotations = slot.body["metadata"]["annotations"]
     if names.FINALIZER_SLOT in slot.body["metadata"].get("finalizers", ()):
-        yield "somebody strips the slot of its finalizer", state.put(_with_metadata(slot, finalizers=[]))
+        yield "a user strips the slot of its finalizer", state.put(_with_metadata(slot, finalizers=[]))
     if any(annotation in annotations for annotation in _LOCK_ANNOTATIONS):
         kept = {annotation: value for annotation, value in annotations.items() if annotation not in _LOCK_ANNOTATIONS}
-        yield "somebody takes the slot's lock off", state.put(_with_metadata(slot, annotations=kept))
+        yield "a user removes the slot's lock", state.put(_with_metadata(slot, annotations=kept))
     is_last_record = has_pending_shutdown(state) and not any(claim.model.committed for claim in state.all("NodeClaim"))
     for annotation in _SHUTDOWN_ANNOTATIONS:
-        if annotation in annotations and not (is_last_record and annotation == names.ANNOTATION_POWER_DEBT):
+        if annotation in annotations and not (is_last_record and annotation == names.ANNOTATION_PENDING_SHUTDOWN):
             kept = {key: value for key, value in annotations.items() if key != annotation}
-            yield f"somebody removes {annotation}", state.put(_with_metadata(slot, annotations=kept))
+            yield f"a user removes {annotation}", state.put(_with_metadata(slot, annotations=kept))
             yield (
-                f"somebody spoils {annotation}",
+                f"a user corrupts {annotation}",
                 state.put(_with_metadata(slot, annotations={**kept, annotation: CORRUPT})),
             )
-    alone = state.stopped and not state.all("Job")
-    if annotations and not is_last_record and not alone:
+    is_only_record_of_power_off = state.recent_power_off and not state.all("Job")
+    if annotations and not is_last_record and not is_only_record_of_power_off:
         yield (
-            "somebody replaces the slot by its manifest",
+            "a user replaces the slot by its manifest",
             state.put(_with_metadata(slot, annotations={}, finalizers=[])),
         )
 
@@ -126,13 +130,13 @@ def _node_changes(state):
         return
     annotations = node.body["metadata"]["annotations"]
     if owner.has_agent(state) and is_ready(node) and names.ANNOTATION_RECLAIM_REQUESTED not in annotations:
-        asked = _with_metadata(node, annotations={**annotations, names.ANNOTATION_RECLAIM_REQUESTED: "true"})
-        if not any(DATED in entry.text for entry in state.objects):
-            yield "somebody asks for the machine, and does not say when", state.put(asked)
+        requested = _with_metadata(node, annotations={**annotations, names.ANNOTATION_RECLAIM_REQUESTED: "true"})
+        if not any(ADDED_REQUEST_TIME in entry.text for entry in state.objects):
+            yield "a user requests a reclaim without a timestamp", state.put(requested)
     spec = node.body["spec"]
     if spec.get("unschedulable") or spec.get("taints"):
         bare = store("CoreNode", {**_with_metadata(node, annotations={}).body, "spec": {}})
-        yield "somebody takes cordon and taints off the node", state.put(bare)
+        yield "a user removes the Node's cordon and taints", state.put(bare)
 
 
 def has_pending_shutdown(state):

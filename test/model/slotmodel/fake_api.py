@@ -23,7 +23,7 @@ from homelab_autoscaler.runtime import (
     PatchTestError,
 )
 from homelab_autoscaler.runtime.client.patch import merge
-from slotmodel.object_store import KINDS, NOW, TICK, store, timestamp_ago
+from slotmodel.object_store import NOW, TICK, store, timestamp_ago
 
 NAMESPACE = "lab"
 SLOT = "s"
@@ -36,16 +36,16 @@ class ApiCall:
     Attributes:
         verb, kind, name: Describe the call in reports.
         effect: (before, after) if it changed an object, else None.
-        answer: A `Stored`, a tuple of them, None or an exception.
+        response: A `Stored`, a tuple of them, None or an exception.
     """
 
-    __slots__ = ("answer", "effect", "kind", "name", "verb")
+    __slots__ = ("effect", "kind", "name", "response", "verb")
 
-    def __init__(self, verb, kind, name, effect, answer):
-        self.verb, self.kind, self.name, self.effect, self.answer = verb, kind, name, effect, answer
+    def __init__(self, verb, kind, name, effect, response):
+        self.verb, self.kind, self.name, self.effect, self.response = verb, kind, name, effect, response
 
     def __str__(self):
-        failed = f" -> {type(self.answer).__name__}" if isinstance(self.answer, Exception) else ""
+        failed = f" -> {type(self.response).__name__}" if isinstance(self.response, Exception) else ""
         verb = self.verb if isinstance(self.verb, str) else f"patch {_summary(self.verb)}"
         return f"{verb} {self.kind}/{self.name}{failed}"
 
@@ -56,82 +56,83 @@ class ReconcileContext:
     def __init__(self):
         self.begin((), {})
 
-    def begin(self, world, facts, *, view=None, past=(), age=0):
+    def begin(self, objects, inputs, *, view=None, past_calls=(), age=0):
         """Prepare for a new reconcile.
 
         Args:
-            world: The objects in the API server.
-            facts: Other inputs: "generation" (Lease transitions), "memory" (of heartbeats), "open" (schedule window),
-                "uids" (not to be reused) and "late" (pods do not terminate in time).
+            objects: The objects in the API server.
+            inputs: Other inputs: "generation" (Lease transitions), "memory" (of heartbeats),
+                "open" (schedule window), "uids" (not to be reused) and "late" (pods do not terminate in time).
             view: The objects in the caches, if the reconcile began in an earlier state.
-            past: The calls to replay, with their responses and ages.
+            past_calls: The calls to replay, with their responses and ages.
             age: Ticks since the reconcile began.
         """
-        self.world = {entry.key: entry for entry in world}
-        self.view = {entry.key: entry for entry in (world if view is None else view)}
-        self.facts = facts
+        self.objects = {entry.key: entry for entry in objects}
+        self.view = {entry.key: entry for entry in (objects if view is None else view)}
+        self.inputs = inputs
         self.calls = []
-        self.past = past
-        self.age = self.begun = age
+        self.past_calls = past_calls
+        self.age = self.start_age = age
         self.monitoring = False
-        self.looked = {}
-        self._fresh = view is None
+        self.inputs_read = {}
+        self._is_cache_current = view is None
 
-    def fact(self, about):
+    def read_input(self, input_name):
         """Return an input and record that it was read."""
-        self.looked[about] = True
-        return self.facts[about]
+        self.inputs_read[input_name] = True
+        return self.inputs[input_name]
 
     def cached(self, kind):
         """Return the cached objects. Record the read unless the view is from an earlier state."""
-        if self._fresh:
-            self.looked[kind] = True
+        if self._is_cache_current:
+            self.inputs_read[kind] = True
         return self.view
 
     def call(self, verb, kind, name, act):
+        """Replay the next past call, or else run `act`, which returns (effect, response). See `ApiCall`."""
         index = len(self.calls)
-        if index < len(self.past):
-            (asked, answer), self.age = self.past[index]
-            if asked != (kind, name):
-                raise AssertionError(f"replay diverged: {asked} became {(kind, name)}")
-            self.calls.append(ApiCall(verb, kind, name, None, answer))
-            if isinstance(answer, Exception):
-                raise answer
-            return answer
+        if index < len(self.past_calls):
+            target, response, self.age = self.past_calls[index]
+            if target != (kind, name):
+                raise AssertionError(f"replay diverged: {target} became {(kind, name)}")
+            self.calls.append(ApiCall(verb, kind, name, None, response))
+            if isinstance(response, Exception):
+                raise response
+            return response
         self.age = 0
-        self.looked[kind] = True
+        self.inputs_read[kind] = True
         try:
-            effect, answer = act()
+            effect, response = act()
         except (NotFoundError, ConflictError, InvalidError, AlreadyExistsError) as error:
             self.calls.append(ApiCall(verb, kind, name, None, error))
             raise
-        self.calls.append(ApiCall(verb, kind, name, effect, answer))
-        return answer
+        self.calls.append(ApiCall(verb, kind, name, effect, response))
+        return response
 
-    def late(self):
+    def are_pods_late(self):
         """Return whether evicted pods fail to terminate in time. Recorded and replayed like an API call."""
-        return self.call("follow", "late", "*", lambda: (None, self.facts["late"]))
+        return self.call("follow", "late", "*", lambda: (None, self.inputs["late"]))
 
     def put(self, before, after):
         """Commit a change to one object. None means that the object does not exist."""
         if after is None:
-            del self.world[before.key]
+            del self.objects[before.key]
         else:
-            self.world[after.key] = after
+            self.objects[after.key] = after
         return (before, after)
 
 
 class ModelClock:
     """The clock of a reconcile. It shows earlier times during a replay."""
 
-    def __init__(self, stage):
-        self._stage = stage
+    def __init__(self, context):
+        self._context = context
 
     def now(self):
-        return NOW - timedelta(seconds=TICK * self._stage.age)
+        return NOW - timedelta(seconds=TICK * self._context.age)
 
     def monotonic(self):
-        return -float(TICK * self._stage.age)
+        return -float(TICK * self._context.age)
 
     def wait(self, condition, timeout):
         return False
@@ -143,10 +144,11 @@ class ModelClock:
 class ModelLeadership:
     """Leader election as this process sees it."""
 
-    since, vacant_since = NOW, None
+    since = NOW
+    vacant_since = None
 
-    def __init__(self, stage):
-        self._stage = stage
+    def __init__(self, context):
+        self._context = context
 
     @property
     def identity(self):
@@ -154,7 +156,7 @@ class ModelLeadership:
 
     @property
     def transitions(self):
-        return self._stage.fact("generation")
+        return self._context.read_input("generation")
 
     @property
     def lease_uid(self):
@@ -167,16 +169,16 @@ class ModelLeadership:
 class ModelLister:
     """The cache for one kind."""
 
-    def __init__(self, stage, kind):
-        self._stage = stage
+    def __init__(self, context, kind):
+        self._context = context
         self._kind = kind
 
     def get(self, name, namespace=None):
-        found = self._stage.cached(self._kind).get((self._kind, name))
+        found = self._context.cached(self._kind).get((self._kind, name))
         return found.model if found else None
 
     def list(self, namespace=None):
-        return [entry.model for key, entry in sorted(self._stage.cached(self._kind).items()) if key[0] == self._kind]
+        return [entry.model for key, entry in sorted(self._context.cached(self._kind).items()) if key[0] == self._kind]
 
     def index_values(self, index):
         return [slot.spec.kubernetes_node_name for slot in self.list()]
@@ -186,13 +188,16 @@ class ModelLister:
 
         The index of power status probes is empty, because no decision depends on them.
         """
-        found = self.list() if index != probes.INDEX_PROBE_SLOT else []
-        return [job for job in found if snapshot_readers.slot_of_job(job)] if self._kind == "Job" else found
+        if index == probes.INDEX_PROBE_SLOT:
+            return []
+        if self._kind == "Job":
+            return [job for job in self.list() if snapshot_readers.slot_of_job(job)]
+        return self.list()
 
 
 class ModelCache:
-    def __init__(self, stage):
-        self._stage = stage
+    def __init__(self, context):
+        self._context = context
 
     def informer(self, kind, **options):
         return None
@@ -201,7 +206,7 @@ class ModelCache:
         del observer
 
     def lister(self, kind):
-        return ModelLister(self._stage, _kind(kind))
+        return ModelLister(self._context, _kind(kind))
 
 
 class Items:
@@ -216,30 +221,30 @@ def _kind(model):
 class ModelClient:
     """A fake client with optimistic locking, UIDs, finalizers, merge patches and JSON patches."""
 
-    def __init__(self, stage):
-        self._stage = stage
+    def __init__(self, context):
+        self._context = context
 
     def get(self, kind, name, namespace=None):
         def act():
             if kind.__name__ == "Lease":
                 return None, self._lease(name)
-            found = self._stage.world.get((_kind(kind), name))
+            found = self._context.objects.get((_kind(kind), name))
             if found is None:
                 raise NotFoundError(name, status=404)
             return None, found
 
-        return self._stage.call("get", _kind(kind), name, act).model
+        return self._context.call("get", _kind(kind), name, act).model
 
     def _lease(self, name):
-        self._stage.looked["CoreNode"] = True
-        node = self._stage.world.get(("CoreNode", name))
+        self._context.inputs_read["CoreNode"] = True
+        node = self._context.objects.get(("CoreNode", name))
         if node is None:
             raise NotFoundError(name, status=404)
         return _LEASE
 
     def list(self, kind, namespace=None, *, label_selector=None, field_selector=None):
         def act():
-            found = [entry for key, entry in sorted(self._stage.world.items()) if key[0] == _kind(kind)]
+            found = [entry for key, entry in sorted(self._context.objects.items()) if key[0] == _kind(kind)]
             if field_selector is not None and field_selector.startswith("spec.nodeName="):
                 found = []  # Workload pods are not modelled.
             if label_selector:
@@ -248,12 +253,12 @@ class ModelClient:
                 ]
             return None, tuple(found)
 
-        return Items([entry.model for entry in self._stage.call("list", _kind(kind), "*", act)])
+        return Items([entry.model for entry in self._context.call("list", _kind(kind), "*", act)])
 
-    def on_answer(self, observer):
+    def on_response(self, observer):
         del observer
 
-    before_request = on_write = on_answer
+    before_request = on_write = on_response
 
     def create_json(self, kind, body, namespace, *, dry_run=False):
         if dry_run:
@@ -261,7 +266,7 @@ class ModelClient:
         name = body["metadata"]["name"]
 
         def act():
-            if (_kind(kind), name) in self._stage.world:
+            if (_kind(kind), name) in self._context.objects:
                 raise AlreadyExistsError(name, status=409)
             metadata = {
                 **body["metadata"],
@@ -270,26 +275,26 @@ class ModelClient:
                 "creationTimestamp": timestamp_ago(),
             }
             after = store(_kind(kind), {**body, "metadata": metadata})
-            return self._stage.put(None, after), after
+            return self._context.put(None, after), after
 
-        return self._stage.call("create", _kind(kind), name, act).model
+        return self._context.call("create", _kind(kind), name, act).model
 
     def create(self, obj):
         return self.create_json(type(obj), obj.to_json(), obj.namespace)
 
     def _uid(self, name):
-        taken = self._stage.fact("uids")
+        taken = self._context.read_input("uids")
         return next(uid for uid in (f"{name}~{n}" for n in range(99)) if uid not in taken)
 
     def patch(self, kind, name, namespace, patch, *, subresource=None):
         def act():
-            before = self._stage.world.get((_kind(kind), name))
+            before = self._context.objects.get((_kind(kind), name))
             if before is None:
                 raise NotFoundError(name, status=404)
             body = _merged(before, patch) if isinstance(patch, MergePatch) else _json_patched(before, patch)
             return self._replace(before, body)
 
-        return self._stage.call(patch, _kind(kind), name, act).model
+        return self._context.call(patch, _kind(kind), name, act).model
 
     def patch_status(self, current, status, *, resource_version=None):
         if merge(current.to_json().get("status", {}), status) == current.to_json().get("status", {}):
@@ -310,14 +315,14 @@ class ModelClient:
         after = after.at_version(before.version + 1)
         metadata = after.body["metadata"]
         if "deletionTimestamp" in metadata and not metadata.get("finalizers"):
-            return self._stage.put(before, None), after
-        return self._stage.put(before, after), after
+            return self._context.put(before, None), after
+        return self._context.put(before, after), after
 
     def delete(
         self, kind, name, namespace=None, *, uid=None, resource_version=None, propagation=None, grace_period=None
     ):
         def act():
-            before = self._stage.world.get((_kind(kind), name))
+            before = self._context.objects.get((_kind(kind), name))
             if before is None:
                 raise NotFoundError(name, status=404)
             metadata = before.body["metadata"]
@@ -325,16 +330,16 @@ class ModelClient:
                 raise ConflictError(name, status=409)
             if resource_version is not None and resource_version != metadata["resourceVersion"]:
                 raise ConflictError(name, status=409)
-            lingers = metadata.get("finalizers") or (before.kind == "Pod" and grace_period != 0)
-            if not lingers:
-                return self._stage.put(before, None), None
+            waits_for_cleanup = metadata.get("finalizers") or (before.kind == "Pod" and grace_period != 0)
+            if not waits_for_cleanup:
+                return self._context.put(before, None), None
             if "deletionTimestamp" in metadata:
                 return None, None
-            marked = {**before.body, "metadata": {**metadata, "deletionTimestamp": timestamp_ago()}}
-            after = store(before.kind, marked).at_version(before.version + 1)
-            return self._stage.put(before, after), None
+            deleting = {**before.body, "metadata": {**metadata, "deletionTimestamp": timestamp_ago()}}
+            after = store(before.kind, deleting).at_version(before.version + 1)
+            return self._context.put(before, after), None
 
-        self._stage.call("delete", _kind(kind), name, act)
+        self._context.call("delete", _kind(kind), name, act)
 
     def evict(self, pod, *, grace_period=None):
         raise AssertionError("no pods to evict in this model")
@@ -354,13 +359,14 @@ def _matches_selector(labels, selector):
 
 
 _TERM = re.compile(r"([^\s,=()]+)(?:=([^,]*)| in \(([^)]*)\))")
+"""One term of a label selector. The groups are the key, the value after `=` and the list after `in`."""
 
 
 def _merged(before, patch):
-    wanted = patch.body.get("metadata", {})
+    preconditions = patch.body.get("metadata", {})
     metadata = before.body["metadata"]
     for field in ("resourceVersion", "uid"):
-        if wanted.get(field) is not None and wanted[field] != metadata.get(field):
+        if preconditions.get(field) is not None and preconditions[field] != metadata.get(field):
             raise ConflictError(f"{before.name}: {field}", status=409)
     return merge(before.body, patch.body)
 
@@ -412,16 +418,3 @@ def _summary(patch):
         else:
             parts.append(field)
     return "+".join(parts)
-
-
-__all__ = [
-    "KINDS",
-    "NAMESPACE",
-    "NODE",
-    "SLOT",
-    "ApiCall",
-    "ModelCache",
-    "ModelClient",
-    "ModelClock",
-    "ReconcileContext",
-]

@@ -6,6 +6,7 @@ the violation, or "" if there is none. See docs/design/crash-safety.md.
 
 from __future__ import annotations
 
+from enum import Enum, auto
 from typing import NamedTuple
 
 from homelab_api import names
@@ -26,8 +27,8 @@ OVERDUE = 1
 """Ticks by which a startup may exceed its deadline, because the reconcile that ends it may be late."""
 
 
-def models(world, kind):
-    return [entry.model for entry in world if entry.kind == kind]
+def models(objects_by_key, kind):
+    return [entry.model for entry in objects_by_key if entry.kind == kind]
 
 
 def job_type(job):
@@ -56,51 +57,65 @@ class WriteEvent(NamedTuple):
     """A write that must also be checked against the full search state.
 
     Attributes:
-        what: "released" (Job unsuspended), "let go" (claim finalizer removed), "claimed" (by a schedule), "ended"
-            (active claim deleted), "flipped" (schedule disabled) or "returned" (reclaim ended).
+        action: "unsuspended" (a Job), "finalizer removed" (from a claim), "claimed" (by a schedule), "ended" (an active
+            claim was deleted), "disabled" (a schedule) or "returned" (a reclaim ended).
         kind: The Job's type or the NodeReclaim's source.
         name: The object's name.
         owner: UID of the claim or the Job's owner, or the request that disabled the schedule.
     """
 
-    what: str
+    action: str
     kind: str
     name: str
     owner: str
 
 
-def check_write(world, before, after):
-    """Check one write by the operator.
+class Tolerance(Enum):
+    """Whether a violation is tolerated if the state changed between the uncached check and unsuspending the Job."""
+
+    NEVER = auto()
+    IF_JOB_DELETED = auto()
+    """The same reconcile must delete the Job again."""
+    HARMLESS = auto()
+    """The Job may keep running."""
+
+
+class WriteCheck(NamedTuple):
+    """The result of checking one write. `violation` is "" if there is none."""
+
+    violation: str = ""
+    tolerance: Tolerance = Tolerance.NEVER
+    event: WriteEvent | None = None
+
+
+def check_write(objects_by_key, before, after):
+    """Check one write by the operator and return a `WriteCheck`.
 
     Args:
-        world: Objects by key, before the write.
+        objects_by_key: Objects by key, before the write.
         before: The old object, or None if it is created.
         after: The new object, or None if it is deleted.
-
-    Returns:
-        (violation or "", excusable, WriteEvent or None). An excusable violation is tolerated if the state changed
-        between the uncached check and unsuspending the Job.
     """
     kind = (before or after).kind
-    if kind == "Job" and after is not None and not after.model.suspended and (before is None or before.model.suspended):
-        return _check_unsuspend(world, after.model)
+    if kind == "Job" and after is not None:
+        was_running = before is not None and not before.model.suspended
+        if not was_running and not after.model.suspended:
+            return _check_unsuspend(objects_by_key, after.model)
     if kind == "NodeClaim" and before is not None:
-        return _check_claim_write(world, before.model, after.model if after else None)
+        return _check_claim_write(objects_by_key, before.model, after.model if after else None)
     if kind == "NodeClaim" and after.model.spec.call is Call.SCHEDULE:
-        return "", False, WriteEvent("claimed", "", after.name, after.uid)
+        return WriteCheck(event=WriteEvent("claimed", "", after.name, after.uid))
     if kind == "ScheduledMachine" and after is not None:
-        mark = owners.disabled_for_request(before.model, after.model)
-        return "", False, WriteEvent("flipped", "", after.name, mark) if mark else None
-    if (
-        kind == "NodeReclaim"
-        and before is not None
-        and not before.model.deleting
-        and (not after or after.model.deleting)
-    ):
-        return "", False, WriteEvent("returned", str(before.model.spec.source), before.name, before.uid)
+        request = owners.disabled_for_request(before.model, after.model)
+        if request:
+            return WriteCheck(event=WriteEvent("disabled", "", after.name, request))
+    if kind == "NodeReclaim" and before is not None:
+        is_deleted = after is None or after.model.deleting
+        if is_deleted and not before.model.deleting:
+            return WriteCheck(event=WriteEvent("returned", str(before.model.spec.source), before.name, before.uid))
     if kind == "Node" and after is not None:
-        return _check_lock_takeover(before.model, after.model), False, None
-    return "", False, None
+        return WriteCheck(_check_lock_takeover(before.model, after.model))
+    return WriteCheck()
 
 
 def _check_lock_takeover(before, after):
@@ -109,50 +124,61 @@ def _check_lock_takeover(before, after):
     if old is None or new is None or old.owner == new.owner or old.expires_at(NOW, _DAY, _DAY) <= NOW:
         return ""
     if not new.lease_uid or old.lease_uid != new.lease_uid or old.holder[1] >= new.holder[1]:
-        return f"{new.owner} takes the lock of {old.owner}, which binds"
+        return f"{new.owner} takes the lock of {old.owner} although it is still valid"
     return ""
 
 
-def _check_unsuspend(world, job):
-    objects = list(world.values())
-    claims = models(objects, "NodeClaim")
-    fact = WriteEvent("released", job_type(job), job.name, owner_uid(job))
-    others = [
-        entry
-        for entry in models(objects, "Job")
-        if entry.uid != job.uid and is_unfinished(entry) and not entry.suspended
-    ]
-    if others:
-        return f"Job {job.name} is released while Job {others[0].name} runs", False, fact
-    pods = [entry for entry in objects if entry.kind == "Pod" and entry.body["job"] != job.uid]
-    if pods:
-        return f"Job {job.name} is released while pod {pods[0].name} runs", False, fact
+def _check_unsuspend(objects_by_key, job):
+    problem, tolerance = _find_unsuspend_problem(tuple(objects_by_key.values()), job)
+    violation = f"Job {job.name} is unsuspended {problem}" if problem else ""
+    return WriteCheck(violation, tolerance, WriteEvent("unsuspended", job_type(job), job.name, owner_uid(job)))
+
+
+_NO_PROBLEM = ("", Tolerance.NEVER)
+
+
+def _find_unsuspend_problem(objects, job):
+    """Return (why the Job must not be unsuspended, tolerance), or `_NO_PROBLEM`."""
+    for other in models(objects, "Job"):
+        if other.uid != job.uid and is_unfinished(other) and not other.suspended:
+            return f"while Job {other.name} runs", Tolerance.NEVER
+    for entry in objects:
+        if entry.kind == "Pod" and entry.body["job"] != job.uid:
+            return f"while pod {entry.name} runs", Tolerance.NEVER
     if job_type(job) == names.JOB_TYPE_RECLAIM:
-        standing = [reclaim for reclaim in models(objects, "NodeReclaim") if not reclaim.deleting]
-        return "" if standing else f"Job {job.name} is released though nobody has the machine", True, fact
-    if owners.is_reclaimed(tuple(objects)):
-        return f"Job {job.name} is released while the machine is in its owner's hands", True, fact
-    if job_type(job) == names.JOB_TYPE_SHUTDOWN and owners.has_reclaim_taint(tuple(objects)):
-        return f"Job {job.name} is released while the node is still closed for its owner", True, fact
-    live = [claim for claim in claims if claim.active]
+        if all(reclaim.deleting for reclaim in models(objects, "NodeReclaim")):
+            return "although the machine is not reclaimed", Tolerance.IF_JOB_DELETED
+        return _NO_PROBLEM
+    if owners.is_reclaimed(objects):
+        return "while the machine is reclaimed", Tolerance.IF_JOB_DELETED
+    active_claims = [claim for claim in models(objects, "NodeClaim") if claim.active]
     if job_type(job) == names.JOB_TYPE_STARTUP:
-        if not any(claim.uid == owner_uid(job) and claim.wants_machine for claim in live):
-            return f"Job {job.name} is released though its claim does not want the machine", True, fact
-        stripped = _has_pending_shutdown(objects, owner_uid(job))
-        if not any(
-            claim.uid == owner_uid(job) and (claim.committed or (stripped and STRIPPED in claim.metadata.annotations))
-            for claim in live
-        ):
-            return f"Job {job.name} is released though its claim does not remember the machine", True, fact
-        if len(live) > 1:
-            return f"Job {job.name} is released while two claims are live", "heals", fact
-    else:
-        wanting = next((claim for claim in live if claim.wants_machine), None)
-        if wanting is not None:
-            return f"Job {job.name} is released while claim {wanting.name} wants the machine", True, fact
-        if not _is_attempt_recorded(objects, job):
-            return f"Job {job.name} is released without being counted", False, fact
-    return "", False, fact
+        return _find_startup_problem(objects, job, active_claims)
+    return _find_shutdown_problem(objects, job, active_claims)
+
+
+def _find_startup_problem(objects, job, active_claims):
+    claim = next((claim for claim in active_claims if claim.uid == owner_uid(job)), None)
+    if claim is None or not claim.wants_machine:
+        return "although its claim does not want the machine", Tolerance.IF_JOB_DELETED
+    # If a user removed the finalizer, the slot's pending shutdown still records the power-on.
+    is_recorded_on_slot = STRIPPED in claim.metadata.annotations and _has_pending_shutdown(objects, claim.uid)
+    if not claim.committed and not is_recorded_on_slot:
+        return "although its claim has no finalizer", Tolerance.IF_JOB_DELETED
+    if len(active_claims) > 1:
+        return "while two claims are active", Tolerance.HARMLESS
+    return _NO_PROBLEM
+
+
+def _find_shutdown_problem(objects, job, active_claims):
+    if owners.has_reclaim_taint(objects):
+        return "while the Node still has the reclaim taint", Tolerance.IF_JOB_DELETED
+    for claim in active_claims:
+        if claim.wants_machine:
+            return f"while claim {claim.name} wants the machine", Tolerance.IF_JOB_DELETED
+    if not _is_attempt_recorded(objects, job):
+        return "without being counted", Tolerance.NEVER
+    return _NO_PROBLEM
 
 
 def _has_pending_shutdown(objects, uid):
@@ -163,107 +189,107 @@ def _has_pending_shutdown(objects, uid):
 
 def _is_attempt_recorded(objects, job):
     """Return whether the shutdown attempt is recorded on its claim or, without one, in the shutdown record."""
-    asking = next((claim for claim in models(objects, "NodeClaim") if claim.uid == owner_uid(job)), None)
-    if asking is not None:
-        return asking.status.shutdown_job_name == job.name
+    requester = next((claim for claim in models(objects, "NodeClaim") if claim.uid == owner_uid(job)), None)
+    if requester is not None:
+        return requester.status.shutdown_job_name == job.name
     slot = next(entry.model for entry in objects if entry.kind == "Node")
-    written = slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_LEDGER)
+    written = slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_RECORD)
     if written is None or written == CORRUPT:
         return True  # The record is rebuilt from the existing Jobs, which include this one.
-    ledger = ShutdownRecord.read(slot)
+    record = ShutdownRecord.read(slot)
     # If the claim that counted the attempt was force-deleted, the record still names it as the requester.
-    return ledger.job_name == job.name and (ledger.attempts > 0 or ledger.claim_uid == owner_uid(job))
+    return record.job_name == job.name and (record.attempts > 0 or record.claim_uid == owner_uid(job))
 
 
-def _check_claim_write(world, before, after):
+def _check_claim_write(objects_by_key, before, after):
     if after is not None and after.status.shutdown_attempts > SETTINGS.max_attempts:
-        return f"claim {before.name} counts shutdown {after.status.shutdown_attempts} in a row", False, None
+        return WriteCheck(f"claim {before.name} counts shutdown {after.status.shutdown_attempts} in a row")
     if after is not None and after.phase is not before.phase:
         legal = LEGAL_TRANSITIONS[before.phase].get(after.phase, frozenset())
         if after.status.reason not in legal:
-            return (
-                f"claim {before.name} moves from {before.phase} to {after.phase} as {after.status.reason}",
-                False,
-                None,
+            return WriteCheck(
+                f"claim {before.name} moves from {before.phase} to {after.phase} as {after.status.reason}"
             )
     if before.wants_machine and (after is None or after.deleting):
-        return "", False, WriteEvent("ended", "", before.name, before.uid)
+        return WriteCheck(event=WriteEvent("ended", "", before.name, before.uid))
     if before.committed and (after is None or not after.committed):
-        return _check_finalizer_removal(list(world.values()), before)
-    return "", False, None
+        return _check_finalizer_removal(list(objects_by_key.values()), before)
+    return WriteCheck()
 
 
 def _check_finalizer_removal(objects, claim):
     if claim.active:
-        return f"claim {claim.name} lets go of its machine while it is live", False, None
+        return WriteCheck(f"claim {claim.name} loses its finalizer while it is active")
     running = [job for job in models(objects, "Job") if owner_uid(job) == claim.uid and is_unfinished(job)]
     if running:
-        return f"claim {claim.name} lets go while Job {running[0].name} is unfinished", False, None
+        return WriteCheck(f"claim {claim.name} loses its finalizer while Job {running[0].name} is unfinished")
     others = [
         entry for entry in models(objects, "NodeClaim") if entry.active and entry.committed and entry.uid != claim.uid
     ]
     slot = next(entry.model for entry in objects if entry.kind == "Node")
-    doubted = any(entry.type == "PowerUnknown" and entry.status == "True" for entry in slot.status.conditions)
+    is_power_unknown = any(entry.type == "PowerUnknown" and entry.status == "True" for entry in slot.status.conditions)
     # The slot is being deleted and the owner keeps the machine.
     kept_by_owner = slot.deleting and owners.is_reclaimed(tuple(objects))
-    if others or doubted or kept_by_owner or claim.status.reason is Reason.EMERGENCY_RECLAIM:
-        return "", False, None
-    return "", False, WriteEvent("let go", "", claim.name, claim.uid)
+    if others or is_power_unknown or kept_by_owner or claim.status.reason is Reason.EMERGENCY_RECLAIM:
+        return WriteCheck()
+    return WriteCheck(event=WriteEvent("finalizer removed", "", claim.name, claim.uid))
 
 
-def check_event(state, fact, begun):
+def check_event(state, event, at_start):
     """Check a write event against the real power state and the history.
 
     Args:
         state: The state before the write.
-        fact: The event to check.
-        begun: The state at the start of the reconcile.
+        event: The event to check.
+        at_start: The state at the start of the reconcile.
     """
-    what, kind, name, owner = fact
-    if what == "claimed":
-        return schedule_invariants.check_claim_created(begun)
-    if what == "flipped":
+    action, kind, name, owner = event
+    if action == "claimed":
+        return schedule_invariants.check_claim_created(at_start)
+    if action == "disabled":
         return owners.check_schedule_disabled(state, owner)
-    if what == "returned":
-        return owners.check_return(state, kind, begun)
-    if what == "ended":
-        live = [claim for claim in models(state.objects, "NodeClaim") if claim.active]
-        ended = next(claim for claim in live if claim.uid == owner)
-        return schedule_invariants.check_claim_ended(begun, ended, len(live) - 1) if begun.hours else ""
-    if what == "let go":
+    if action == "returned":
+        return owners.check_return(state, kind, at_start)
+    if action == "ended":
+        active_claims = [claim for claim in models(state.objects, "NodeClaim") if claim.active]
+        ended = next(claim for claim in active_claims if claim.uid == owner)
+        return schedule_invariants.check_claim_ended(at_start, ended, len(active_claims) - 1) if at_start.window else ""
+    if action == "finalizer removed":
         # A claim that ended without proof of power-off has the reason Abandoned.
         claim = state.find("NodeClaim", name)
         unproven = claim is not None and claim.model.status.reason is Reason.ABANDONED
-        if state.power and not state.meddled and not unproven and not state.lied:
-            return f"claim {name} lets go of a machine that is on"
+        if state.power and not state.manually_switched and not unproven and not state.false_shutdown:
+            return f"claim {name} loses its finalizer and leaves a machine that is on"
         return ""
     if kind == names.JOB_TYPE_RECLAIM:
         return ""
     if kind == names.JOB_TYPE_STARTUP:
-        if owner in state.asked:
-            return f"a second power-on is asked for claim {owner}"
+        if owner in state.history:
+            return f"a second power-on is requested for claim {owner}"
         return ""
-    if state.at_work:
-        return f"Job {name} is released while the owner works at the machine that they switched on"
-    if not state.power and not state.meddled and state.stopped and "nodes" not in state.frozen:
-        asker, ago = state.stopped
-        if asker == owner and ago < SETTINGS.off_settle / TICK:
-            return f"Job {name} is released though one of the same asker has just switched the machine off"
+    if state.in_use_by_owner:
+        return f"Job {name} is unsuspended while the owner works at the machine that they powered on"
+    power_off = state.recent_power_off
+    is_visibly_off = not state.power and not state.manually_switched and "nodes" not in state.stalled
+    if power_off is not None and is_visibly_off:
+        is_settling = power_off.ticks_ago < SETTINGS.off_settle / TICK
+        if power_off.requester_uid == owner and is_settling:
+            return f"Job {name} is unsuspended although a Job of the same requester has just powered the machine off"
     return ""
 
 
-def history_entries(fact):
-    """Return the entries that this event adds to `State.asked` for later checks."""
-    if fact.what == "released" and fact.kind == names.JOB_TYPE_STARTUP:
-        return {fact.owner}
-    if fact.what == "flipped":
-        return {f"flip {fact.owner}"}
-    return {owners.RETURNED} if fact.what == "returned" and fact.kind == ReclaimSource.AGENT else set()
+def history_entries(event):
+    """Return the entries that this event adds to `State.history` for later checks."""
+    if event.action == "unsuspended" and event.kind == names.JOB_TYPE_STARTUP:
+        return {event.owner}
+    if event.action == "disabled":
+        return {f"disabled for {event.owner}"}
+    return {owners.RETURNED} if event.action == "returned" and event.kind == ReclaimSource.AGENT else set()
 
 
 def _is_power_unknowable(state):
     """Return whether the power state is unknowable: the machine never joined and a script falsely reported success."""
-    return state.lied and state.find("CoreNode", NODE) is None
+    return state.false_shutdown and state.find("CoreNode", NODE) is None
 
 
 def check_power_command(state, pod):
@@ -271,22 +297,22 @@ def check_power_command(state, pod):
     kind = pod.body["metadata"]["labels"][names.LABEL_JOB_TYPE]
     claims = models(state.objects, "NodeClaim")
     reclaim = next(iter(models(state.objects, "NodeReclaim")), None)
-    stopped = reclaim is not None and any(
+    jobs_stopped = reclaim is not None and any(
         entry.type == ReclaimCondition.JOBS_STOPPED and entry.status == "True" for entry in reclaim.status.conditions
     )
-    if stopped:
+    if jobs_stopped:
         return f"pod {pod.name} sends its command after JobsStopped"
     if any(entry.body["metadata"]["uid"] != pod.uid for entry in state.all("Pod")):
-        return f"pod {pod.name} sends its command beside another"
+        return f"pod {pod.name} sends its command while another pod exists"
     if kind == names.JOB_TYPE_STARTUP:
         if not any(claim.uid == pod.body["owner"] and claim.committed for claim in claims):
             successors = [claim for claim in claims if claim.committed and claim.active]
             if not successors and not _has_pending_shutdown(state.objects, pod.body["owner"]):
-                return f"pod {pod.name} switches on a machine that nobody remembers"
+                return f"pod {pod.name} powers on a machine without a finalizer or pending shutdown"
     else:
         wanting = [claim for claim in claims if claim.wants_machine and claim.phase is not ClaimPhase.PENDING]
         if wanting:
-            return f"pod {pod.name} switches off the machine of claim {wanting[0].name}"
+            return f"pod {pod.name} powers off the machine of claim {wanting[0].name}"
     return ""
 
 
@@ -297,7 +323,7 @@ def check_tick(state, *, missed):
         deadline = entry.body["spec"].get("deadlineAt")
         if claim.wants_machine and claim.phase is not ClaimPhase.READY and deadline and age_of(deadline) > OVERDUE:
             return f"claim {claim.name} is {claim.phase} long past its deadline"
-    return schedule_invariants.check_tick(state, missed=missed) if state.hours else ""
+    return schedule_invariants.check_tick(state, missed=missed) if state.window else ""
 
 
 def check_final_state(cycle):
@@ -306,19 +332,19 @@ def check_final_state(cycle):
     Returns:
         "" if the machine is in the requested state, is reclaimed, or has a condition that asks for user action.
     """
-    if cycle[-1].departed:
+    if cycle[-1].slot_deleted:
         return owners.check_slot_deleted(cycle[-1])
     # Endless retries are allowed only with a pause after repeated failures.
     if len({state.power for state in cycle}) > 1:
-        rests = any(map(schedule_invariants.is_exhausted, cycle))
-        return "" if rests else "the machine is switched on and off again and again"
+        is_paused = any(map(schedule_invariants.is_exhausted, cycle))
+        return "" if is_paused else "the machine is powered on and off endlessly"
     if any(_reports_problem(state) for state in cycle):
         return ""
     for state in cycle:
         violation = _check_converged(state)
         if violation:
             return violation
-    return "the run never comes to rest" if len({_without_time(state) for state in cycle}) > 1 else ""
+    return "the run never converges" if len({_without_time(state) for state in cycle}) > 1 else ""
 
 
 def _without_time(state):
@@ -338,42 +364,42 @@ def _check_converged(state):
     claims = models(state.objects, "NodeClaim")
     jobs = [job for job in models(state.objects, "Job") if is_unfinished(job)]
     reclaimed = bool(state.all("NodeReclaim"))
-    if jobs and not (reclaimed and job_type(jobs[0]) == names.JOB_TYPE_RECLAIM and state.frozen & {"jobs", "pods"}):
-        return f"Job {jobs[0].name} stays for ever"
-    unanswered = owners.check_final_state(state)
-    if unanswered:
-        return unanswered
-    unscheduled = schedule_invariants.check_final_state(state) if state.hours else ""
-    if unscheduled:
-        return unscheduled
+    if jobs:
+        is_stalled_reclaim_job = job_type(jobs[0]) == names.JOB_TYPE_RECLAIM and state.stalled & {"jobs", "pods"}
+        if not (reclaimed and is_stalled_reclaim_job):
+            return f"Job {jobs[0].name} stays forever"
+    if violation := owners.check_final_state(state):
+        return violation
+    if state.window and (violation := schedule_invariants.check_final_state(state)):
+        return violation
     slot = state.find("Node", SLOT).model
     if slot.deleting:
-        return "a slot that was deleted stays for ever"
-    live = [claim for claim in claims if claim.active]
+        return "a slot that was deleted stays forever"
+    active_claims = [claim for claim in claims if claim.active]
     if any(claim.committed for claim in claims) and names.FINALIZER_SLOT not in slot.metadata.finalizers:
-        return "the slot of a claim that carries its machine stays without its finalizer"
+        return "the slot of a committed claim stays without its finalizer"
     if reclaimed:
-        return f"claim {live[0].name} stays live while the machine is in its owner's hands" if live else ""
-    if len(live) > 1:
-        return "two claims stay live"
-    if live:
-        claim = live[0]
+        return f"claim {active_claims[0].name} stays active while the machine is reclaimed" if active_claims else ""
+    if len(active_claims) > 1:
+        return "two claims stay active"
+    if active_claims:
+        claim = active_claims[0]
         if claim.deleting or claim.phase is not ClaimPhase.READY:
-            return f"claim {claim.name} stays {'marked' if claim.deleting else claim.phase} for ever"
+            return f"claim {claim.name} stays {'terminating' if claim.deleting else claim.phase} forever"
         if not claim.committed:
             return f"claim {claim.name} stays ready without its finalizer"
-        if not state.power and "nodes" not in state.frozen:
+        if not state.power and "nodes" not in state.stalled:
             return f"claim {claim.name} stays ready though its machine is off"
         return ""
     if any(claim.committed for claim in claims):
-        return "an ended claim never lets go of its machine"
-    unseen = "kubelet" in state.frozen and (state.meddled or state.at_work)
-    if state.power and not unseen and not _is_power_unknowable(state):
-        return "a machine that nobody wants stays on, and nothing says so"
+        return "an ended claim keeps its finalizer"
+    is_invisible_to_operator = "kubelet" in state.stalled and (state.manually_switched or state.in_use_by_owner)
+    if state.power and not is_invisible_to_operator and not _is_power_unknowable(state):
+        return "a machine without a claim stays on, and no condition reports it"
     if names.ANNOTATION_LOCK in slot.metadata.annotations:
         return "the slot stays locked"
     # Only a successful shutdown Job proves that an unreachable machine is off. After a fault that Job may be gone or
     # may have failed after sending its command. The Node then stays until the next boot.
-    if state.spotless and state.find("CoreNode", NODE) is not None:
+    if state.fault_free and state.find("CoreNode", NODE) is not None:
         return "the node object of a machine that is off stays"
     return ""

@@ -31,7 +31,7 @@ from homelab_autoscaler.lifecycle.startup import launch
 from homelab_autoscaler.lifecycle.transition import RequeueError
 from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.schedule import grace, table
-from homelab_autoscaler.schedule import snapshot as situation
+from homelab_autoscaler.schedule import snapshot as schedule_snapshot
 from homelab_autoscaler.schedule.backend import slot as slot_backend
 from homelab_autoscaler.schedule.backend.base import BackendResult
 from homelab_autoscaler.schedule.backend.slot import SlotBackend
@@ -45,12 +45,12 @@ OFF = "a claim for a machine that is off"
 READY = "a ready machine"
 UNWANTED = "an unwanted machine"
 KUBELET_NOT_READY = "a machine whose kubelet is not ready"
-TWO_CLAIMS = "two claims of one second"
-FALSE_SHUTDOWN = "a shutdown that lied"
+TWO_CLAIMS = "two claims created in the same second"
+FALSE_SHUTDOWN = "a shutdown that falsely reported success"
 NEVER_JOINS = "a machine that never joins"
 WINDOW_OPENS = "a window that opens"
 SCHEDULED = "a machine on schedule"
-ON_DEMAND = "a window that lets others ask"
+ON_DEMAND = "an on-demand window without a claim"
 NEW_SCHEDULE = "a machine that gets a schedule"
 TWO_SCHEDULES = "two schedules of one slot"
 WINDOW_CLOSED = "a window that closed on a new claim"
@@ -62,18 +62,18 @@ class Mutation:
     """A disabled safety check and the search that must detect it.
 
     Attributes:
-        remove: Function that takes pytest's monkeypatch and disables the check.
+        apply: Function that takes pytest's monkeypatch and disables the check.
         start: Name of the initial state.
-        intents, faults, hands: Search budgets for user actions, failures and manual changes.
-        breaks: Substring of the expected invariant violation.
+        intents, faults, manual_changes: Search budgets for user actions, failures and manual changes.
+        expected_violation: Substring of the expected invariant violation.
     """
 
-    remove: Callable
+    apply: Callable
     start: str
     intents: int
     faults: int
-    breaks: str
-    hands: int = 0
+    expected_violation: str
+    manual_changes: int = 0
 
 
 def _override(owner, name, value):
@@ -83,15 +83,15 @@ def _override(owner, name, value):
 def _override_input(**fields):
     """Return a mutation that overrides fields of the decision table's input."""
 
-    def remove(patch):
+    def apply(patch):
         original = SlotSnapshot.decision_input
         patch.setattr(
             SlotSnapshot,
             "decision_input",
-            lambda this, *, unsuspending="": replace(original(this, unsuspending=unsuspending), **fields),
+            lambda self, *, unsuspending="": replace(original(self, unsuspending=unsuspending), **fields),
         )
 
-    return remove
+    return apply
 
 
 def _without(entries, removed):
@@ -111,17 +111,17 @@ def _remove_power_step(step):
 def _replace_callback(callback, *replacements):
     """Return a mutation that replaces a callback in every transition. Without replacements, it is removed."""
 
-    def remove(patch):
+    def apply(patch):
         assert any(callback in row.before for row in fsm.TRANSITIONS)
-        rows = [
-            replace(
-                row, before=tuple(new for old in row.before for new in (replacements if old is callback else [old]))
-            )
-            for row in fsm.TRANSITIONS
-        ]
+        rows = []
+        for row in fsm.TRANSITIONS:
+            callbacks = []
+            for existing in row.before:
+                callbacks += replacements if existing is callback else [existing]
+            rows.append(replace(row, before=tuple(callbacks)))
         patch.setattr(fsm, "MACHINE", fsm.build_machine(rows))
 
-    return remove
+    return apply
 
 
 def _always_requeue(ctx):
@@ -147,20 +147,20 @@ def _create_jobs_unsuspended(patch):
     for module in (launch, shutdown):
         original = module.build_job
 
-        def running(*args, original=original):
+        def build_unsuspended_job(*args, original=original):
             body = original(*args)
             body["spec"]["suspend"] = False
             return body
 
-        patch.setattr(module, "build_job", running)
+        patch.setattr(module, "build_job", build_unsuspended_job)
 
 
 def _ignore_reclaim_in_uncached_check(patch):
     original = UncachedSnapshotReader.read
 
-    def read(this, namespace, name):
-        seen = original(this, namespace, name)
-        return replace(seen, reclaim=None) if seen else None
+    def read(self, namespace, name):
+        slot_snapshot = original(self, namespace, name)
+        return replace(slot_snapshot, reclaim=None) if slot_snapshot else None
 
     patch.setattr(UncachedSnapshotReader, "read", read)
 
@@ -169,12 +169,12 @@ def _disable_optimistic_locking(patch):
     """Write claim status without optimistic locking."""
     original = ClaimStatusWriter._write
 
-    def write(this, claim, fields, changes, **how):
-        client, this._client = this._client, _UnconditionalClient(this._client)
+    def write(self, claim, fields, changes, **kwargs):
+        client, self._client = self._client, _UnconditionalClient(self._client)
         try:
-            return original(this, claim, fields, changes, **how)
+            return original(self, claim, fields, changes, **kwargs)
         finally:
-            this._client = client
+            self._client = client
 
     patch.setattr(ClaimStatusWriter, "_write", write)
 
@@ -203,13 +203,13 @@ def _use_per_leader_job_names(patch):
 
     Renumbering of generations is disabled too, because it would hide the difference.
     """
-    patch.setattr(state, "_leaders_in_order", lambda present: present)
+    patch.setattr(state, "_leaders_in_order", lambda current: current)
     original = fsm.NodeFSM.trigger
 
-    def trigger(this, event):
-        generation = this._ctx.deps.locks.owner.rpartition("/")[2]
+    def trigger(self, event):
+        generation = self._ctx.deps.locks.owner.rpartition("/")[2]
         patch.setattr(launch, "startup_job_name", lambda name, uid: f"{name}-startup-{generation}")
-        return original(this, event)
+        return original(self, event)
 
     patch.setattr(fsm.NodeFSM, "trigger", trigger)
 
@@ -237,24 +237,24 @@ def _remove_schedule_rule(number):
 def _override_schedule_input(**fields):
     """Return a mutation that overrides inputs of the schedule decision table."""
     return lambda patch: patch.setattr(
-        situation, "ScheduleInput", lambda **told: table.ScheduleInput(**{**told, **fields})
+        schedule_snapshot, "ScheduleInput", lambda **inputs: table.ScheduleInput(**{**inputs, **fields})
     )
 
 
 def _ignore_obstacle(cause):
     """Return a mutation that lets a schedule claim its machine despite the obstacle `cause`."""
 
-    def remove(patch):
+    def apply(patch):
         original = slot_backend.find_obstacles
         others = lambda *args: (entry for entry in original(*args) if entry.kind is not cause)  # noqa: E731
         patch.setattr(slot_backend, "find_obstacles", others)
 
-    return remove
+    return apply
 
 
 def _ignore_reclaim_in_schedule(patch):
     """Ignore a reclaim in both places that check it: the decision table and the backend."""
-    _override_schedule_input(held=False)(patch)
+    _override_schedule_input(reclaimed=False)(patch)
     _ignore_obstacle(ObstacleKind.RECLAIMED)(patch)
 
 
@@ -262,53 +262,99 @@ def _end_foreign_claims(patch):
     """Make a deleted schedule end all claims, including those it did not create."""
     original = slot_backend._should_delete
     patch.setattr(
-        slot_backend, "_should_delete", lambda claim, machine, why: claim.wants_machine or original(claim, machine, why)
+        slot_backend,
+        "_should_delete",
+        lambda claim, machine, reason: claim.wants_machine or original(claim, machine, reason),
     )
 
 
 MUTATIONS = {
     "uncached check": Mutation(
-        _override(unsuspend, "first_blocker", lambda _: None), UNWANTED, 1, 1, "wants the machine"
+        _override(unsuspend, "first_blocker", lambda _: None),
+        UNWANTED,
+        intents=1,
+        faults=1,
+        expected_violation="wants the machine",
     ),
     "claim UID in the uncached check": Mutation(
-        _ignore_claim_uid_in_uncached_check, OFF, 1, 1, "does not want the machine"
+        _ignore_claim_uid_in_uncached_check, OFF, intents=1, faults=1, expected_violation="does not want the machine"
     ),
-    "reclaim in the uncached check": Mutation(_ignore_reclaim_in_uncached_check, OFF, 1, 1, "owner's hands"),
-    "decision rule for reclaimed machines": Mutation(_ignore_reclaim_in_decisions, UNWANTED, 1, 1, "owner's hands"),
+    "reclaim in the uncached check": Mutation(
+        _ignore_reclaim_in_uncached_check, OFF, intents=1, faults=1, expected_violation="machine is reclaimed"
+    ),
+    "decision rule for reclaimed machines": Mutation(
+        _ignore_reclaim_in_decisions, UNWANTED, intents=1, faults=1, expected_violation="machine is reclaimed"
+    ),
     "recheck after unsuspending": Mutation(
-        _override(unsuspend, "_obsolete_reason", lambda *_: ""), UNWANTED, 1, 1, "and stays"
+        _override(unsuspend, "_obsolete_reason", lambda *_: ""),
+        UNWANTED,
+        intents=1,
+        faults=1,
+        expected_violation="and stays",
     ),
-    "Jobs are made suspended": Mutation(_create_jobs_unsuspended, OFF, 1, 1, "two claims are live"),
-    "Jobs have deterministic names": Mutation(_use_per_leader_job_names, OFF, 0, 1, ""),
+    "Jobs are created suspended": Mutation(
+        _create_jobs_unsuspended, OFF, intents=1, faults=1, expected_violation="two claims are active"
+    ),
+    "Jobs have deterministic names": Mutation(
+        _use_per_leader_job_names, OFF, intents=0, faults=1, expected_violation=""
+    ),
     "leftover suspended Jobs are resolved": Mutation(
-        _remove_power_step(operations.resume_suspended_jobs), UNWANTED, 0, 1, "stays for ever"
+        _remove_power_step(operations.resume_suspended_jobs),
+        UNWANTED,
+        intents=0,
+        faults=1,
+        expected_violation="stays forever",
     ),
-    "one operation at a time": Mutation(_allow_concurrent_operations, OFF, 1, 1, "while Job a-startup runs"),
+    "one operation at a time": Mutation(
+        _allow_concurrent_operations, OFF, intents=1, faults=1, expected_violation="while Job a-startup runs"
+    ),
     "cancelled startups are ended": Mutation(
-        _remove_power_step(operations.cancel_unwanted_startup), OFF, 1, 1, "stays for ever"
+        _remove_power_step(operations.cancel_unwanted_startup),
+        OFF,
+        intents=1,
+        faults=1,
+        expected_violation="stays forever",
     ),
     "orphaned pods are stopped": Mutation(
-        _override(JobClient, "stop_orphaned_pods", lambda *_: False), OFF, 1, 1, "while pod"
+        _override(JobClient, "stop_orphaned_pods", lambda *_: False),
+        OFF,
+        intents=1,
+        faults=1,
+        expected_violation="while pod",
     ),
     "a later leader's lock is respected": Mutation(
-        _override(SlotLocks, "can_take", lambda *_: True), UNWANTED, 0, 2, "binds"
+        _override(SlotLocks, "can_take", lambda *_: True),
+        UNWANTED,
+        intents=0,
+        faults=2,
+        expected_violation="still valid",
     ),
     "locks without an operation are cleared": Mutation(
-        _override(SlotLocks, "clear_stale", lambda *_: False), OFF, 1, 1, "stays locked"
+        _override(SlotLocks, "clear_stale", lambda *_: False),
+        OFF,
+        intents=1,
+        faults=1,
+        expected_violation="stays locked",
     ),
     "the finalizer comes before the Job": Mutation(
-        _replace_callback(launch.add_claim_finalizer), OFF, 1, 0, "does not remember"
+        _replace_callback(launch.add_claim_finalizer), OFF, intents=1, faults=0, expected_violation="has no finalizer"
     ),
-    "claims are written at the version that was read": Mutation(_disable_optimistic_locking, OFF, 1, 1, "moves from"),
+    "claims are written at the version that was read": Mutation(
+        _disable_optimistic_locking, OFF, intents=1, faults=1, expected_violation="moves from"
+    ),
     "pending shutdown": Mutation(
-        _override(snapshot, "needs_shutdown", lambda *_, **__: False), OFF, 1, 1, "a machine that is on"
+        _override(snapshot, "needs_shutdown", lambda *_, **__: False),
+        OFF,
+        intents=1,
+        faults=1,
+        expected_violation="a machine that is on",
     ),
     "missing heartbeat must be observed": Mutation(
         _override(HeartbeatTracker, "read", lambda *_, **__: Heartbeat.STOPPED),
         KUBELET_NOT_READY,
-        1,
-        0,
-        "a machine that is on",
+        intents=1,
+        faults=0,
+        expected_violation="a machine that is on",
     ),
     "off has to be confirmed": Mutation(
         _override(
@@ -317,126 +363,210 @@ MUTATIONS = {
             lambda value: matching_rule(value).name in {RuleName.RELEASED_OFF, RuleName.ENDED_OFF},
         ),
         FALSE_SHUTDOWN,
-        0,
-        1,
-        "that is on",
+        intents=0,
+        faults=1,
+        expected_violation="that is on",
     ),
     "unknown heartbeat does not count as missing": Mutation(
-        _override(SlotSnapshot, "is_kubelet_stopped", True), FALSE_SHUTDOWN, 0, 1, "a machine that is on"
+        _override(SlotSnapshot, "is_kubelet_stopped", True),
+        FALSE_SHUTDOWN,
+        intents=0,
+        faults=1,
+        expected_violation="a machine that is on",
     ),
     "a running kubelet means the machine is on": Mutation(
-        _override_input(kubelet_alive=False), UNWANTED, 0, 1, "nothing says so"
+        _override_input(kubelet_alive=False),
+        UNWANTED,
+        intents=0,
+        faults=1,
+        expected_violation="no condition reports it",
     ),
     "no transition while two claims are active": Mutation(
-        _ignore_competing_claims, TWO_CLAIMS, 0, 1, "two claims are live"
+        _ignore_competing_claims, TWO_CLAIMS, intents=0, faults=1, expected_violation="two claims are active"
     ),
-    "the settle window": Mutation(
-        _override(SlotSnapshot, "settle_until", lambda _: None), READY, 1, 0, "just switched"
-    ),
-    "a shutdown in flight": Mutation(_override_input(shutdown_in_flight=False), READY, 1, 0, "just switched"),
-    "a shutdown's Job is counted before unsuspending": Mutation(
-        _override(ClaimStatusWriter, "record_shutdown_attempt", lambda this, owner, *_: owner),
+    "a machine is given time to shut down": Mutation(
+        _override(SlotSnapshot, "settle_until", lambda _: None),
         READY,
-        1,
-        0,
-        "without being counted",
+        intents=1,
+        faults=0,
+        expected_violation="just powered",
+    ),
+    "a shutdown in flight": Mutation(
+        _override_input(shutdown_in_flight=False), READY, intents=1, faults=0, expected_violation="just powered"
+    ),
+    "a shutdown's Job is counted before unsuspending": Mutation(
+        _override(ClaimStatusWriter, "record_shutdown_attempt", lambda self, owner, *_: owner),
+        READY,
+        intents=1,
+        faults=0,
+        expected_violation="without being counted",
     ),
     "shutdown attempts have a bound": Mutation(
-        _override(attempts, "next_attempt_or_retry_at", lambda count, *_: count + 1), READY, 1, 1, "in a row"
+        _override(attempts, "next_attempt_or_retry_at", lambda count, *_: count + 1),
+        READY,
+        intents=1,
+        faults=1,
+        expected_violation="in a row",
     ),
     "boots have a deadline": Mutation(
-        _override(active_claim, "is_past_deadline", lambda *_: False), NEVER_JOINS, 0, 1, "past its deadline"
+        _override(active_claim, "is_past_deadline", lambda *_: False),
+        NEVER_JOINS,
+        intents=0,
+        faults=1,
+        expected_violation="past its deadline",
     ),
     "a ready claim's machine is watched": Mutation(
-        _override(active_claim, "check_heartbeat", lambda *_: None), READY, 0, 1, "stays ready"
+        _override(active_claim, "check_heartbeat", lambda *_: None),
+        READY,
+        intents=0,
+        faults=1,
+        expected_violation="stays ready",
     ),
     "Nodes of powered-off machines are deleted": Mutation(
-        _override(NodeWriter, "delete", lambda *_: None), READY, 1, 0, "node object"
+        _override(NodeWriter, "delete", lambda *_: None), READY, intents=1, faults=0, expected_violation="node object"
     ),
     "pending shutdown stored on the slot": Mutation(
-        _override(snapshot, "find_orphaned_shutdown", lambda *_: None), NEVER_JOINS, 0, 0, "stays on", hands=1
+        _override(snapshot, "find_orphaned_shutdown", lambda *_: None),
+        NEVER_JOINS,
+        intents=0,
+        faults=0,
+        expected_violation="stays on",
+        manual_changes=1,
     ),
-    "Jobs are identified by immutable fields": Mutation(_identify_jobs_by_labels, OFF, 1, 1, "while Job", hands=1),
+    "Jobs are identified by immutable fields": Mutation(
+        _identify_jobs_by_labels, OFF, intents=1, faults=1, expected_violation="while Job", manual_changes=1
+    ),
     "the claim's finalizer is put back": Mutation(
         _override(active_claim, "_is_finalizer_missing", lambda *_: False),
         READY,
-        0,
-        0,
-        "without its finalizer",
-        hands=1,
+        intents=0,
+        faults=0,
+        expected_violation="without its finalizer",
+        manual_changes=1,
     ),
     "the slot's finalizer is put back": Mutation(
         _override(pending_shutdown, "_needs_finalizer", lambda *_: False),
         READY,
-        0,
-        0,
-        "without its finalizer",
-        hands=1,
+        intents=0,
+        faults=0,
+        expected_violation="without its finalizer",
+        manual_changes=1,
     ),
     "Jobs that were tampered with are ended": Mutation(
         _remove_from(slot_controller, "REPAIR_STEPS", slot_cleanup.delete_tampered_jobs),
         UNWANTED,
-        0,
-        0,
-        "stays for ever",
-        hands=1,
+        intents=0,
+        faults=0,
+        expected_violation="stays forever",
+        manual_changes=1,
     ),
     "a shutdown Job that is gone is given time": Mutation(
-        _override(SlotSnapshot, "missing_shutdown_job", ""), UNWANTED, 0, 0, "just switched", hands=1
+        _override(SlotSnapshot, "missing_shutdown_job", ""),
+        UNWANTED,
+        intents=0,
+        faults=0,
+        expected_violation="just powered",
+        manual_changes=1,
     ),
-    "a Job is unsuspended once": Mutation(_skip_template_precondition, OFF, 0, 1, "a second power-on", hands=1),
+    "a Job is unsuspended once": Mutation(
+        _skip_template_precondition, OFF, intents=0, faults=1, expected_violation="a second power-on", manual_changes=1
+    ),
     "a missing shutdown record is restored": Mutation(
         _override(annotation_repair, "_repair_shutdown_record", lambda *_: None),
         UNWANTED,
-        0,
-        1,
-        "just switched",
-        hands=1,
+        intents=0,
+        faults=1,
+        expected_violation="just powered",
+        manual_changes=1,
     ),
-    "a deleted schedule releases its claim": Mutation(_remove_schedule_rule("2"), SCHEDULED, 1, 0, "stays for ever"),
-    "the kill switch": Mutation(_remove_schedule_rule("3"), SCHEDULED, 1, 0, "though the kill switch is on"),
+    "a deleted schedule releases its claim": Mutation(
+        _remove_schedule_rule("2"), SCHEDULED, intents=1, faults=0, expected_violation="stays forever"
+    ),
+    "the kill switch": Mutation(
+        _remove_schedule_rule("3"), SCHEDULED, intents=1, faults=0, expected_violation="though the kill switch is on"
+    ),
     "a schedule that cannot be read ends nothing": Mutation(
-        _remove_schedule_rule("4"), SCHEDULED, 1, 0, "nobody wished it"
+        _remove_schedule_rule("4"), SCHEDULED, intents=1, faults=0, expected_violation="without a reason"
     ),
-    "a window's end": Mutation(_remove_schedule_rule("6"), SCHEDULED, 1, 0, "long after its window"),
+    "a window's end": Mutation(
+        _remove_schedule_rule("6"), SCHEDULED, intents=1, faults=0, expected_violation="long after its window"
+    ),
     "a machine goes off with its claim's end": Mutation(
-        _replace_callback(shutdown.check_guards_uncached, _always_requeue), SCHEDULED, 1, 0, "runs on long after"
+        _replace_callback(shutdown.check_guards_uncached, _always_requeue),
+        SCHEDULED,
+        intents=1,
+        faults=0,
+        expected_violation="runs on long after",
     ),
-    "an open window claims the machine": Mutation(_remove_schedule_rule("7"), WINDOW_OPENS, 0, 0, "nobody asks"),
-    "a schedule skips a reclaimed machine": Mutation(_ignore_reclaim_in_schedule, SCHEDULED, 1, 0, "owner's hands"),
+    "an open window claims the machine": Mutation(
+        _remove_schedule_rule("7"), WINDOW_OPENS, intents=0, faults=0, expected_violation="no claim requests"
+    ),
+    "a schedule skips a reclaimed machine": Mutation(
+        _ignore_reclaim_in_schedule, SCHEDULED, intents=1, faults=0, expected_violation="machine is reclaimed"
+    ),
     "on-demand mode creates no claim": Mutation(
-        _override_schedule_input(on_demand=False), ON_DEMAND, 0, 0, "outside its window"
+        _override_schedule_input(on_demand=False),
+        ON_DEMAND,
+        intents=0,
+        faults=0,
+        expected_violation="outside its window",
     ),
     "deleting a claim skips the rest of the window": Mutation(
-        _override_schedule_input(skipped=False), SCHEDULED, 1, 0, "sent off"
+        _override_schedule_input(skipped=False), SCHEDULED, intents=1, faults=0, expected_violation="dismissed"
     ),
     "a machine stays on for its grace period": Mutation(
-        _override(situation.ScheduleSnapshot, "in_grace_period", False), SCHEDULED, 1, 0, "grace"
+        _override(schedule_snapshot.ScheduleSnapshot, "in_grace_period", False),
+        SCHEDULED,
+        intents=1,
+        faults=0,
+        expected_violation="grace",
     ),
     "a grace period does not restart": Mutation(
-        _override(grace, "_recorded_start", lambda *_: None), SCHEDULED, 1, 0, "long after"
+        _override(grace, "_recorded_start", lambda *_: None),
+        SCHEDULED,
+        intents=1,
+        faults=0,
+        expected_violation="long after",
     ),
     "a claim's end is recorded first": Mutation(
-        _override(situation.ScheduleSnapshot, "has_unrecorded_shutdown", False), WINDOW_CLOSED, 1, 1, "nobody asks"
+        _override(schedule_snapshot.ScheduleSnapshot, "has_unrecorded_shutdown", False),
+        WINDOW_CLOSED,
+        intents=1,
+        faults=1,
+        expected_violation="no claim requests",
     ),
     "forced claims outside the window are kept": Mutation(
-        _override(slot_backend, "_ignores_schedule", lambda _: False), WINDOW_OPENS, 2, 0, "outside its hours"
+        _override(slot_backend, "_ignores_schedule", lambda _: False),
+        WINDOW_OPENS,
+        intents=2,
+        faults=0,
+        expected_violation="forced it outside",
     ),
-    "a schedule ends no claims of others": Mutation(_end_foreign_claims, NEW_SCHEDULE, 1, 0, "nobody wished it"),
+    "a schedule ends no claims of others": Mutation(
+        _end_foreign_claims, NEW_SCHEDULE, intents=1, faults=0, expected_violation="without a reason"
+    ),
     "a slot follows one schedule": Mutation(
-        _override(SlotBackend, "_slot_conflict", lambda *_: None), TWO_SCHEDULES, 0, 0, "nobody wished"
+        _override(SlotBackend, "_slot_conflict", lambda *_: None),
+        TWO_SCHEDULES,
+        intents=0,
+        faults=0,
+        expected_violation="without a reason",
     ),
     "repeated boot failures pause the slot": Mutation(
-        _ignore_obstacle(ObstacleKind.EXHAUSTED), FAILING, 0, 0, "whose boots fail"
+        _ignore_obstacle(ObstacleKind.EXHAUSTED), FAILING, intents=0, faults=0, expected_violation="whose boots fail"
     ),
     "the autoscaler leaves scheduled machines": Mutation(
-        _override(SlotBackend, "maintain", lambda *_: BackendResult()), NEW_SCHEDULE, 0, 0, "the autoscaler may take"
+        _override(SlotBackend, "maintain", lambda *_: BackendResult()),
+        NEW_SCHEDULE,
+        intents=0,
+        faults=0,
+        expected_violation="the autoscaler may take",
     ),
     "the autoscaler may remove unscheduled machines": Mutation(
         _override(SlotBackend, "clean_up", lambda *_: BackendResult()),
         NEW_SCHEDULE,
-        1,
-        0,
-        "the autoscaler may not take",
+        intents=1,
+        faults=0,
+        expected_violation="the autoscaler may not take",
     ),
 }

@@ -30,21 +30,23 @@ KINDS = {
     kind.__name__: kind for kind in (Node, Group, NodeClaim, NodeReclaim, ScheduledMachine, CoreNode, Job, Pod, Lease)
 }
 _TIMESTAMP_PATTERN = re.compile(r"2030-01-01T\d\d:\d\d:\d\dZ")
-BEFORE = OLDEST
+BEFORE_CHANGE = OLDEST
 """Age given to events before the last window change."""
-LONG_BEFORE = BEFORE + 2
+BEFORE_PREVIOUS_CHANGE = BEFORE_CHANGE + 2
 """Age given to events before the second-last window change. Each change is one tick younger than this age."""
-_AHEAD = 30
+_AHEAD_TICKS = 30
 
 
-def at(age):
+def time_ago(age):
     """Return the time `age` ticks ago. Negative ages are in the future."""
     return NOW - timedelta(seconds=TICK * age)
 
 
-_TIMESTAMPS = {age: at(age).strftime("%Y-%m-%dT%H:%M:%SZ") for age in range(-_AHEAD, LONG_BEFORE + 1)}
+_TIMESTAMPS = {
+    age: time_ago(age).strftime("%Y-%m-%dT%H:%M:%SZ") for age in range(-_AHEAD_TICKS, BEFORE_PREVIOUS_CHANGE + 1)
+}
 _AGES = {text: age for age, text in _TIMESTAMPS.items()}
-AHEAD = _TIMESTAMPS[-_AHEAD]
+NEXT_CHANGE = _TIMESTAMPS[-_AHEAD_TICKS]
 """Time of the next window change. It does not get closer as ticks pass."""
 
 
@@ -55,10 +57,12 @@ def timestamp_ago(age=0):
 
 def before_change(text):
     """Return what a timestamp becomes when a window opens or closes."""
-    return _TIMESTAMPS[BEFORE if _AGES[text] < BEFORE else LONG_BEFORE]
+    return _TIMESTAMPS[BEFORE_CHANGE if _AGES[text] < BEFORE_CHANGE else BEFORE_PREVIOUS_CHANGE]
 
 
-_OLDER = {text: timestamp_ago(age + 1) if age < OLDEST else text for age, text in _TIMESTAMPS.items()} | {AHEAD: AHEAD}
+_ONE_TICK_OLDER = {text: timestamp_ago(age + 1) if age < OLDEST else text for age, text in _TIMESTAMPS.items()} | {
+    NEXT_CHANGE: NEXT_CHANGE
+}
 
 
 def age_of(text):
@@ -88,54 +92,54 @@ class Stored:
     @cached_property
     def older(self):
         """The object one tick later."""
-        text = _TIMESTAMP_PATTERN.sub(lambda found: _OLDER[found.group()], self.text)
+        text = _TIMESTAMP_PATTERN.sub(lambda found: _ONE_TICK_OLDER[found.group()], self.text)
         return self if text == self.text else store(self.kind, json.loads(text))
 
     @cached_property
     def shifted(self):
         """Like `older`, but not canonicalized, so that timestamps in a cached copy keep their distances."""
-        text = _TIMESTAMP_PATTERN.sub(lambda found: _OLDER[found.group()], self.text)
+        text = _TIMESTAMP_PATTERN.sub(lambda found: _ONE_TICK_OLDER[found.group()], self.text)
         return self if text == self.text else _intern(self.kind, text)
 
     @cached_property
-    def settled(self):
+    def at_first_version(self):
         """The object with resourceVersion 1, for use when no stale copy exists."""
         return self.at_version(1)
 
     @cached_property
-    def without_jobs(self):
+    def with_normalized_startup_times(self):
         """The claim with its startup times normalized. They matter only while it boots or Jobs exist."""
         status = self.body["status"]
-        asked = {name: timestamp_ago(OLDEST) for name in ("startedAt", "powerRequestedAt") if status.get(name)}
-        if not asked or not self.begun:
+        normalized = {name: timestamp_ago(OLDEST) for name in ("startedAt", "powerRequestedAt") if status.get(name)}
+        if not normalized or not self.startup_ended:
             return self
-        return store(self.kind, {**self.body, "status": {**status, **asked}})
+        return store(self.kind, {**self.body, "status": {**status, **normalized}})
 
     @cached_property
-    def debt(self):
+    def pending_shutdown(self):
         """The slot's pending shutdown as JSON, or {} if it is missing or corrupt."""
-        raw = self.body["metadata"]["annotations"].get(names.ANNOTATION_POWER_DEBT, CORRUPT)
+        raw = self.body["metadata"]["annotations"].get(names.ANNOTATION_PENDING_SHUTDOWN, CORRUPT)
         return {} if raw == CORRUPT else json.loads(raw)
 
     @cached_property
-    def paid(self):
+    def power_off_age(self):
         """Ticks since the slot's pending shutdown completed, or None."""
-        return _AGES[self.debt["paidAt"]] if "paidAt" in self.debt else None
+        return _AGES[self.pending_shutdown["paidAt"]] if "paidAt" in self.pending_shutdown else None
 
     @cached_property
-    def without_births(self):
+    def with_normalized_shutdown_times(self):
         """The slot with the times of its pending shutdown normalized, for use when no Job exists."""
-        limits = {"since": OLDEST, "paidAt": min(self.paid or 0, SHUTDOWN_OLD)}
-        normalized = {name: _TIMESTAMPS[age] for name, age in limits.items() if name in self.debt}
-        if self.debt.items() >= normalized.items():
+        limits = {"since": OLDEST, "paidAt": min(self.power_off_age or 0, SHUTDOWN_OLD)}
+        normalized = {name: _TIMESTAMPS[age] for name, age in limits.items() if name in self.pending_shutdown}
+        if self.pending_shutdown.items() >= normalized.items():
             return self
-        text = json.dumps({**self.debt, **normalized}, separators=(",", ":"))
+        text = json.dumps({**self.pending_shutdown, **normalized}, separators=(",", ":"))
         metadata = self.body["metadata"]
-        annotations = {**metadata["annotations"], names.ANNOTATION_POWER_DEBT: text}
+        annotations = {**metadata["annotations"], names.ANNOTATION_PENDING_SHUTDOWN: text}
         return store(self.kind, {**self.body, "metadata": {**metadata, "annotations": annotations}})
 
     @cached_property
-    def begun(self):
+    def startup_ended(self):
         """Whether the claim's startup has ended, successfully or not."""
         return self.body["status"].get("phase") not in (None, "pending", "booting")
 
@@ -144,7 +148,7 @@ class Stored:
         """Ticks since the object was created."""
         return _AGES[self.body["metadata"]["creationTimestamp"]]
 
-    def aged(self, age):
+    def with_age(self, age):
         """Return the object with its creation time set to `age` ticks ago."""
         if self.age == age:
             return self
@@ -163,7 +167,7 @@ class Stored:
         return store(self.kind, {**self.body, "metadata": metadata})
 
     def same_content(self, other):
-        return self is other or self.settled is other.settled
+        return self is other or self.at_first_version is other.at_first_version
 
     @property
     def uid(self):
@@ -173,23 +177,23 @@ class Stored:
         return f"<{self.kind} {self.name}>"
 
 
-_table = {}
+_interned = {}
 
 
 def _intern(kind, text):
-    found = _table.get((kind, text))
+    found = _interned.get((kind, text))
     if found is None:
-        found = _table[kind, text] = Stored(kind, json.loads(text), text)
+        found = _interned[kind, text] = Stored(kind, json.loads(text), text)
     return found
 
 
 def store(kind, body):
     """Return the canonical, interned form of an object."""
-    canonical = _CANONICAL.get(kind, lambda entry: entry)(body)
+    canonical = _NORMALIZERS.get(kind, lambda entry: entry)(body)
     return _intern(kind, orjson.dumps(canonical, option=orjson.OPT_SORT_KEYS).decode())
 
 
-_cache_clearers = [_table.clear]
+_cache_clearers = [_interned.clear]
 
 
 def memoized(function):
@@ -201,8 +205,8 @@ def memoized(function):
 
 def clear_caches():
     """Drop all interned objects and memoized results, to free memory between runs."""
-    for forget in _cache_clearers:
-        forget()
+    for clear in _cache_clearers:
+        clear()
 
 
 @memoized
@@ -214,7 +218,7 @@ def by_kind(objects):
     return {kind: tuple(entries) for kind, entries in kinds.items()}
 
 
-VISIBLE = {
+PROBLEM_CONDITIONS = {
     SlotCondition.NEEDS_HUMAN,
     SlotCondition.POWER_UNKNOWN,
     SlotCondition.POWER_FLAPPING,
@@ -222,11 +226,11 @@ VISIBLE = {
     SlotCondition.PROTECTED,
 }
 """The slot conditions that the search keeps. They tell a user that action is needed."""
-REQUESTS = tuple(f"2029-01-01T00:00:0{second}Z" for second in range(1, 5))
+REQUEST_TIMES = tuple(f"2029-01-01T00:00:0{second}Z" for second in range(1, 5))
 """Timestamps for successive agent requests. They are compared as text and do not age."""
-DATED = "2029-01-01T00:00:09Z"
+ADDED_REQUEST_TIME = "2029-01-01T00:00:09Z"
 """The timestamp that the operator adds to a request without one. It does not age."""
-CORRUPT = "spoilt"
+CORRUPT = "corrupt"
 """The invalid value that a manual change writes into an annotation."""
 STRIPPED = "stripped"
 """Annotation that tells the invariants that a claim's finalizer was removed manually."""
@@ -236,7 +240,7 @@ SHUTDOWN_OLD = 4
 """Ticks after which a machine has had enough time to power off. Must exceed `NODE_OLD`."""
 MAX_ATTEMPTS = 2
 """Allowed consecutive startup or shutdown failures."""
-GRACE = 2
+GRACE_TICKS = 2
 """Ticks that a machine stays on after its window."""
 RETURN_TICKS = 2
 """Ticks that a machine stays on after its owner returns it."""
@@ -245,14 +249,19 @@ FLAPPING_TICKS = 3
 
 
 def _capped(entry, **limits):
-    """Cap the age of each named timestamp at the given number of ticks."""
+    """Cap the age of each named timestamp at the given number of ticks.
+
+    A limit is the age after which no timeout in `system_under_test.SETTINGS` depends on the timestamp any more.
+    """
     found = {name: at for name, at in entry.items() if name in limits and at is not None and _AGES[at] > limits[name]}
     return {**entry, **{name: _TIMESTAMPS[limits[name]] for name in found}} if found else entry
 
 
 def _by_window(entry, name):
     """Normalize a timestamp for which only the window it belongs to matters."""
-    return entry if entry.get(name) is None or _AGES[entry[name]] >= BEFORE else {**entry, name: _TIMESTAMPS[0]}
+    if entry.get(name) is None or _AGES[entry[name]] >= BEFORE_CHANGE:
+        return entry
+    return {**entry, name: _TIMESTAMPS[0]}
 
 
 def _attempt_age_limit(attempts):
@@ -261,6 +270,7 @@ def _attempt_age_limit(attempts):
 
 
 def _conditions(status, timed=None, keep=None):
+    """Reduce conditions to type and status. The type `timed` keeps its time. `keep` limits the types."""
     entries = []
     for entry in status.get("conditions", ()):
         if keep is not None and entry["type"] not in keep:
@@ -273,9 +283,9 @@ def _conditions(status, timed=None, keep=None):
     return sorted(entries, key=lambda entry: entry["type"])
 
 
-def _slot(body):
+def _normalize_slot(body):
     status = body.get("status", {})
-    kept = {"conditions": _conditions(status, keep=VISIBLE)}
+    kept = {"conditions": _conditions(status, keep=PROBLEM_CONDITIONS)}
     if status.get("lastClaim"):
         last = {
             key: value
@@ -285,13 +295,13 @@ def _slot(body):
         kept["lastClaim"] = _by_window(_capped(last, finishedAt=6, streakAt=6), "withdrawnAt")
     metadata = body["metadata"]
     annotations = _capped(metadata.get("annotations", {}), **{names.ANNOTATION_LOCK_TIMESTAMP: 3})
-    ledger = annotations.get(names.ANNOTATION_SHUTDOWN_LEDGER)
-    if ledger and ledger != CORRUPT:
-        entry = json.loads(ledger)
+    record = annotations.get(names.ANNOTATION_SHUTDOWN_RECORD)
+    if record and record != CORRUPT:
+        entry = json.loads(record)
         entry["releases"] = [at for at in entry.get("releases", []) if _AGES[at] < FLAPPING_TICKS]
         entry = _capped(entry, lastAttemptAt=_attempt_age_limit(entry.get("attempts", 0)), endedAt=3, drainSince=0)
         text = json.dumps(entry, separators=(",", ":"))
-        annotations = {**annotations, names.ANNOTATION_SHUTDOWN_LEDGER: text}
+        annotations = {**annotations, names.ANNOTATION_SHUTDOWN_RECORD: text}
     if names.ANNOTATION_LAST_RECLAIM in annotations:
         text = _TIMESTAMP_PATTERN.sub(_TIMESTAMPS[OLDEST], annotations[names.ANNOTATION_LAST_RECLAIM])
         annotations = {**annotations, names.ANNOTATION_LAST_RECLAIM: text}
@@ -299,7 +309,7 @@ def _slot(body):
     return {"metadata": metadata, "spec": body["spec"], "status": kept}
 
 
-def _claim(body):
+def _normalize_claim(body):
     status = {key: value for key, value in body.get("status", {}).items() if key not in ("message", "energy")}
     status["conditions"] = _conditions(status, timed=ClaimCondition.MACHINE_OBSERVED_OFF)
     status = _capped(
@@ -315,21 +325,21 @@ def _claim(body):
     return {"metadata": {**metadata, "annotations": annotations}, "spec": spec, "status": status}
 
 
-_IDENTITY = {ENV_OPERATION, ENV_SLOT, ENV_SLOT_UID, ENV_CLAIM_UID}
+_JOB_IDENTITY_ENV = {ENV_OPERATION, ENV_SLOT, ENV_SLOT_UID, ENV_CLAIM_UID}
 
 
 def _template(template):
     """Reduce a pod template to the Job's identity and its unsuspend token."""
-    token = template.get("metadata", {}).get("annotations", {}).get(names.ANNOTATION_RELEASED)
+    token = template.get("metadata", {}).get("annotations", {}).get(names.ANNOTATION_UNSUSPEND_TOKEN)
     containers = template.get("spec", {}).get("containers", [])
-    env = [entry for entry in containers[0].get("env", []) if entry["name"] in _IDENTITY] if containers else []
+    env = [entry for entry in containers[0].get("env", []) if entry["name"] in _JOB_IDENTITY_ENV] if containers else []
     if not env:
         return {}
-    token = {names.ANNOTATION_RELEASED: f"//{token.rpartition('/')[2]}"} if token else {}
+    token = {names.ANNOTATION_UNSUSPEND_TOKEN: f"//{token.rpartition('/')[2]}"} if token else {}
     return {"template": {"metadata": {"annotations": token}, "spec": {"containers": [{"env": env}]}}}
 
 
-def _job(body):
+def _normalize_job(body):
     status = body.get("status", {})
     return {
         "metadata": body["metadata"],
@@ -338,17 +348,24 @@ def _job(body):
     }
 
 
-def _node(body):
+def _normalize_node(body):
     taints = [{**taint, "timeAdded": _TIMESTAMPS[OLDEST]} for taint in body["spec"].get("taints") or ()]
     spec = {**body["spec"], "taints": taints} if taints else body["spec"]
     metadata = _capped(body["metadata"], creationTimestamp=6)
     if metadata["annotations"].get(names.ANNOTATION_RECLAIM_REQUESTED_AT) in _AGES:
-        dated = {**metadata["annotations"], names.ANNOTATION_RECLAIM_REQUESTED_AT: DATED}
+        dated = {**metadata["annotations"], names.ANNOTATION_RECLAIM_REQUESTED_AT: ADDED_REQUEST_TIME}
         metadata = {**metadata, "annotations": dated}
     return {**body, "metadata": metadata, "spec": spec}
 
 
-_KEPT = ("observedGeneration", "shutdownStartedAt", "nextCleanup", "skipUntil", "claimRef", "reclaim")
+_PERSISTENT_SCHEDULE_FIELDS = (
+    "observedGeneration",
+    "shutdownStartedAt",
+    "nextCleanup",
+    "skipUntil",
+    "claimRef",
+    "reclaim",
+)
 """Status fields of a ScheduledMachine that must survive an operator restart."""
 RETURN_PAUSES = (0, 1, 2)
 """Minimum ticks before an automatic return, indexed by the number of recent returns."""
@@ -358,46 +375,50 @@ def _reclaim_status(status):
     """Normalize the reclaim status of a ScheduledMachine."""
     kept = {name: status[name] for name in ("nodeUid", "requestedAt", "handledAt", "returnedAt") if status.get(name)}
     returns = min(status.get("returns", 0), len(RETURN_PAUSES) - 1)
-    spaced = returns - ("returnedAt" in kept) > 0
-    limits = {"handledAt": max(RETURN_PAUSES) if spaced else 0, "returnedAt": 0}
+    is_return_delayed = returns - ("returnedAt" in kept) > 0
+    limits = {"handledAt": max(RETURN_PAUSES) if is_return_delayed else 0, "returnedAt": 0}
     return {**_capped(kept, **limits), "returns": returns}
 
 
-def _schedule(body):
+def _normalize_schedule(body):
     """Normalize a ScheduledMachine. Its generation keeps only whether the status is current."""
-    status = {name: at for name, at in body.get("status", {}).items() if name in _KEPT and at is not None}
+    status = {
+        name: at
+        for name, at in body.get("status", {}).items()
+        if name in _PERSISTENT_SCHEDULE_FIELDS and at is not None
+    }
     if "reclaim" in status:
         status["reclaim"] = _reclaim_status(status["reclaim"])
     metadata = {**_capped(body["metadata"], deletionTimestamp=0), "generation": 1}
     if "observedGeneration" in status:
         metadata["generation"] += status["observedGeneration"] != body["metadata"]["generation"]
         status["observedGeneration"] = 1
-    if _AGES[status.get("shutdownStartedAt", _TIMESTAMPS[0])] < BEFORE:
-        status = _capped(status, shutdownStartedAt=GRACE)
-    return {"metadata": metadata, "spec": body["spec"], "status": _capped(status, nextCleanup=GRACE, skipUntil=0)}
+    if _AGES[status.get("shutdownStartedAt", _TIMESTAMPS[0])] < BEFORE_CHANGE:
+        status = _capped(status, shutdownStartedAt=GRACE_TICKS)
+    return {"metadata": metadata, "spec": body["spec"], "status": _capped(status, nextCleanup=GRACE_TICKS, skipUntil=0)}
 
 
 def _cap_deletion_age(body):
     return {**body, "metadata": _capped(body["metadata"], deletionTimestamp=1)}
 
 
-def _reclaim(body):
+def _normalize_reclaim(body):
     """Normalize a NodeReclaim. The invariants need only its JobsStopped condition."""
     metadata = _capped(body["metadata"], deletionTimestamp=RETURN_TICKS + 1)
-    stopped = _conditions(body.get("status", {}), keep={ReclaimCondition.JOBS_STOPPED})
+    conditions = _conditions(body.get("status", {}), keep={ReclaimCondition.JOBS_STOPPED})
     return {
         "metadata": {**metadata, "creationTimestamp": _TIMESTAMPS[OLDEST]},
         "spec": body["spec"],
-        "status": {"conditions": stopped},
+        "status": {"conditions": conditions},
     }
 
 
-_CANONICAL = {
-    "Node": _slot,
-    "NodeClaim": _claim,
-    "Job": _job,
-    "CoreNode": _node,
+_NORMALIZERS = {
+    "Node": _normalize_slot,
+    "NodeClaim": _normalize_claim,
+    "Job": _normalize_job,
+    "CoreNode": _normalize_node,
     "Pod": _cap_deletion_age,
-    "NodeReclaim": _reclaim,
-    "ScheduledMachine": _schedule,
+    "NodeReclaim": _normalize_reclaim,
+    "ScheduledMachine": _normalize_schedule,
 }

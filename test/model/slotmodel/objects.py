@@ -6,7 +6,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Call
 from slotmodel.fake_api import NAMESPACE, NODE, SLOT
 from slotmodel.object_store import store, timestamp_ago
-from slotmodel.system_under_test import WINDOW
+from slotmodel.system_under_test import BOOT_WINDOW_TICKS
 
 
 def group():
@@ -62,7 +62,7 @@ def claim(name, *, call=Call.INCREASE_SIZE, annotations=None, finalizers=(), **s
                 "slotRef": {"name": SLOT},
                 "call": str(call),
                 "group": "pool",
-                **({} if status.get("phase") == "ready" else {"deadlineAt": timestamp_ago(-WINDOW)}),
+                **({} if status.get("phase") == "ready" else {"deadlineAt": timestamp_ago(-BOOT_WINDOW_TICKS)}),
             },
             "status": status,
         },

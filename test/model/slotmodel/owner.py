@@ -13,13 +13,13 @@ from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.reclaim_request import last_handled_request
 from slotmodel import schedules
 from slotmodel.fake_api import NAMESPACE, NODE, SLOT
-from slotmodel.object_store import REQUESTS, RETURN_PAUSES, age_of, memoized, store, timestamp_ago
+from slotmodel.object_store import REQUEST_TIMES, RETURN_PAUSES, age_of, memoized, store, timestamp_ago
 from slotmodel.objects import is_ready
 
 UNDATED = "undated"
 """Stands for the timestamp of a request that has none."""
 RETURNED = "returned"
-"""Entry in `State.asked` that records an automatic return until the schedule is enabled again."""
+"""Entry in `State.history` that records an automatic return until the schedule is enabled again."""
 
 
 @memoized
@@ -33,7 +33,8 @@ def pending_request(objects):
         return ""
     requested_at = annotations.get(names.ANNOTATION_RECLAIM_REQUESTED_AT, UNDATED)
     last = last_handled_request(slot.model)
-    return "" if last is not None and (last.node_uid, last.requested_at) == (node.uid, requested_at) else requested_at
+    is_handled = last is not None and (last.node_uid, last.requested_at) == (node.uid, requested_at)
+    return "" if is_handled else requested_at
 
 
 def is_reclaimed(objects):
@@ -51,33 +52,37 @@ def has_reclaim_taint(objects):
 
 def is_returning(state):
     """Return whether the machine is being returned, which allows new claims."""
-    reclaim, last = state.find("NodeReclaim", SLOT), last_handled_request(state.find("Node", SLOT).model)
-    carried_out = reclaim is not None and last is not None and last.reclaim_uid == reclaim.uid
-    return carried_out and reclaim.model.deleting and not pending_request(state.objects)
+    reclaim = state.find("NodeReclaim", SLOT)
+    last = last_handled_request(state.find("Node", SLOT).model)
+    is_handled = reclaim is not None and last is not None and last.reclaim_uid == reclaim.uid
+    return is_handled and reclaim.model.deleting and not pending_request(state.objects)
 
 
 def intents(state):
     """Yield the owner's actions: reclaim, return, power on and power off."""
     reclaim = state.find("NodeReclaim", SLOT)
     if reclaim is None:
-        if "reclaim" not in state.made:
-            yield "the owner takes the machine", with_reclaim(state)
+        if "reclaim" not in state.created_names:
+            yield "the owner reclaims the machine", with_reclaim(state)
     elif not reclaim.model.deleting:
-        yield "the owner gives the machine back", state.put(_deleted_reclaim(reclaim))._replace(at_work=False)
+        yield "the owner returns the machine", state.put(_deleted_reclaim(reclaim))._replace(in_use_by_owner=False)
     if _is_off_and_idle(state):
-        yield "the owner switches the machine on", state._replace(power=True, silent=0, at_work=True)
-    if state.at_work:  # No shutdown Job proves that the machine is off, so its Node may remain.
-        off = state._replace(power=False, silent=0, at_work=False, spotless=False)
-        yield "the owner switches the machine off", off
+        yield (
+            "the owner powers the machine on",
+            state._replace(power=True, ticks_since_heartbeat=0, in_use_by_owner=True),
+        )
+    if state.in_use_by_owner:  # No shutdown Job proves that the machine is off, so its Node may remain.
+        off = state._replace(power=False, ticks_since_heartbeat=0, in_use_by_owner=False, fault_free=False)
+        yield "the owner powers the machine off", off
     node = state.find("CoreNode", NODE)
     if node is None or not state.power or not is_ready(node):
         return
     annotations = node.body["metadata"]["annotations"]
     if has_agent(state) and names.ANNOTATION_RECLAIM_REQUESTED not in annotations:
-        requested_at = next(text for text in REQUESTS if not any(text in entry.text for entry in state.objects))
-        asked = {names.ANNOTATION_RECLAIM_REQUESTED: "true", names.ANNOTATION_RECLAIM_REQUESTED_AT: requested_at}
-        metadata = {**node.body["metadata"], "annotations": {**annotations, **asked}}
-        yield "the agent asks for the machine", state.put(store("CoreNode", {**node.body, "metadata": metadata}))
+        requested_at = next(text for text in REQUEST_TIMES if not any(text in entry.text for entry in state.objects))
+        request = {names.ANNOTATION_RECLAIM_REQUESTED: "true", names.ANNOTATION_RECLAIM_REQUESTED_AT: requested_at}
+        metadata = {**node.body["metadata"], "annotations": {**annotations, **request}}
+        yield "the agent requests a reclaim", state.put(store("CoreNode", {**node.body, "metadata": metadata}))
 
 
 def has_agent(state):
@@ -91,14 +96,14 @@ def _is_off_and_idle(state):
     others = any(state.all(kind) for kind in ("NodeClaim", "NodeReclaim", "Job", "CoreNode"))
     pending = PendingShutdown.read(state.find("Node", SLOT).model)
     shutdown_pending = pending is not None and pending.is_pending
-    return has_agent(state) and not (state.power or state.stopped or others or shutdown_pending)
+    return has_agent(state) and not (state.power or state.recent_power_off or others or shutdown_pending)
 
 
 def with_reclaim(state):
     """Return the state with a manually created NodeReclaim."""
     metadata = {"name": SLOT, "namespace": NAMESPACE, "uid": "reclaim", "resourceVersion": "1"}
-    made = store("NodeReclaim", {"metadata": metadata, "spec": {"slotRef": {"name": SLOT}}})
-    return state.put(made)._replace(made=state.made | {"reclaim"})
+    reclaim = store("NodeReclaim", {"metadata": metadata, "spec": {"slotRef": {"name": SLOT}}})
+    return state.put(reclaim)._replace(created_names=state.created_names | {"reclaim"})
 
 
 def _deleted_reclaim(reclaim):
@@ -110,54 +115,55 @@ def _deleted_reclaim(reclaim):
 
 def disabled_for_request(before, after):
     """Return the request for which this write disables a schedule, or ""."""
-    was, is_on = (entry.spec.schedule.enabled for entry in (before, after))
-    return after.metadata.annotations.get(ANNOTATION_RECLAIM_DISABLED, "") if was and not is_on else ""
+    if before.spec.schedule.enabled and not after.spec.schedule.enabled:
+        return after.metadata.annotations.get(ANNOTATION_RECLAIM_DISABLED, "")
+    return ""
 
 
-def check_schedule_disabled(state, mark):
+def check_schedule_disabled(state, request):
     """Check that a schedule is disabled only once per request. Return the violation or ""."""
-    return f"a schedule is switched off a second time for {mark}" if f"flip {mark}" in state.asked else ""
+    return f"a schedule is disabled a second time for {request}" if f"disabled for {request}" in state.history else ""
 
 
-def check_return(state, source, begun):
+def check_return(state, source, at_start):
     """Check that the operator may return the machine. Return the violation or "".
 
     Args:
         state: The state before the write.
         source: The source of the NodeReclaim.
-        begun: The state at the start of the reconcile.
+        at_start: The state at the start of the reconcile.
     """
-    if state.departed:
+    if state.slot_deleted:
         return ""  # The NodeReclaim is deleted with its slot. The owner keeps the machine.
     if source == ReclaimSource.POWER_BUTTON:
-        wanted = begun.hours is not None and schedules.should_claim(begun)
-        return "" if wanted or not begun.power else "a machine is taken from whoever switched it on"
+        wanted = at_start.window is not None and schedules.should_claim(at_start)
+        return "" if wanted or not at_start.power else "a machine is returned while the owner who powered it on uses it"
     if source != ReclaimSource.AGENT:
-        return "a machine that a hand took is given back, and nobody did that"
-    if RETURNED in state.asked:
+        return "a manual reclaim ends without a user action"
+    if RETURNED in state.history:
         return "a machine returns twice, and its schedule was enabled once"
-    enabled = [entry for entry in begun.all(schedules.KIND) if entry.model.spec.schedule.enabled]
+    enabled = [entry for entry in at_start.all(schedules.KIND) if entry.model.spec.schedule.enabled]
     if not enabled:
-        return "a machine is given back, and nobody did that"
+        return "a machine is returned without a user action"
     return "" if any(map(_has_waited, enabled)) else "a machine returns before its pause is over"
 
 
 def _has_waited(schedule):
     """Return whether the backoff after the previous automatic returns has passed."""
-    taken = schedule.body["status"].get("reclaim", {})
-    before = taken.get("returns", 0) - ("returnedAt" in taken)
-    return "handledAt" in taken and age_of(taken["handledAt"]) >= RETURN_PAUSES[max(0, before)]
+    reclaim_status = schedule.body["status"].get("reclaim", {})
+    earlier_returns = reclaim_status.get("returns", 0) - ("returnedAt" in reclaim_status)
+    return (
+        "handledAt" in reclaim_status and age_of(reclaim_status["handledAt"]) >= RETURN_PAUSES[max(0, earlier_returns)]
+    )
 
 
 def check_final_state(state):
     """Check the reclaim invariants of a final state. Return the violation or ""."""
     if has_reclaim_taint(state.objects) and not state.all("NodeReclaim"):
-        return "the node stays closed for an owner who gave the machine back"
-    return (
-        "the agent's request stays on its node"
-        if pending_request(state.objects) or _has_request_annotation(state)
-        else ""
-    )
+        return "the Node keeps the reclaim taint after the return"
+    if pending_request(state.objects) or _has_request_annotation(state):
+        return "the agent's request stays on its node"
+    return ""
 
 
 def check_slot_deleted(state):
@@ -169,7 +175,7 @@ def check_slot_deleted(state):
         return ""  # A machine that was shut down for the slot's deletion stays cordoned from the drain.
     if names.ANNOTATION_RECLAIM_REQUESTED in node.body["metadata"]["annotations"]:
         return "a request stays on the node of a slot that is gone"
-    return "the node of a slot that is gone stays closed" if node.body["spec"].get("unschedulable") else ""
+    return "the node of a slot that is gone stays cordoned" if node.body["spec"].get("unschedulable") else ""
 
 
 def _has_request_annotation(state):

@@ -23,8 +23,8 @@ OWNED = "an owner's machine"
 OFF = "an owner's machine that is off"
 IN_USE = "an owner's machine in use"
 SCHEDULED = "an owner's machine on schedule"
-OWNED_AND_RECLAIMED = "an owner's machine that they have taken"
-RECLAIMED = "a machine that somebody has taken"
+OWNED_AND_RECLAIMED = "an owner's machine that is reclaimed"
+RECLAIMED = "a manually reclaimed machine"
 JUST_RETURNED = "an owner's machine that has just returned"
 
 
@@ -36,18 +36,18 @@ def _without_annotation(entry, annotation):
 
 def _ignore_requests(patch):
     """Treat a machine as reclaimed only once a NodeReclaim exists."""
-    patch.setattr(SlotSnapshot, "is_reclaimed", property(lambda scope: scope.reclaim is not None))
+    patch.setattr(SlotSnapshot, "is_reclaimed", property(lambda snapshot: snapshot.reclaim is not None))
 
 
 def _ignore_request_in_uncached_check(patch):
     """Hide the request annotation from the uncached checks before and after unsuspending."""
     original = UncachedSnapshotReader.read
 
-    def read(this, namespace, name):
-        seen = original(this, namespace, name)
-        if seen is None or seen.node is None:
-            return seen
-        return replace(seen, node=_without_annotation(seen.node, names.ANNOTATION_RECLAIM_REQUESTED))
+    def read(self, namespace, name):
+        snapshot = original(self, namespace, name)
+        if snapshot is None or snapshot.node is None:
+            return snapshot
+        return replace(snapshot, node=_without_annotation(snapshot.node, names.ANNOTATION_RECLAIM_REQUESTED))
 
     patch.setattr(UncachedSnapshotReader, "read", read)
 
@@ -62,17 +62,17 @@ def _ignore_disabled_annotation(patch):
     """Do not check whether the schedule was already disabled for this request."""
     original = ScheduleDisabler.disable
 
-    def off(this, machine, request, reason):
-        original(this, _without_annotation(machine, ANNOTATION_RECLAIM_DISABLED), request, reason)
+    def disable(self, machine, request, reason):
+        original(self, _without_annotation(machine, ANNOTATION_RECLAIM_DISABLED), request, reason)
 
-    patch.setattr(ScheduleDisabler, "disable", off)
+    patch.setattr(ScheduleDisabler, "disable", disable)
 
 
 def _auto_return(when):
     """Return a mutation that automatically returns the machine whenever `when` is true."""
 
-    def due_at(machine, taken, status, *, window_open):
-        del taken, window_open
+    def due_at(machine, reclaim, status, *, window_open):
+        del reclaim, window_open
         return status.handled_at if when(machine) else None
 
     return lambda patch: patch.setattr(slot_backend, "slot_return_time", due_at)
@@ -82,7 +82,9 @@ def _require_ready_node(patch):
     """Detect a manual power-on only if the Node is Ready."""
     original = SlotSnapshot.powered_on_by_owner.fget
     patch.setattr(
-        SlotSnapshot, "powered_on_by_owner", property(lambda seen: seen.power is PowerState.ON and original(seen))
+        SlotSnapshot,
+        "powered_on_by_owner",
+        property(lambda snapshot: snapshot.power is PowerState.ON and original(snapshot)),
     )
 
 
@@ -90,44 +92,58 @@ RECLAIM_MUTATIONS = {
     "returns are spaced": Mutation(
         lambda patch: patch.setattr(auto_return, "_return_delay", lambda _: timedelta()),
         JUST_RETURNED,
-        2,
-        0,
-        "before its pause",
+        intents=2,
+        faults=0,
+        expected_violation="before its pause",
     ),
     "force-deleting a NodeReclaim returns the machine": Mutation(
         lambda patch: patch.setattr(Restorer, "finish_missed_return", lambda *_: False),
         RECLAIMED,
-        1,
-        0,
-        "closed for",
-        hands=1,
+        intents=1,
+        faults=0,
+        expected_violation="reclaim taint",
+        manual_changes=1,
     ),
-    "one try at a time of the Job that leaves the cluster": Mutation(
+    "one attempt at a time of the Job that leaves the cluster": Mutation(
         lambda patch: patch.setattr(LeaveJobRunner, "_is_current_attempt", lambda *_: True),
         OWNED_AND_RECLAIMED,
-        1,
-        1,
-        "while Job",
+        intents=1,
+        faults=1,
+        expected_violation="while Job",
     ),
-    "a request counts once it is written": Mutation(_ignore_requests, OWNED, 2, 0, "owner's hands"),
-    "request in the uncached check": Mutation(_ignore_request_in_uncached_check, OWNED, 2, 1, "owner's hands"),
-    "handled requests are cleared": Mutation(_keep_handled_requests, OWNED, 1, 0, "stays on its node"),
-    "a schedule is switched off once for each request": Mutation(
-        _ignore_disabled_annotation, SCHEDULED, 2, 0, "a second time"
+    "a request counts once it is written": Mutation(
+        _ignore_requests, OWNED, intents=2, faults=0, expected_violation="machine is reclaimed"
     ),
-    "GitOps does not end a manual reclaim": Mutation(_auto_return(was_reenabled), SCHEDULED, 2, 0, "that a hand took"),
+    "request in the uncached check": Mutation(
+        _ignore_request_in_uncached_check, OWNED, intents=2, faults=1, expected_violation="machine is reclaimed"
+    ),
+    "handled requests are cleared": Mutation(
+        _keep_handled_requests, OWNED, intents=1, faults=0, expected_violation="stays on its node"
+    ),
+    "a schedule is disabled once for each request": Mutation(
+        _ignore_disabled_annotation, SCHEDULED, intents=2, faults=0, expected_violation="a second time"
+    ),
+    "GitOps does not end a manual reclaim": Mutation(
+        _auto_return(was_reenabled), SCHEDULED, intents=2, faults=0, expected_violation="a manual reclaim ends"
+    ),
     "automatic return requires an enabled schedule": Mutation(
-        _auto_return(lambda machine: True), SCHEDULED, 1, 0, "nobody did that"
+        _auto_return(lambda machine: True), SCHEDULED, intents=1, faults=0, expected_violation="without a user action"
     ),
     "manual power-on reclaims the machine": Mutation(
-        lambda patch: patch.setattr(SlotSnapshot, "powered_on_by_owner", False), OFF, 1, 0, "works at the machine"
+        lambda patch: patch.setattr(SlotSnapshot, "powered_on_by_owner", False),
+        OFF,
+        intents=1,
+        faults=0,
+        expected_violation="works at the machine",
     ),
-    "manual power-on is detected on a NotReady node": Mutation(_require_ready_node, OFF, 1, 1, "works at the machine"),
+    "manual power-on is detected on a NotReady node": Mutation(
+        _require_ready_node, OFF, intents=1, faults=1, expected_violation="works at the machine"
+    ),
     "a window leaves a machine on that was on before": Mutation(
         lambda patch: patch.setattr(slot_backend, "_was_powered_on_by_owner", lambda *_: False),
         IN_USE,
-        2,
-        0,
-        "works at the machine",
+        intents=2,
+        faults=0,
+        expected_violation="works at the machine",
     ),
 }

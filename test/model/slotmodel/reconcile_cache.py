@@ -16,33 +16,51 @@ from slotmodel.object_store import by_kind
 
 
 class _TreeNode(NamedTuple):
-    about: str
-    """The input to read: an object kind or a key of `_FACTS`."""
-    answers: dict
+    input_name: str
+    """The input to read: an object kind or a key of `_INPUT_READERS`."""
+    children: dict
     """Maps the input's value to the next tree node or to a recorded reconcile."""
 
 
 def _taken_uids(state):
     """Return the UIDs that may still be referenced and must not be reused."""
     taken = {pod.body["job"] for pod in state.all("Pod")}
-    handled = None if state.departed else last_handled_request(state.find("Node", SLOT).model)
+    handled = None if state.slot_deleted else last_handled_request(state.find("Node", SLOT).model)
     if handled is not None:
         taken.add(handled.reclaim_uid)
-    return frozenset(taken | state.suspended.uids() if state.suspended is not None else taken)
+    if state.paused is not None:
+        taken |= state.paused.uids()
+    return frozenset(taken)
 
 
-_FACTS = {
+_INPUT_READERS = {
     "generation": lambda state: state.generation,
-    "memory": lambda state: state.memory,
-    "open": lambda state: state.hours is not None and state.hours.open,
+    "memory": lambda state: state.heartbeat_memory,
+    "open": lambda state: state.window is not None and state.window.open,
     "uids": _taken_uids,
-    "late": lambda state: "pods" in state.frozen,
+    "late": lambda state: "pods" in state.stalled,
 }
 
 
-def _read_input(state, about):
-    fact = _FACTS.get(about)
-    return fact(state) if fact is not None else by_kind(state.objects).get(about, ())
+def _read_input(state, input_name):
+    reader = _INPUT_READERS.get(input_name)
+    return reader(state) if reader is not None else by_kind(state.objects).get(input_name, ())
+
+
+class CheckedWrite(NamedTuple):
+    """A write of a reconcile, with its check and the objects by key before it."""
+
+    call_index: int
+    check: invariants.WriteCheck
+    objects: dict
+
+
+class InterruptionPoint(NamedTuple):
+    """A point between two API calls. See `PausedReconcile` for `just_checked`."""
+
+    next_call_index: int
+    objects: tuple
+    just_checked: bool
 
 
 @dataclass(eq=False)
@@ -51,31 +69,29 @@ class ReconcileOutcome:
 
     calls: list
     objects: tuple
-    memory: tuple | None
+    heartbeat_memory: tuple | None
     """The process's heartbeat memory afterwards, or None if the reconcile did not read it."""
     monitoring: bool
-    trail: list
-    """For each write: (call index, violation, excusable, event, objects before the write)."""
-    cuts: list
-    """For each interruption point: (index of the next call, objects at that point, armed)."""
-    _stories: dict = field(default_factory=dict)
+    checked_writes: list[CheckedWrite]
+    interruption_points: list[InterruptionPoint]
+    _descriptions: dict = field(default_factory=dict)
 
     def describe(self, first=0, last=None):
         """Describe the writes and errors in `calls[first:last]`."""
-        found = self._stories.get((first, last))
+        found = self._descriptions.get((first, last))
         if found is None:
             descriptions = [
-                str(call) for call in self.calls[first:last] if call.effect or isinstance(call.answer, Exception)
+                str(call) for call in self.calls[first:last] if call.effect or isinstance(call.response, Exception)
             ]
-            found = self._stories[first, last] = ", ".join(descriptions) or "nothing"
+            found = self._descriptions[first, last] = ", ".join(descriptions) or "nothing"
         return found
 
 
 class _RecordedReconcile:
     """The recorded API calls of a reconcile, shared by all states with the same inputs."""
 
-    def __init__(self, calls, first, memory, monitoring):
-        self._calls, self._first, self._memory, self._monitoring = calls, first, memory, monitoring
+    def __init__(self, calls, first, heartbeat_memory, monitoring):
+        self._calls, self._first, self._heartbeat_memory, self._monitoring = calls, first, heartbeat_memory, monitoring
         self._outcomes = {}
 
     def apply_to(self, objects):
@@ -83,24 +99,35 @@ class _RecordedReconcile:
         found = self._outcomes.get(objects)
         if found is None:
             found = self._outcomes[objects] = ReconcileOutcome(
-                self._calls, objects, self._memory, self._monitoring, trail=[], cuts=[]
+                self._calls,
+                objects,
+                self._heartbeat_memory,
+                self._monitoring,
+                checked_writes=[],
+                interruption_points=[],
             )
             if any(call.effect for call in self._calls):
-                self._play(found)
+                self._apply_writes(found)
         return found
 
-    def _play(self, outcome):
+    def _apply_writes(self, outcome):
         """Apply the writes, and record an interruption point before and after each new one."""
-        current, wrote, asked = {entry.key: entry for entry in outcome.objects}, False, False
+        current = {entry.key: entry for entry in outcome.objects}
+        just_wrote = False
+        ran_uncached_check = False
         for index, call in enumerate(self._calls):
-            writes = call.effect is not None
-            if index >= self._first and (writes or wrote):
-                outcome.cuts.append((index, _sorted(current), asked and writes))
-            wrote = writes and index >= self._first
-            asked = not writes and (asked or call.kind == "NodeReclaim")
-            if writes:
+            is_write = call.effect is not None
+            if index >= self._first and (is_write or just_wrote):
+                outcome.interruption_points.append(
+                    InterruptionPoint(index, _sorted(current), ran_uncached_check and is_write)
+                )
+            just_wrote = is_write and index >= self._first
+            # The uncached check is recognized by its read of the NodeReclaim.
+            ran_uncached_check = not is_write and (ran_uncached_check or call.kind == "NodeReclaim")
+            if is_write:
                 before, after = call.effect
-                outcome.trail.append((index, *invariants.check_write(current, before, after), dict(current)))
+                check = invariants.check_write(current, before, after)
+                outcome.checked_writes.append(CheckedWrite(index, check, dict(current)))
                 if after is None:
                     del current[before.key]
                 else:
@@ -108,52 +135,52 @@ class _RecordedReconcile:
         outcome.objects = _sorted(current)
 
 
-def _sorted(world):
-    return tuple(world[key] for key in sorted(world))
+def _sorted(by_key):
+    return tuple(by_key[key] for key in sorted(by_key))
 
 
 class ReconcileCache:
     """Runs each distinct reconcile once.
 
     Attributes:
-        made: Number of reconciles that were actually run.
+        run_count: Number of reconciles that were actually run.
     """
 
-    def __init__(self, product):
-        self._product = product
-        self._stage = product.stage
-        self._known = {}
-        self.made = 0
+    def __init__(self, operator):
+        self._operator = operator
+        self._context = operator.context
+        self._roots = {}
+        self.run_count = 0
 
-    def outcome(self, state, which, suspended=None):
-        """Return the result of reconcile `which` in this state, resuming `suspended` if given."""
-        found = self._known.get((which, suspended))
+    def outcome(self, state, reconcile_key, paused=None):
+        """Return the result of reconcile `reconcile_key` in this state, resuming `paused` if given."""
+        found = self._roots.get((reconcile_key, paused))
         while found.__class__ is _TreeNode:
-            found = found.answers.get(_read_input(state, found.about))
+            found = found.children.get(_read_input(state, found.input_name))
         if found is None:
-            found = self._perform(state, which, suspended)
+            found = self._run_and_record(state, reconcile_key, paused)
         return found.apply_to(state.objects)
 
-    def _perform(self, state, which, suspended):
-        self.made += 1
-        stage = self._stage
-        facts = {about: read_fact(state) for about, read_fact in _FACTS.items()}
-        if suspended is None:
-            stage.begin(state.objects, facts)
+    def _run_and_record(self, state, reconcile_key, paused):
+        self.run_count += 1
+        context = self._context
+        inputs = {input_name: reader(state) for input_name, reader in _INPUT_READERS.items()}
+        if paused is None:
+            context.begin(state.objects, inputs)
         else:
-            facts |= {
-                "generation": suspended.generation,
-                "memory": suspended.memory,
-                "open": suspended.hours is not None and suspended.hours.open,
+            inputs |= {
+                "generation": paused.generation,
+                "memory": paused.heartbeat_memory,
+                "open": paused.window is not None and paused.window.open,
             }
-            stage.begin(state.objects, facts, view=suspended.view, past=suspended.past, age=suspended.age)
-        memory = self._product.run(which)
-        script = _RecordedReconcile(stage.calls, len(stage.past), memory, stage.monitoring)
-        answers, key = self._known, (which, suspended)
-        for about in stage.looked:
-            question = answers.setdefault(key, _TreeNode(about, {}))
-            if question.about != about:
-                raise AssertionError(f"{which} asks for {about} where it asked for {question.about} before")
-            answers, key = question.answers, _read_input(state, about)
-        answers[key] = script
-        return script
+            context.begin(state.objects, inputs, view=paused.view, past_calls=paused.past_calls, age=paused.age)
+        heartbeat_memory = self._operator.run(reconcile_key)
+        recorded = _RecordedReconcile(context.calls, len(context.past_calls), heartbeat_memory, context.monitoring)
+        children, key = self._roots, (reconcile_key, paused)
+        for input_name in context.inputs_read:
+            tree_node = children.setdefault(key, _TreeNode(input_name, {}))
+            if tree_node.input_name != input_name:
+                raise AssertionError(f"{reconcile_key} reads {input_name} where it read {tree_node.input_name} before")
+            children, key = tree_node.children, _read_input(state, input_name)
+        children[key] = recorded
+        return recorded

@@ -8,27 +8,27 @@ from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.slot.reclaim_request import HandledReclaimRequest
 from slotmodel import objects, owner
 from slotmodel.fake_api import NAMESPACE, SLOT
-from slotmodel.object_store import OLDEST, REQUESTS, store, timestamp_ago
+from slotmodel.object_store import OLDEST, REQUEST_TIMES, store, timestamp_ago
 from slotmodel.schedule_clock import WindowState
 from slotmodel.schedules import KIND, schedule, toggle_window
 from slotmodel.state import State
 
 
-def start(name, intents, faults, hands=0):
+def start(name, intents, faults, manual_changes=0):
     """Return (label, state) for the named initial state with the given budgets."""
     state = STARTS[name]()
-    return f"start: {name}", state._replace(intents=intents, faults=faults, hands=hands).canonical()
+    return f"start: {name}", state._replace(intents=intents, faults=faults, manual_changes=manual_changes).canonical()
 
 
 def _new_claim():
     claim = objects.claim("a").older
-    return State(objects=_sorted(objects.group(), objects.slot(), claim), made=frozenset({"a"}))
+    return State(objects=_sorted(objects.group(), objects.slot(), claim), created_names=frozenset({"a"}))
 
 
 def _competing_claims():
     """Two claims created in the same second while the webhook was down."""
     claims = objects.claim("a"), objects.claim("b")
-    return State(objects=_sorted(objects.group(), objects.slot(), *claims), made=frozenset({"a", "b"}))
+    return State(objects=_sorted(objects.group(), objects.slot(), *claims), created_names=frozenset({"a", "b"}))
 
 
 def _ready():
@@ -47,21 +47,21 @@ def _ready():
     return State(
         objects=_sorted(objects.group(), objects.slot(), claim, objects.node()),
         power=True,
-        silent=0,
-        asked=frozenset({"a"}),
-        made=frozenset({"a"}),
+        ticks_since_heartbeat=0,
+        history=frozenset({"a"}),
+        created_names=frozenset({"a"}),
     )
 
 
 def _never_joins():
     """A claim for a machine that powers on but never joins the cluster."""
-    return _new_claim()._replace(frozen=frozenset({"kubelet"}))
+    return _new_claim()._replace(stalled=frozenset({"kubelet"}))
 
 
 def _kubelet_not_ready():
     """A ready claim whose kubelet is running but NotReady."""
     state = _ready()
-    return state.put(objects.with_ready(state.find("CoreNode", "n"), "False"))._replace(frozen=frozenset({"kubelet"}))
+    return state.put(objects.with_ready(state.find("CoreNode", "n"), "False"))._replace(stalled=frozenset({"kubelet"}))
 
 
 def _unwanted():
@@ -71,8 +71,8 @@ def _unwanted():
     return State(
         objects=_sorted(objects.group(), store("Node", body), objects.node()),
         power=True,
-        silent=0,
-        made=frozenset({"a"}),
+        ticks_since_heartbeat=0,
+        created_names=frozenset({"a"}),
     )
 
 
@@ -82,7 +82,7 @@ def _false_shutdown():
     before = state.find("NodeClaim", "a").body
     metadata = {**before["metadata"], "deletionTimestamp": timestamp_ago(3)}
     counted = {"shutdownAttempts": 1, "shutdownJobName": "s-shutdown-1", "lastShutdownAttemptAt": timestamp_ago(3)}
-    marked = store("NodeClaim", {**before, "metadata": metadata, "status": {**before["status"], **counted}})
+    deleting_claim = store("NodeClaim", {**before, "metadata": metadata, "status": {**before["status"], **counted}})
     job = store(
         "Job",
         {
@@ -93,7 +93,7 @@ def _false_shutdown():
                 "resourceVersion": "1",
                 "creationTimestamp": timestamp_ago(3),
                 "labels": {names.LABEL_NODE: SLOT, names.LABEL_JOB_TYPE: names.JOB_TYPE_SHUTDOWN},
-                "ownerReferences": [marked.model.owner_reference(controller=True).to_json()],
+                "ownerReferences": [deleting_claim.model.owner_reference(controller=True).to_json()],
             },
             "spec": {"suspend": False},
             "status": {
@@ -103,16 +103,16 @@ def _false_shutdown():
             },
         },
     )
-    return state.put(marked, job, objects.slot(**{names.ANNOTATION_SHUTDOWN_SEQ: "1"}))
+    return state.put(deleting_claim, job, objects.slot(**{names.ANNOTATION_SHUTDOWN_SEQ: "1"}))
 
 
 def _sorted(*objects):
     return tuple(sorted(objects, key=lambda entry: entry.key))
 
 
-def _scheduled(base, *machines, **hours):
+def _scheduled(base, *machines, **window_fields):
     """Add ScheduledMachines and a window state to `base`."""
-    return base.put(*machines)._replace(hours=WindowState(**hours))
+    return base.put(*machines)._replace(window=WindowState(**window_fields))
 
 
 def _window_open():
@@ -139,7 +139,7 @@ def _on_schedule():
     node = state.find("CoreNode", "n").body
     kept = dict.fromkeys((names.ANNOTATION_SCALE_DOWN_DISABLED, names.ANNOTATION_SCALE_DOWN_OURS), "true")
     protected_node = store("CoreNode", {**node, "metadata": {**node["metadata"], "annotations": kept}})
-    state = state.put(before.key, claim, protected_node)._replace(asked=frozenset({"s-p"}), made=frozenset())
+    state = state.put(before.key, claim, protected_node)._replace(history=frozenset({"s-p"}), created_names=frozenset())
     return _scheduled(state, schedule(claim=claim), open=True)
 
 
@@ -151,16 +151,16 @@ def _on_demand():
 
 def _late_schedule():
     """A machine claimed by the autoscaler, with a newly created schedule."""
-    made = schedule().body
-    new = {**made["metadata"], "finalizers": []}
-    return _scheduled(_ready(), store(KIND, {**made, "metadata": new, "status": {}}), open=True)
+    body = schedule().body
+    new = {**body["metadata"], "finalizers": []}
+    return _scheduled(_ready(), store(KIND, {**body, "metadata": new, "status": {}}), open=True)
 
 
 def _two_schedules():
     """A scheduled machine with a second, disabled schedule for the same slot."""
     state = _on_schedule()
-    hours = state.find(KIND, "hours").body["spec"]["schedule"]
-    return state.put(schedule("other", schedule={**hours, "enabled": False}))
+    schedule_spec = state.find(KIND, "hours").body["spec"]["schedule"]
+    return state.put(schedule("other", schedule={**schedule_spec, "enabled": False}))
 
 
 def _window_closed():
@@ -172,7 +172,7 @@ def _window_closed():
 
 def _scheduled_never_joins():
     """A scheduled machine that never joins the cluster."""
-    return _window_open()._replace(frozen=frozenset({"kubelet"}))
+    return _window_open()._replace(stalled=frozenset({"kubelet"}))
 
 
 def _owned(state):
@@ -193,7 +193,7 @@ def _off_outside_window():
 
 def _in_use():
     """A machine that its owner powered on outside its window."""
-    return _off_outside_window()._replace(power=True, silent=0, at_work=True)
+    return _off_outside_window()._replace(power=True, ticks_since_heartbeat=0, in_use_by_owner=True)
 
 
 def _just_reclaimed():
@@ -206,9 +206,11 @@ def _just_reclaimed():
 
 def _just_returned():
     """A scheduled machine that was just returned because its schedule was enabled again."""
-    state, before = _owned(_on_schedule()), REQUESTS[-1]
+    state = _owned(_on_schedule())
+    before = REQUEST_TIMES[-1]
     handled = HandledReclaimRequest("node", before, "earlier").serialize()
-    slot, machine = state.find("Node", SLOT), state.find(KIND, "hours")
+    slot = state.find("Node", SLOT)
+    machine = state.find(KIND, "hours")
     reclaim_status = {
         "nodeUid": "node",
         "requestedAt": before,
@@ -240,11 +242,11 @@ STARTS = {
     "an unwanted machine": _unwanted,
     "a machine whose kubelet is not ready": _kubelet_not_ready,
     "a machine that never joins": _never_joins,
-    "two claims of one second": _competing_claims,
-    "a shutdown that lied": _false_shutdown,
+    "two claims created in the same second": _competing_claims,
+    "a shutdown that falsely reported success": _false_shutdown,
     "a window that opens": _window_open,
     "a machine on schedule": _on_schedule,
-    "a window that lets others ask": _on_demand_unclaimed,
+    "an on-demand window without a claim": _on_demand_unclaimed,
     "a machine on demand": _on_demand,
     "a machine that gets a schedule": _late_schedule,
     "two schedules of one slot": _two_schedules,
@@ -252,10 +254,10 @@ STARTS = {
     "a schedule of a machine that never joins": _scheduled_never_joins,
     "an owner's machine": lambda: _owned(_ready()),
     "an owner's machine that is off": lambda: _owned(_powered_off()),
-    "an owner's machine that rests": lambda: _owned(_off_outside_window()),
+    "an owner's machine outside its window": lambda: _owned(_off_outside_window()),
     "an owner's machine in use": lambda: _owned(_in_use()),
     "an owner's machine on schedule": lambda: _owned(_on_schedule()),
-    "an owner's machine that they have taken": _just_reclaimed,
+    "an owner's machine that is reclaimed": _just_reclaimed,
     "an owner's machine that has just returned": _just_returned,
-    "a machine that somebody has taken": lambda: owner.with_reclaim(_ready()),
+    "a manually reclaimed machine": lambda: owner.with_reclaim(_ready()),
 }

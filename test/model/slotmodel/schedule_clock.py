@@ -1,8 +1,8 @@
 """An abstract schedule clock: the search decides when a window opens or closes.
 
-The controllers always see the next change at the fixed future time `AHEAD`. Past times are reduced to `BEFORE` (before
-the last change) and `LONG_BEFORE` (before the change before that). Any later time is after the last change. The real
-window calculation is replaced here and has its own tests.
+The controllers always see the next change at the fixed future time `NEXT_CHANGE`. Past times are reduced to
+`BEFORE_CHANGE` (before the last change) and `BEFORE_PREVIOUS_CHANGE` (before the change before that). Any later time is
+after the last change. The real window calculation is replaced here and has its own tests.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from zoneinfo import ZoneInfo
 from homelab_autoscaler.schedule import evaluation, grace
 from homelab_autoscaler.schedule.five_spot import FiveSpotDetector
 from homelab_autoscaler.schedule.window import WindowChange
-from slotmodel.object_store import AHEAD, BEFORE, LONG_BEFORE, age_of, at
+from slotmodel.object_store import BEFORE_CHANGE, BEFORE_PREVIOUS_CHANGE, NEXT_CHANGE, age_of, time_ago
 
 VALID_TIMEZONE = "UTC"
 """The time zone of a valid schedule. Any other value stands for an invalid schedule."""
@@ -37,7 +37,7 @@ class WindowState(NamedTuple):
     Attributes:
         open: Whether a window is open.
         late: Ticks that a claim has remained although the schedule requires it to end.
-        served: Ticks that a claim has remained since the schedule last allowed the machine to run.
+        grace_used: Ticks that a claim has remained since the schedule last allowed the machine to run.
         missed: How many of the late ticks passed without a reconcile.
         idle: Ticks that the machine has stayed on without a reason.
         dismissed: Whether the schedule must skip the rest of this window.
@@ -45,7 +45,7 @@ class WindowState(NamedTuple):
 
     open: bool
     late: int = 0
-    served: int = 0
+    grace_used: int = 0
     missed: int = 0
     idle: int = 0
     dismissed: Dismissed = Dismissed.NO
@@ -60,9 +60,9 @@ class _Calendar:
     def changes(self):
         """Return (time, whether a window opens) pairs in chronological order."""
         return (
-            (at(LONG_BEFORE - 1), not self.open),
-            (at(BEFORE - 1), self.open),
-            (at(age_of(AHEAD)), not self.open),
+            (time_ago(BEFORE_PREVIOUS_CHANGE - 1), not self.open),
+            (time_ago(BEFORE_CHANGE - 1), self.open),
+            (time_ago(age_of(NEXT_CHANGE)), not self.open),
         )
 
 
@@ -78,12 +78,12 @@ def _next_change(calendar, moment, override=None):
     )
 
 
-def install_clock(patch, stage):
+def install_clock(patch, context):
     """Replace the operator's schedule clock, and report that no other controller handles schedules.
 
     Args:
         patch: A pytest monkeypatch.
-        stage: Tells whether a window is open during the current reconcile.
+        context: Tells whether a window is open during the current reconcile.
     """
 
     zone = ZoneInfo(VALID_TIMEZONE)
@@ -91,7 +91,7 @@ def install_clock(patch, stage):
     def calendar(schedule):
         if schedule.timezone != VALID_TIMEZONE:
             raise ValueError(schedule.timezone)
-        return _Calendar(stage.fact("open"), zone)
+        return _Calendar(context.read_input("open"), zone)
 
     patch.setattr(evaluation, "parse_schedule", calendar)
     patch.setattr(evaluation, "validate_spec", lambda spec, name: ())
@@ -100,6 +100,6 @@ def install_clock(patch, stage):
         patch.setattr(module, "is_window_open", _is_window_open)
         patch.setattr(module, "next_change", _next_change)
     patch.setattr(
-        evaluation.ScheduleStateCache, "get", lambda this, machine, now: evaluation.evaluate_schedule(machine, now)
+        evaluation.ScheduleStateCache, "get", lambda self, machine, now: evaluation.evaluate_schedule(machine, now)
     )
-    patch.setattr(FiveSpotDetector, "active_controller", lambda this, now: None)
+    patch.setattr(FiveSpotDetector, "active_controller", lambda self, now: None)

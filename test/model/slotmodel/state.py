@@ -11,11 +11,11 @@ from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.slot.reclaim_request import return_grace_end
 from slotmodel.object_store import (
+    ADDED_REQUEST_TIME,
     CORRUPT,
-    DATED,
     NODE_OLD,
     NOW,
-    REQUESTS,
+    REQUEST_TIMES,
     SHUTDOWN_OLD,
     TICK,
     Stored,
@@ -35,72 +35,96 @@ MAX_PAUSE_TICKS = 4
 """Ticks after which a former leader's paused reconcile counts as dead."""
 
 
+class HeartbeatMemory(NamedTuple):
+    """What an operator process remembers about the kubelet's Lease. () stands for no memory."""
+
+    lease_unchanged: bool
+    unchanged_ticks: int
+    renewal_seen: bool
+    node_unknown: bool
+
+
+class PowerOff(NamedTuple):
+    """A power-off command that a Job sent."""
+
+    requester_uid: str
+    ticks_ago: int
+
+
+class PastCall(NamedTuple):
+    """An API call that a paused reconcile has already made. `target` is (kind, name) and `age` is in ticks."""
+
+    target: tuple[str, str]
+    response: object
+    age: int
+
+
 class PausedReconcile(NamedTuple):
     """A reconcile that is paused because its process or thread is not running.
 
     Attributes:
-        which: The name of the reconcile.
+        reconcile_key: What is reconciled, for example "slot" or "claim a".
         view: The objects in its caches.
-        past: (((kind, name), response), age in ticks) for each API call so far.
+        past_calls: Its API calls so far.
         age: Ticks since it began.
-        memory: Its process's heartbeat memory when it began.
+        heartbeat_memory: Its process's heartbeat memory when it began.
         generation: Lease transitions of its process.
-        armed: Whether it has finished the uncached check and its next call is the write.
-        hours: The window state when it began.
+        just_checked: Whether it has finished the uncached check and its next call is the write.
+        window: The window state when it began.
     """
 
-    which: str
+    reconcile_key: str
     view: tuple[Stored, ...]
-    past: tuple
+    past_calls: tuple[PastCall, ...]
     age: int
-    memory: tuple
+    heartbeat_memory: tuple
     generation: int
-    armed: bool
-    hours: WindowState | None
+    just_checked: bool
+    window: WindowState | None
 
     def older(self):
         return self._replace(
             view=tuple(entry.shifted for entry in self.view),
-            past=tuple(((asked, _older(answer)), age + 1) for (asked, answer), age in self.past),
+            past_calls=tuple(PastCall(target, _older(response), age + 1) for target, response, age in self.past_calls),
             age=self.age + 1,
         )
 
     def uids(self):
         found = {entry.uid for entry in self.view}
-        for (_, answer), _ in self.past:
-            if isinstance(answer, Stored):
-                found.add(answer.uid)
-            elif isinstance(answer, tuple):
-                found |= {entry.uid for entry in answer}
+        for _, response, _ in self.past_calls:
+            if isinstance(response, Stored):
+                found.add(response.uid)
+            elif isinstance(response, tuple):
+                found |= {entry.uid for entry in response}
         return frozenset(found)
 
 
-def _older(answer):
-    if isinstance(answer, Stored):
-        return answer.shifted
-    if isinstance(answer, tuple):
-        return tuple(entry.shifted for entry in answer)
-    return answer
+def _older(response):
+    if isinstance(response, Stored):
+        return response.shifted
+    if isinstance(response, tuple):
+        return tuple(entry.shifted for entry in response)
+    return response
 
 
-def _without_jobs(objects):
+def _normalize_times_without_jobs(objects):
     """Normalize the timestamps that are only compared with Jobs. For use when no Job exists."""
-    paid = next(entry for entry in objects if entry.kind == "Node").paid
-    boots = any(entry.kind == "NodeClaim" and not entry.begun for entry in objects)
+    power_off_age = next(entry for entry in objects if entry.kind == "Node").power_off_age
+    is_booting = any(entry.kind == "NodeClaim" and not entry.startup_ended for entry in objects)
 
     def node_age(age):
         """Keep whether the Node predates the confirmed power-off. The exact age matters only during a startup."""
-        if paid is not None and age >= paid:
+        if power_off_age is not None and age >= power_off_age:
             return SHUTDOWN_OLD
-        oldest = NODE_OLD if paid is None else min(paid, SHUTDOWN_OLD) - 1
-        return min(age, oldest) if boots else oldest
+        oldest = NODE_OLD if power_off_age is None else min(power_off_age, SHUTDOWN_OLD) - 1
+        return min(age, oldest) if is_booting else oldest
 
-    aged = {
-        "NodeClaim": lambda claim: claim.without_jobs,
-        "Node": lambda slot: slot.without_births,
-        "CoreNode": lambda node: node.aged(node_age(node.age)),
+    normalizers = {
+        "NodeClaim": lambda claim: claim.with_normalized_startup_times,
+        "Node": lambda slot: slot.with_normalized_shutdown_times,
+        "CoreNode": lambda node: node.with_age(node_age(node.age)),
     }
-    return tuple(aged[entry.kind](entry) if entry.kind in aged else entry for entry in objects)
+    return tuple(normalizers[entry.kind](entry) if entry.kind in normalizers else entry for entry in objects)
 
 
 RETURN_OLD = 3
@@ -113,89 +137,104 @@ def _normalize_claim_ages(objects):
     """Keep only the relative order of claims whose exact age no longer matters."""
     claims = sorted((entry for entry in objects if entry.kind == "NodeClaim"), key=lambda entry: -entry.age)
     oldest = LOCK_WINDOW + len({entry.age for entry in claims})
-    changed, before, rank = {}, None, oldest + 1
+    changed = {}
+    previous_age = None
+    rank = oldest + 1
     for claim in claims:
-        if claim.age != before:
-            before, rank = claim.age, rank - 1
-        if claim.age <= rank and not claim.begun:
+        if claim.age != previous_age:
+            previous_age = claim.age
+            rank -= 1
+        if claim.age <= rank and not claim.startup_ended:
             break  # Younger claims could otherwise overtake this one.
-        changed[claim] = claim.aged(rank)
+        changed[claim] = claim.with_age(rank)
     return tuple(changed.get(entry, entry) for entry in objects) if changed else objects
 
 
-_NUMBERED = re.compile(r"s-shutdown-(\d+)")
+_SHUTDOWN_JOB_NAME = re.compile(r"s-shutdown-(\d+)")
 
 
-def _renumbered(objects):
+def _renumber_shutdown_jobs(objects):
     """Renumber the shutdown Jobs that are still referenced from 1, keeping their order."""
     slot = next(entry for entry in objects if entry.kind == "Node")
     sequence = slot.body["metadata"].get("annotations", {}).get(names.ANNOTATION_SHUTDOWN_SEQ, "0")
     last = int(sequence) if sequence != CORRUPT else 0
     if last <= 1:
         return objects
-    named = {int(number) for entry in objects for number in _NUMBERED.findall(entry.text)} | {last}
-    if len(named) == last:
+    referenced = {int(number) for entry in objects for number in _SHUTDOWN_JOB_NAME.findall(entry.text)} | {last}
+    if len(referenced) == last:
         return objects
-    new = {old: place for place, old in enumerate(sorted(named), 1)}
-    return tuple(sorted((_renamed(entry, new, last) for entry in objects), key=lambda entry: entry.key))
+    new_numbers = {old: position for position, old in enumerate(sorted(referenced), 1)}
+    return tuple(
+        sorted((_with_job_numbers(entry, new_numbers, last) for entry in objects), key=lambda entry: entry.key)
+    )
 
 
 CLAIM_NAMES = ("s-p", "s-q", "s-r")
 """Names that schedule claims use in rotation. No more than three exist at once."""
-_CLAIM = re.compile(r"\bs-[pqr]\b")
+_CLAIM_NAME = re.compile(r"\bs-[pqr]\b")
 
 
 def _normalize_claim_names(state):
     """Rotate the names of schedule claims so that the last ended claim has the first name."""
     last = by_kind(state.objects)["Node"][0].body["status"].get("lastClaim", {}).get("name")
-    turn = CLAIM_NAMES.index(last) if last in CLAIM_NAMES else 0
-    if not turn:
+    offset = CLAIM_NAMES.index(last) if last in CLAIM_NAMES else 0
+    if not offset:
         return state
+    power_off = state.recent_power_off
+    if power_off is not None:
+        power_off = power_off._replace(requester_uid=_rotate_names(power_off.requester_uid, offset))
     return state._replace(
-        objects=_rotate_object_names(state.objects, turn),
-        asked=frozenset(_rotate_names(name, turn) for name in state.asked),
-        stopped=(_rotate_names(state.stopped[0], turn), state.stopped[1]) if state.stopped else (),
+        objects=_rotate_object_names(state.objects, offset),
+        history=frozenset(_rotate_names(name, offset) for name in state.history),
+        recent_power_off=power_off,
     )
 
 
-def _rotate_names(text, turn):
-    """Rotate the claim names in `text` back by `turn` positions."""
-    return _CLAIM.sub(lambda found: CLAIM_NAMES[CLAIM_NAMES.index(found.group()) - turn], text)
+def _rotate_names(text, offset):
+    """Rotate the claim names in `text` back by `offset` positions."""
+    return _CLAIM_NAME.sub(lambda found: CLAIM_NAMES[CLAIM_NAMES.index(found.group()) - offset], text)
 
 
 @memoized
-def _rotate_object_names(objects, turn):
-    renamed = (store(entry.kind, json.loads(_rotate_names(entry.text, turn))) for entry in objects)
+def _rotate_object_names(objects, offset):
+    renamed = (store(entry.kind, json.loads(_rotate_names(entry.text, offset))) for entry in objects)
     return tuple(sorted(renamed, key=lambda entry: entry.key))
 
 
 @memoized
 def _canonical_objects(objects):
-    """Return the canonical objects and the entries of `State.asked` that are still relevant."""
-    plain = tuple(entry.settled for entry in objects)
-    if not any(entry.kind == "Job" for entry in plain):
-        plain = _without_jobs(plain)
-    plain = _normalize_node_times(_cap_return_age(_renumbered(_normalize_claim_ages(plain))), objects)
-    known = {entry.uid for entry in plain if entry.kind == "NodeClaim"}
-    if any(entry.kind == "ScheduledMachine" for entry in plain):
-        named = {text for text in (*REQUESTS, DATED) if any(text in entry.text for entry in plain)}
-        known |= {"returned", *(f"flip node/{text}" for text in named)}
-    return objects if plain == objects else plain, frozenset(known)
+    """Return the canonical objects and the entries of `State.history` that are still relevant."""
+    normalized = tuple(entry.at_first_version for entry in objects)
+    if not any(entry.kind == "Job" for entry in normalized):
+        normalized = _normalize_times_without_jobs(normalized)
+    normalized = _normalize_claim_ages(normalized)
+    normalized = _renumber_shutdown_jobs(normalized)
+    normalized = _cap_return_age(normalized)
+    normalized = _normalize_node_times(normalized, objects)
+    relevant_history = {entry.uid for entry in normalized if entry.kind == "NodeClaim"}
+    if any(entry.kind == "ScheduledMachine" for entry in normalized):
+        referenced = {
+            text for text in (*REQUEST_TIMES, ADDED_REQUEST_TIME) if any(text in entry.text for entry in normalized)
+        }
+        relevant_history |= {"returned", *(f"disabled for node/{text}" for text in referenced)}
+    if normalized == objects:
+        normalized = objects  # The caller compares by identity.
+    return normalized, frozenset(relevant_history)
 
 
-def _normalize_node_times(objects, aged):
+def _normalize_node_times(objects, originals):
     """Keep only the Node timestamps that are needed to detect a manual power-on.
 
     They matter if the machine has an owner and came up after the last shutdown or return.
 
     Args:
         objects: The objects as normalized so far.
-        aged: The same objects with their real ages.
+        originals: The same objects with their real ages.
     """
     node = next((entry for entry in objects if entry.kind == "CoreNode"), None)
     if node is None:
         return objects
-    operation_age = _ticks_since_last_operation(objects) if _owned(objects) else None
+    operation_age = _ticks_since_last_operation(objects) if _has_owner(objects) else None
     ready = node.body["status"]["conditions"][0]
     kept = {key: value for key, value in ready.items() if key != "lastTransitionTime"}
     if (
@@ -205,13 +244,13 @@ def _normalize_node_times(objects, aged):
     ):
         kept["lastTransitionTime"] = timestamp_ago(min(age_of(ready["lastTransitionTime"]), RETURN_OLD - 1))
     after = node if kept == ready else store(node.kind, {**node.body, "status": {"conditions": [kept]}})
-    node_age = next(entry for entry in aged if entry.kind == "CoreNode").age
+    node_age = next(entry for entry in originals if entry.kind == "CoreNode").age
     if operation_age is not None and node_age < operation_age <= after.age:
-        after = after.aged(min(node_age, RETURN_OLD - 1))
+        after = after.with_age(min(node_age, RETURN_OLD - 1))
     return objects if after is node else tuple(after if entry is node else entry for entry in objects)
 
 
-def _owned(objects):
+def _has_owner(objects):
     """Return whether the machine has an owner."""
     return any(
         entry.body["spec"].get("killIfCommands") for entry in objects if entry.kind in ("Node", "ScheduledMachine")
@@ -225,8 +264,8 @@ def _ticks_since_last_operation(objects):
     end_times = [ShutdownRecord.read(slot.model).ended_at, return_grace_end(slot.model)]
     end_times += [job_ended_at(job.model) for job in objects if job.kind == "Job" and "-shutdown-" in job.name]
     ages = [round((NOW - at).total_seconds() / TICK) for at in end_times if at is not None]
-    if names.ANNOTATION_POWER_DEBT in annotations and slot.paid is not None:
-        ages.append(slot.paid)
+    if names.ANNOTATION_PENDING_SHUTDOWN in annotations and slot.power_off_age is not None:
+        ages.append(slot.power_off_age)
     return min(ages, default=None)
 
 
@@ -235,8 +274,8 @@ def _cap_return_age(objects):
     slot = next(entry for entry in objects if entry.kind == "Node")
     annotations = slot.body["metadata"]["annotations"]
     until = annotations.get(names.ANNOTATION_RETURN_UNTIL)
-    boots = any(entry.kind == "NodeClaim" and not entry.begun for entry in objects)
-    if until is None or boots or age_of(until) <= RETURN_OLD:
+    is_booting = any(entry.kind == "NodeClaim" and not entry.startup_ended for entry in objects)
+    if until is None or is_booting or age_of(until) <= RETURN_OLD:
         return objects
     kept = {**annotations, names.ANNOTATION_RETURN_UNTIL: timestamp_ago(RETURN_OLD)}
     after = store(slot.kind, {**slot.body, "metadata": {**slot.body["metadata"], "annotations": kept}})
@@ -244,13 +283,14 @@ def _cap_return_age(objects):
 
 
 @memoized
-def _looks_ready(objects):
+def _is_node_ready(objects):
     """Return whether a Node reports Ready."""
     nodes = by_kind(objects).get("CoreNode", ())
     return any(node.body["status"]["conditions"][0]["status"] == "True" for node in nodes)
 
 
 _LEADER = re.compile(r"\bm(\d+)/\1\b")
+"""A lock owner such as `m2/2`: the manager's name and its generation."""
 
 
 def _leaders_in_order(state):
@@ -259,25 +299,25 @@ def _leaders_in_order(state):
     if names.ANNOTATION_LOCK_SEEN in slot.body["metadata"]["annotations"]:
         return state  # This annotation stores the lock holder in a form that is not renumbered.
     holders = {int(number) for number in _LEADER.findall(slot.text)}
-    named = sorted(holders | {state.generation} | ({state.rival} if state.rival is not None else set()))
-    new = {old: place for place, old in enumerate(named)}
-    if named[-1] == len(named) - 1:
+    referenced = sorted((holders | {state.generation, state.stale_leader}) - {None})
+    new_numbers = {old: position for position, old in enumerate(referenced)}
+    if referenced[-1] == len(referenced) - 1:
         return state
     if holders:
-        text = _LEADER.sub(lambda found: f"m{new[int(found[1])]}/{new[int(found[1])]}", slot.text)
+        text = _LEADER.sub(lambda found: f"m{new_numbers[int(found[1])]}/{new_numbers[int(found[1])]}", slot.text)
         slot = store(slot.kind, json.loads(text))
     return state._replace(
         objects=tuple(slot if entry.key == slot.key else entry for entry in state.objects),
-        generation=new[state.generation],
-        rival=None if state.rival is None else new[state.rival],
+        generation=new_numbers[state.generation],
+        stale_leader=None if state.stale_leader is None else new_numbers[state.stale_leader],
     )
 
 
-def _renamed(entry, new, last):
-    text = _NUMBERED.sub(lambda found: f"s-shutdown-{new[int(found[1])]}", entry.text)
+def _with_job_numbers(entry, new_numbers, last):
+    text = _SHUTDOWN_JOB_NAME.sub(lambda found: f"s-shutdown-{new_numbers[int(found[1])]}", entry.text)
     body = json.loads(text)
     if entry.kind == "Node":
-        body["metadata"]["annotations"][names.ANNOTATION_SHUTDOWN_SEQ] = str(new[last])
+        body["metadata"]["annotations"][names.ANNOTATION_SHUTDOWN_SEQ] = str(new_numbers[last])
     return store(entry.kind, body)
 
 
@@ -287,49 +327,49 @@ class State(NamedTuple):
     Attributes:
         objects: The objects in the API server, sorted by kind and name.
         power: Whether the machine is really on.
-        silent: Ticks since the kubelet last ran, at most 2. Tracked only while the Node is Ready.
+        ticks_since_heartbeat: Ticks since the kubelet last ran, at most 2. Tracked only while the Node is Ready.
         generation: Lease transitions of the current leader.
         monitoring: Whether the leader's Job monitor is following the slot.
-        memory: The leader's heartbeat memory.
-        suspended: A paused reconcile.
-        rival: Generation of a former leader that still reconciles because it has not noticed losing the Lease.
-        rival_age: Ticks since it lost the Lease.
-        frozen: Cluster components that are stalled.
-        stopped: (requester UID, ticks since) of a recent power-off by a Job, or ().
-        hours: The window state, or None without a schedule.
-        asked: History: claims whose startup Job was unsuspended, requests that disabled a schedule, and an automatic
-            return since the schedule was enabled.
-        made: Names of the claims that exist or existed.
-        at_work: Whether the owner powered the idle machine on and is still using it.
-        meddled: Whether a user powered the machine on or off manually.
-        lied: Whether a shutdown script reported success without doing anything.
-        spotless: Whether no fault has happened yet.
+        heartbeat_memory: The leader's heartbeat memory.
+        paused: A paused reconcile.
+        stale_leader: Generation of a former leader that still reconciles because it has not noticed losing the Lease.
+        stale_leader_age: Ticks since it lost the Lease.
+        stalled: Cluster components that are stalled.
+        recent_power_off: A power-off by a Job from which the machine may still be shutting down.
+        window: The window state, or None without a schedule.
+        history: Claims whose startup Job was unsuspended, requests that disabled a schedule, and an automatic return
+            since the schedule was enabled.
+        created_names: Names of the claims that exist or existed.
+        in_use_by_owner: Whether the owner powered the idle machine on and is still using it.
+        manually_switched: Whether a user powered the machine on or off manually.
+        false_shutdown: Whether a shutdown script reported success without doing anything.
+        fault_free: Whether no fault has happened yet.
         intents: Remaining budget of user actions.
         faults: Remaining budget of faults.
-        hands: Remaining budget of manual changes.
+        manual_changes: Remaining budget of manual changes.
     """
 
     objects: tuple[Stored, ...]
     power: bool = False
-    silent: int = 2
+    ticks_since_heartbeat: int = 2
     generation: int = 0
     monitoring: bool = False
-    memory: tuple = ()
-    suspended: PausedReconcile | None = None
-    rival: int | None = None
-    rival_age: int = 0
-    frozen: frozenset = frozenset()
-    stopped: tuple = ()
-    hours: WindowState | None = None
-    asked: frozenset = frozenset()
-    made: frozenset = frozenset()
-    at_work: bool = False
-    meddled: bool = False
-    lied: bool = False
-    spotless: bool = True
+    heartbeat_memory: tuple = ()
+    paused: PausedReconcile | None = None
+    stale_leader: int | None = None
+    stale_leader_age: int = 0
+    stalled: frozenset = frozenset()
+    recent_power_off: PowerOff | None = None
+    window: WindowState | None = None
+    history: frozenset = frozenset()
+    created_names: frozenset = frozenset()
+    in_use_by_owner: bool = False
+    manually_switched: bool = False
+    false_shutdown: bool = False
+    fault_free: bool = True
     intents: int = 0
     faults: int = 0
-    hands: int = 0
+    manual_changes: int = 0
 
     @property
     def system(self):
@@ -344,47 +384,54 @@ class State(NamedTuple):
         return (
             self.intents >= other.intents
             and self.faults >= other.faults
-            and self.hands >= other.hands
-            and (self.made == other.made or not other.intents)
-            and self.asked >= other.asked
-            and self.at_work >= other.at_work
-            and self.spotless >= other.spotless
-            and self.meddled <= other.meddled
-            and self.lied <= other.lied
+            and self.manual_changes >= other.manual_changes
+            and (self.created_names == other.created_names or not other.intents)
+            and self.history >= other.history
+            and self.in_use_by_owner >= other.in_use_by_owner
+            and self.fault_free >= other.fault_free
+            and self.manually_switched <= other.manually_switched
+            and self.false_shutdown <= other.false_shutdown
         )
 
     @property
-    def departed(self):
+    def slot_deleted(self):
         """Whether the slot has been deleted."""
         return "Node" not in by_kind(self.objects)
 
     def canonical(self):
         """Return the state without differences that cannot affect later steps."""
-        if self.departed:
+        if self.slot_deleted:
             left = tuple(entry for entry in self.objects if entry.kind in ("CoreNode", "NodeReclaim"))
-            return State(objects=tuple(entry.settled for entry in left), power=self.power, silent=0)
-        if self.suspended is not None:
+            return State(
+                objects=tuple(entry.at_first_version for entry in left), power=self.power, ticks_since_heartbeat=0
+            )
+        if self.paused is not None:
             return self
-        objects, known = _canonical_objects(self.objects)
-        asked = self.asked & known if self.asked else self.asked
-        silent = 0 if self.power or not _looks_ready(objects) else self.silent
+        objects, relevant_history = _canonical_objects(self.objects)
+        history = self.history & relevant_history if self.history else self.history
+        ticks_since_heartbeat = 0 if self.power or not _is_node_ready(objects) else self.ticks_since_heartbeat
         state = self
-        if objects is not self.objects or asked != self.asked or silent != self.silent:
-            state = self._replace(objects=objects, asked=asked, silent=silent)
+        if (
+            objects is not self.objects
+            or history != self.history
+            or ticks_since_heartbeat != self.ticks_since_heartbeat
+        ):
+            state = self._replace(objects=objects, history=history, ticks_since_heartbeat=ticks_since_heartbeat)
         if state.generation:
             state = _leaders_in_order(state)
-        return state if state.hours is None else _normalize_claim_names(state)
+        return state if state.window is None else _normalize_claim_names(state)
 
-    def passes(self):
+    def reconciles(self):
         """Return the leader's reconciles in the order in which they run.
 
         A paused reconcile is left out, because a work queue never gives one key to two workers.
         """
-        stopped = self.suspended
-        paused = stopped.which if stopped is not None and stopped.generation == self.generation else ""
-        return [which for which in self._turns() if which != paused]
+        keys = list(self._reconcile_keys())
+        if self.paused is not None and self.paused.generation == self.generation:
+            return [key for key in keys if key != self.paused.reconcile_key]
+        return keys
 
-    def _turns(self):
+    def _reconcile_keys(self):
         yield "slot"
         yield from (f"claim {entry.name}" for entry in self.objects if entry.kind == "NodeClaim")
         if self.monitoring:
@@ -404,18 +451,18 @@ class State(NamedTuple):
 
     def put(self, *changes):
         """Return the state with objects stored, or removed if given as (kind, name)."""
-        world = {entry.key: entry for entry in self.objects}
+        by_key = {entry.key: entry for entry in self.objects}
         for change in changes:
             if not isinstance(change, Stored):
-                world.pop(change, None)
+                by_key.pop(change, None)
                 continue
-            before = world.get(change.key)
+            before = by_key.get(change.key)
             if before is None:
-                world[change.key] = change
+                by_key[change.key] = change
             elif not change.same_content(before):
-                world[change.key] = change.at_version(before.version + 1)
-        return self._replace(objects=tuple(world[key] for key in sorted(world)))
+                by_key[change.key] = change.at_version(before.version + 1)
+        return self._replace(objects=tuple(by_key[key] for key in sorted(by_key)))
 
 
-_SYSTEM_FIELD_COUNT = State._fields.index("asked")
+_SYSTEM_FIELD_COUNT = State._fields.index("history")
 """Number of leading fields that make up `State.system`."""

@@ -39,8 +39,17 @@ from slotmodel.fake_api import (
     ModelLeadership,
     ReconcileContext,
 )
-from slotmodel.object_store import FLAPPING_TICKS, MAX_ATTEMPTS, NOW, OLDEST, RETURN_PAUSES, RETURN_TICKS, TICK, VISIBLE
-from slotmodel.state import CLAIM_NAMES
+from slotmodel.object_store import (
+    FLAPPING_TICKS,
+    MAX_ATTEMPTS,
+    NOW,
+    OLDEST,
+    PROBLEM_CONDITIONS,
+    RETURN_PAUSES,
+    RETURN_TICKS,
+    TICK,
+)
+from slotmodel.state import CLAIM_NAMES, HeartbeatMemory
 
 SETTINGS = Settings().model_copy(
     update={
@@ -78,16 +87,17 @@ JOB_TTL = 4
 """Ticks for which a finished Job is kept."""
 NODE_LAG = 1
 """Ticks without a heartbeat after which a Node becomes Unknown."""
-SILENT_AFTER = round(SETTINGS.lease_silence / TICK)
+HEARTBEAT_TIMEOUT_TICKS = round(SETTINGS.lease_silence / TICK)
 """Ticks without a Lease renewal after which the kubelet counts as stopped."""
-WINDOW = round(SETTINGS.boot_budget / TICK)
+BOOT_WINDOW_TICKS = round(SETTINGS.boot_budget / TICK)
+"""Ticks that a claim has to become ready."""
 
 
 def _claim_name(slot):
     """Return the next claim name in the rotation, based on the slot's last claim."""
     last = slot.status.last_claim
     if last is not None and last.name in CLAIM_NAMES:
-        return CLAIM_NAMES[CLAIM_NAMES.index(last.name) - 2]
+        return CLAIM_NAMES[(CLAIM_NAMES.index(last.name) + 1) % len(CLAIM_NAMES)]
     return "s-x" if last is not None and last.name in {"a", "b"} else CLAIM_NAMES[0]
 
 
@@ -101,12 +111,12 @@ class _NullLogger:
 class _Manager:
     """The parts of the manager that controller setup needs."""
 
-    def __init__(self, stage):
-        self.clock = ModelClock(stage)
-        self.client = ModelClient(stage)
-        self.cache = ModelCache(stage)
+    def __init__(self, context):
+        self.clock = ModelClock(context)
+        self.client = ModelClient(context)
+        self.cache = ModelCache(context)
         self.recorder = _NullLogger()
-        self.leadership = ModelLeadership(stage)
+        self.leadership = ModelLeadership(context)
         self.reconcilers = {}
 
     def add_controller(self, spec, reconciler):
@@ -142,35 +152,35 @@ def _memoize_by_identity(function):
     """Memoize a function by the identity of its argument, which is kept so that its id is not reused."""
     known = {}
 
-    def answer(entry):
+    def memoized(entry):
         found = known.get(id(entry))
         if found is None:
             found = known[id(entry)] = (entry, function(entry))
         return found[1]
 
-    return answer
+    return memoized
 
 
 def _memoize_on_snapshot(name, method):
     """Memoize a snapshot method on the snapshot itself."""
 
-    def answer(scope, **how):
-        known = scope.__dict__
-        key = (name, *how.values())
+    def memoized(snapshot, **kwargs):
+        known = snapshot.__dict__
+        key = (name, *kwargs.values())
         if key not in known:
-            known[key] = method(scope, **how)
+            known[key] = method(snapshot, **kwargs)
         return known[key]
 
-    return answer
+    return memoized
 
 
 def _filter_conditions(write):
     """Wrap the status writer so that it writes only the conditions that the search keeps."""
 
-    def written(reporter, scope, fields, changes, drop):
-        return write(reporter, scope, fields, [entry for entry in changes if entry.type in VISIBLE], drop)
+    def write_filtered(writer, snapshot, fields, changes, drop):
+        return write(writer, snapshot, fields, [entry for entry in changes if entry.type in PROBLEM_CONDITIONS], drop)
 
-    return written
+    return write_filtered
 
 
 class _SnapshotCache:
@@ -180,9 +190,9 @@ class _SnapshotCache:
         self._kind = kind
         self._known = {}
 
-    def __call__(self, *, slot, group, claims, reclaim, node, jobs, schedules, **facts):
+    def __call__(self, *, slot, group, claims, reclaim, node, jobs, schedules, **other_fields):
         objects = (slot, group, reclaim, node, *claims, None, *jobs, None, *schedules)
-        key = (*map(id, objects), *facts.values())
+        key = (*map(id, objects), *other_fields.values())
         found = self._known.get(key)
         if found is None:
             found = self._known[key] = self._kind(
@@ -193,7 +203,7 @@ class _SnapshotCache:
                 node=node,
                 jobs=jobs,
                 schedules=schedules,
-                **facts,
+                **other_fields,
             )
         return found
 
@@ -208,107 +218,121 @@ class SystemUnderTest:
                 patch.setattr(module, "log", _NullLogger())
         _memoize_pure_functions(patch)
         # No decision reads these status fields and the search drops them, so skip computing them.
-        patch.setattr(SlotStatusWriter, "_phase_fields", lambda reporter, scope: {})
+        patch.setattr(SlotStatusWriter, "_phase_fields", lambda writer, snapshot: {})
         patch.setattr(JobPodInspector, "check_start_problem", lambda pods, job, now: ("", None))
         patch.setattr(SlotStatusWriter, "_write", _filter_conditions(SlotStatusWriter._write))
         patch.setattr(conditions, "sanitize_message", lambda text, limit=0: "")
         patch.setattr(create, "next_claim_name", _claim_name)
-        self.stage = ReconcileContext()
-        schedule_clock.install_clock(patch, self.stage)
+        self.context = ReconcileContext()
+        schedule_clock.install_clock(patch, self.context)
         pauses = tuple(timedelta(seconds=TICK * ticks) for ticks in RETURN_PAUSES)
         patch.setattr(auto_return, "_RETURN_DELAYS", pauses)
-        patch.setattr(Ejector, "_has_timed_out", lambda ejection, uid: self.stage.late())
-        manager = _Manager(self.stage)
+        patch.setattr(Ejector, "_has_timed_out", lambda ejector, uid: self.context.are_pods_late())
+        manager = _Manager(self.context)
         deps = setup.setup_controllers(manager, SETTINGS, ControllerOptions())
         self._slot = manager.reconcilers["slot"]
         self._claim = manager.reconcilers["claim"]
         self._schedule = manager.reconcilers["schedule"]
         self._reclaim = manager.reconcilers["reclaim"]
         self._request = manager.reconcilers["owner-request"]
-        self._pulse = deps.heartbeats
-        self._lost = (deps.startup_canceller._deleted_jobs, deps.pods._observations, deps.unlaunched._claim_uids)
+        self._heartbeats = deps.heartbeats
+        self._in_memory_states = (
+            deps.startup_canceller._deleted_jobs,
+            deps.pods._observations,
+            deps.unlaunched._claim_uids,
+        )
         deps.started_at = NOW - timedelta(seconds=TICK * OLDEST)
         operations = manager.reconcilers["operation"]
         self._monitor = operations._monitor
         operations.track = self._ensure_monitor
-        self.surprises = {}
+        self.unexpected_errors = {}
 
     def _ensure_monitor(self, namespace, name):
-        self.stage.monitoring = True
+        self.context.monitoring = True
 
-    def run(self, which):
+    def run(self, reconcile_key):
         """Run one reconcile against the current contents of the fake API server.
 
-        The heartbeat memory is () or (lease unchanged, age in ticks, changed, unknown), as of the start of the
-        reconcile. All other in-memory state is cleared, because it would belong to a different search state.
+        The heartbeat memory comes from the search state. All other in-memory state is cleared, because it would belong
+        to a different search state.
 
         Args:
-            which: "slot", "monitor", "reclaim", "request", "claim NAME" or "schedule NAME".
+            reconcile_key: "slot", "monitor", "reclaim", "request", "claim NAME" or "schedule NAME".
 
         Returns:
             The heartbeat memory afterwards, or None if the reconcile did not read it.
         """
-        self._pulse._history = _HeartbeatMemory(self.stage)
-        self._pulse._recent_samples = {}
-        for memory in self._lost:
-            memory.clear()
+        self._heartbeats._history = _LazyLeaseHistory(self.context)
+        self._heartbeats._recent_samples = {}
+        for in_memory_state in self._in_memory_states:
+            in_memory_state.clear()
         try:
-            if which == "slot":
+            if reconcile_key == "slot":
                 self._slot.reconcile(Request(NAMESPACE, SLOT))
-            elif which == "reclaim":
+            elif reconcile_key == "reclaim":
                 self._reclaim.reconcile(Request(NAMESPACE, SLOT))
-            elif which == "request":
+            elif reconcile_key == "request":
                 self._request.reconcile(Request("", NODE))
-            elif which == "monitor":
+            elif reconcile_key == "monitor":
                 if self._monitor(NAMESPACE, SLOT) is not None:
-                    self.stage.monitoring = True
+                    self.context.monitoring = True
             else:
-                kind, _, name = which.partition(" ")
+                kind, _, name = reconcile_key.partition(" ")
                 reconciler = self._claim if kind == "claim" else self._schedule
                 reconciler.reconcile(Request(NAMESPACE, name))
         except (ApiError, LockHeldError):
             # The monitor retries after an error, and a controller's request is requeued.
-            self.stage.monitoring = self.stage.monitoring or which == "monitor"
+            self.context.monitoring = self.context.monitoring or reconcile_key == "monitor"
         except Exception as error:  # noqa: BLE001 - the runtime also catches and counts every exception
-            self.stage.monitoring = self.stage.monitoring or which == "monitor"
+            self.context.monitoring = self.context.monitoring or reconcile_key == "monitor"
             where = traceback.extract_tb(error.__traceback__)[-1]
-            self.surprises.setdefault(f"{which}: {type(error).__name__}: {error} ({where.name}:{where.lineno})", error)
-        return _encode_memory(self._pulse._history) if "memory" in self.stage.looked else None
+            self.unexpected_errors.setdefault(
+                f"{reconcile_key}: {type(error).__name__}: {error} ({where.name}:{where.lineno})", error
+            )
+        return _encode_memory(self._heartbeats._history) if "memory" in self.context.inputs_read else None
 
 
-class _HeartbeatMemory(dict):
+class _LazyLeaseHistory(dict):
     """The operator's heartbeat memory, loaded on first access so that the access is recorded."""
 
-    def __init__(self, stage):
+    def __init__(self, context):
         super().__init__()
-        self._stage = stage
+        self._context = context
 
-    def _recalled(self):
-        if "memory" not in self._stage.looked:
-            self.update(_decode_memory(self._stage.fact("memory"), self._stage.begun))
+    def _loaded(self):
+        if "memory" not in self._context.inputs_read:
+            self.update(_decode_memory(self._context.read_input("memory"), self._context.start_age))
         return super()
 
     def get(self, name, default=None):
-        return self._recalled().get(name, default)
+        return self._loaded().get(name, default)
 
     def pop(self, name, default=None):
-        return self._recalled().pop(name, default)
+        return self._loaded().pop(name, default)
 
 
 _PRESENT_LEASE = "lease/1"
 
 
-def _decode_memory(memory, shift):
-    if not memory:
+def _decode_memory(heartbeat_memory, start_age):
+    if not heartbeat_memory:
         return {}
-    same, age, changed, unknown = memory
-    return {NODE: _LeaseHistory(_PRESENT_LEASE if same else "lease/0", -float((age + shift) * TICK), changed, unknown)}
+    version = _PRESENT_LEASE if heartbeat_memory.lease_unchanged else "lease/0"
+    unchanged_since = -float((heartbeat_memory.unchanged_ticks + start_age) * TICK)
+    return {NODE: _LeaseHistory(version, unchanged_since, heartbeat_memory.renewal_seen, heartbeat_memory.node_unknown)}
 
 
-def _encode_memory(seen):
-    entry = seen.get(NODE)
+def _encode_memory(lease_history):
+    entry = lease_history.get(NODE)
     if entry is None:
         return ()
     if entry.version != _PRESENT_LEASE:  # The Lease changed, so the next read restarts the observation.
-        return (False, 0, False, entry.node_unknown)
-    return (True, min(SILENT_AFTER, round(-entry.unchanged_since / TICK)), entry.renewal_seen, entry.node_unknown)
+        return HeartbeatMemory(
+            lease_unchanged=False, unchanged_ticks=0, renewal_seen=False, node_unknown=entry.node_unknown
+        )
+    return HeartbeatMemory(
+        lease_unchanged=True,
+        unchanged_ticks=min(HEARTBEAT_TIMEOUT_TICKS, round(-entry.unchanged_since / TICK)),
+        renewal_seen=entry.renewal_seen,
+        node_unknown=entry.node_unknown,
+    )

@@ -11,8 +11,8 @@ from slotmodel import invariants, owner, schedules
 from slotmodel.fake_api import NAMESPACE, NODE, SLOT
 from slotmodel.object_store import TICK, age_of, store, timestamp_ago
 from slotmodel.objects import claim, is_ready, node, with_ready
-from slotmodel.state import STALE_LEADER_TICKS
-from slotmodel.system_under_test import JOB_TTL, NODE_LAG, SETTINGS, SILENT_AFTER
+from slotmodel.state import STALE_LEADER_TICKS, PowerOff
+from slotmodel.system_under_test import HEARTBEAT_TIMEOUT_TICKS, JOB_TTL, NODE_LAG, SETTINGS
 
 COMPONENTS = ("gc", "jobs", "pods", "kubelet", "nodes")
 """Components that can stall: garbage collector, Job controller, scripts, kubelet, node lifecycle controller."""
@@ -31,34 +31,40 @@ class InvariantViolation(Exception):  # noqa: N818 - a result
 
 def default_step(state):
     """Return the environment's next step, or None if it has nothing to do."""
-    for part, step in (("gc", _gc), ("jobs", _jobs), ("pods", _pods), ("kubelet", _kubelet), ("nodes", _nodes)):
-        if part not in state.frozen:
+    for component, step in (
+        ("gc", _collect_garbage),
+        ("jobs", _run_job_controller),
+        ("pods", _run_pods),
+        ("kubelet", _run_kubelet),
+        ("nodes", _run_node_controller),
+    ):
+        if component not in state.stalled:
             found = step(state)
             if found is not None:
                 return found
     return None
 
 
-def _gc(state):
-    if "pods" in state.frozen:
+def _collect_garbage(state):
+    if "pods" in state.stalled:
         return None  # The node that runs the pod is not responding.
     jobs = {entry.uid for entry in state.all("Job")}
     for pod in state.all("Pod"):
         orphan = not pod.body["job"]
-        over = "result" in pod.body if orphan else pod.body["job"] not in jobs
-        if over or "deletionTimestamp" in pod.body["metadata"]:
+        is_garbage = "result" in pod.body if orphan else pod.body["job"] not in jobs
+        if is_garbage or "deletionTimestamp" in pod.body["metadata"]:
             return f"pod {pod.name} is gone", state.put(pod.key)
     return None
 
 
-def _jobs(state):
+def _run_job_controller(state):
     pods = {pod.body["job"]: pod for pod in state.all("Pod")}
     for job in state.all("Job"):
         model = job.model
         pod = pods.get(job.uid)
         if model.suspended and (pod is not None or "startTime" in job.body["status"]):
-            stopped = store("Job", {**job.body, "status": {}})
-            return f"Job {job.name} is suspended: its pod goes", state.put(stopped, *([pod.key] if pod else []))
+            reset_job = store("Job", {**job.body, "status": {}})
+            return f"Job {job.name} is suspended: its pod is deleted", state.put(reset_job, *([pod.key] if pod else []))
         if model.suspended or model.finished:
             continue
         started = job.body["status"].get("startTime")
@@ -66,21 +72,22 @@ def _jobs(state):
             after = store("Job", {**job.body, "status": {"startTime": timestamp_ago()}})
             return f"Job {job.name} starts a pod", state.put(after, _pod(job))
         if pod is not None and "result" in pod.body:
-            status = {**job.body["status"], **_ended(pod.body["result"])}
+            status = {**job.body["status"], **_final_job_status(pod.body["result"])}
             return f"Job {job.name} ends: {pod.body['result']}", state.put(
                 store("Job", {**job.body, "status": status}), pod.key
             )
         if age_of(started) >= SETTINGS.job_timeout / TICK:
-            status = {**job.body["status"], **_ended("DeadlineExceeded")}
+            status = {**job.body["status"], **_final_job_status("DeadlineExceeded")}
             changes = [store("Job", {**job.body, "status": status}), *([_terminating(pod)] if pod else [])]
             return f"Job {job.name} times out", state.put(*changes)
         if pod is None:
-            status = {**job.body["status"], **_ended("Failed")}
+            status = {**job.body["status"], **_final_job_status("Failed")}
             return f"Job {job.name} lost its pod", state.put(store("Job", {**job.body, "status": status}))
     return None
 
 
 def _pod(job):
+    """Build the pod of a Job. The top-level keys other than `metadata` and `status` exist only in the model."""
     return store(
         "Pod",
         {
@@ -99,7 +106,7 @@ def _pod(job):
             "status": {"phase": "Running", "containerStatuses": [{"name": "power", "state": {"running": {}}}]},
             "job": job.uid,
             "owner": invariants.owner_uid(job.model),
-            "by hand": not _is_unsuspended_by_operator(job),
+            "unsuspended by user": not _is_unsuspended_by_operator(job),
         },
     )
 
@@ -107,7 +114,7 @@ def _pod(job):
 def _is_unsuspended_by_operator(job):
     """Return whether the operator, and not a user, unsuspended the Job."""
     template = job.body["spec"].get("template")
-    return template is None or names.ANNOTATION_RELEASED in template["metadata"]["annotations"]
+    return template is None or names.ANNOTATION_UNSUSPEND_TOKEN in template["metadata"]["annotations"]
 
 
 def _terminating(pod):
@@ -115,7 +122,7 @@ def _terminating(pod):
     return store("Pod", {**pod.body, "metadata": metadata})
 
 
-def _ended(result):
+def _final_job_status(result):
     if result == "Complete":
         return {"completionTime": timestamp_ago(), "conditions": [{"type": "Complete", "status": "True"}]}
     reason = {"reason": "DeadlineExceeded"} if result == "DeadlineExceeded" else {}
@@ -126,7 +133,7 @@ def _ended(result):
     }
 
 
-def _pods(state):
+def _run_pods(state):
     for pod in state.all("Pod"):
         if "result" not in pod.body:
             return run_script(state, pod, "works")
@@ -135,23 +142,23 @@ def _pods(state):
 
 def run_script(state, pod, outcome):
     """Return the step in which a pod's script finishes with `outcome`."""
-    kind = pod.body["metadata"]["labels"][names.LABEL_JOB_TYPE]
+    job_type = pod.body["metadata"]["labels"][names.LABEL_JOB_TYPE]
     label = f"pod {pod.name} runs: {outcome}"
     after = state.put(store("Pod", {**pod.body, "result": "Failed" if outcome.endswith("fails") else "Complete"}))
-    if kind == names.JOB_TYPE_RECLAIM:
+    if job_type == names.JOB_TYPE_RECLAIM:
         return label, after  # A reclaim Job removes the machine from the cluster and does not change its power state.
     if outcome.startswith("works"):
-        on = kind == names.JOB_TYPE_STARTUP
-        if pod.body["by hand"]:
-            after = after._replace(meddled=True)  # Equivalent to a user pressing the power button.
+        on = job_type == names.JOB_TYPE_STARTUP
+        if pod.body["unsuspended by user"]:
+            after = after._replace(manually_switched=True)  # Equivalent to a user pressing the power button.
         else:
-            broken = invariants.check_power_command(state, pod)
-            if broken:
-                raise InvariantViolation(broken, label)
-            after = after._replace(stopped=() if on else (pod.body["owner"], 0))
+            violation = invariants.check_power_command(state, pod)
+            if violation:
+                raise InvariantViolation(violation, label)
+            after = after._replace(recent_power_off=None if on else PowerOff(pod.body["owner"], ticks_ago=0))
         after = set_power(after, on=on)
-    elif outcome == "lies" and kind == names.JOB_TYPE_SHUTDOWN:
-        after = after._replace(lied=True)
+    elif outcome == "lies" and job_type == names.JOB_TYPE_SHUTDOWN:
+        after = after._replace(false_shutdown=True)
     return label, after
 
 
@@ -159,60 +166,71 @@ def set_power(state, *, on):
     """Set the machine's real power state."""
     if state.power == on:
         return state
-    return state._replace(power=on, silent=0, at_work=state.at_work and on)
+    return state._replace(power=on, ticks_since_heartbeat=0, in_use_by_owner=state.in_use_by_owner and on)
 
 
-def _kubelet(state):
+def _run_kubelet(state):
     if not state.power:
         return None
-    present = state.find("CoreNode", NODE)
-    if present is None:
+    core_node = state.find("CoreNode", NODE)
+    if core_node is None:
         return "the node registers", state.put(node())
-    if not is_ready(present):
-        return "the node is ready", state.put(with_ready(present, "True"))
+    if not is_ready(core_node):
+        return "the node is ready", state.put(with_ready(core_node, "True"))
     return None
 
 
-def _nodes(state):
-    present = state.find("CoreNode", NODE)
-    if present is not None and is_ready(present) and not state.power and state.silent >= NODE_LAG:
-        return "the node turns Unknown", state.put(with_ready(present, "Unknown"))
+def _run_node_controller(state):
+    core_node = state.find("CoreNode", NODE)
+    if core_node is not None and is_ready(core_node) and not state.power and state.ticks_since_heartbeat >= NODE_LAG:
+        return "the node turns Unknown", state.put(with_ready(core_node, "Unknown"))
     return None
 
 
 def tick(state, *, missed=False):
     """Advance time by one tick. `missed` means that the operator did not run first."""
-    broken = invariants.check_tick(state, missed=missed)
-    if broken:
-        raise InvariantViolation(broken, "time passes")
+    violation = invariants.check_tick(state, missed=missed)
+    if violation:
+        raise InvariantViolation(violation, "time passes")
     objects = []
     for entry in state.objects:
         later = entry.older
-        if later.kind == "Job" and "jobs" not in state.frozen and _end_age(later) >= JOB_TTL:
+        if later.kind == "Job" and "jobs" not in state.stalled and _end_age(later) >= JOB_TTL:
             continue
         objects.append(later)
-    present = state.find("CoreNode", NODE)
+    core_node = state.find("CoreNode", NODE)
     # The observation controller clears the heartbeat memory as soon as the Node is Ready or gone.
-    memory = state.memory if present is not None and not is_ready(present) else ()
-    if memory:
-        same, age, changed, unknown = memory
-        same = same and not state.power
-        memory = (same, min(SILENT_AFTER, age + 1) if same else 0, same and changed, unknown)
-    suspended = state.suspended.older() if state.suspended else None
-    requester, ago = state.stopped or ("", 0)
+    heartbeat_memory = state.heartbeat_memory if core_node is not None and not is_ready(core_node) else ()
+    stale_leader_age = state.stale_leader_age + 1
+    has_stale_leader = state.stale_leader is not None and stale_leader_age < STALE_LEADER_TICKS
     return "time passes", state._replace(
         objects=tuple(objects),
-        silent=0 if state.power else min(2, state.silent + 1),
-        hours=schedules.after_tick(state, missed=missed),
-        memory=memory,
-        suspended=suspended,
-        stopped=(requester, ago + 1) if state.stopped and ago + 1 < SETTINGS.off_settle / TICK else (),
-        rival=None if state.rival_age + 1 >= STALE_LEADER_TICKS else state.rival,
-        rival_age=state.rival_age + 1 if state.rival is not None and state.rival_age + 1 < STALE_LEADER_TICKS else 0,
+        ticks_since_heartbeat=0 if state.power else min(2, state.ticks_since_heartbeat + 1),
+        window=schedules.after_tick(state, missed=missed),
+        heartbeat_memory=_age_heartbeat_memory(heartbeat_memory, is_on=state.power) if heartbeat_memory else (),
+        paused=state.paused.older() if state.paused else None,
+        recent_power_off=_age_power_off(state.recent_power_off),
+        stale_leader=state.stale_leader if has_stale_leader else None,
+        stale_leader_age=stale_leader_age if has_stale_leader else 0,
     )
 
 
+def _age_heartbeat_memory(heartbeat_memory, *, is_on):
+    """Return the heartbeat memory one tick later. The kubelet of a running machine renews its Lease."""
+    if is_on or not heartbeat_memory.lease_unchanged:
+        return heartbeat_memory._replace(lease_unchanged=False, unchanged_ticks=0, renewal_seen=False)
+    return heartbeat_memory._replace(unchanged_ticks=min(HEARTBEAT_TIMEOUT_TICKS, heartbeat_memory.unchanged_ticks + 1))
+
+
+def _age_power_off(power_off):
+    """Return the power-off one tick later, or None once the machine has had enough time to shut down."""
+    if power_off is None or power_off.ticks_ago + 1 >= SETTINGS.off_settle / TICK:
+        return None
+    return power_off._replace(ticks_ago=power_off.ticks_ago + 1)
+
+
 def _end_age(job):
+    """Return the ticks since the Job finished, or -1 if it has not."""
     status = job.body["status"]
     for entry in status.get("conditions", ()):
         if entry["type"] == "Complete":
@@ -222,32 +240,38 @@ def _end_age(job):
     return -1
 
 
-def _has_work(state, part):
+def _has_work(state, component):
     """Return whether stalling or resuming the component would have an effect now."""
-    if part == "jobs":
-        return _jobs(state) is not None or any(_end_age(job.older) >= JOB_TTL for job in state.all("Job"))
-    if part == "pods":
+    if component == "jobs":
+        return _run_job_controller(state) is not None or any(_end_age(job.older) >= JOB_TTL for job in state.all("Job"))
+    if component == "pods":
         # Pods are not removed while their node is unresponsive.
-        return _pods(state) is not None or _gc(state) is not None
-    return {"gc": _gc, "kubelet": _kubelet, "nodes": _nodes}[part](state) is not None
+        return _run_pods(state) is not None or _collect_garbage(state) is not None
+    return {"gc": _collect_garbage, "kubelet": _run_kubelet, "nodes": _run_node_controller}[component](
+        state
+    ) is not None
 
 
 def intents(state):
     """Yield the window change and the user actions on claims, schedules and reclaims."""
     if state.all(schedules.KIND):
         yield schedules.toggle_window(state)
-    for label, after in _claims(state) if state.hours is None else schedules.intents(state):
+    steps = _claim_intents(state) if state.window is None else schedules.intents(state)
+    for label, after in steps:
         # A claim or schedule change ends the owner's exclusive use of the machine.
-        yield label, after._replace(at_work=False)
+        yield label, after._replace(in_use_by_owner=False)
     yield from owner.intents(state)
 
 
-def _claims(state):
+def _claim_intents(state):
     for name in ("a", "b"):
         found = state.find("NodeClaim", name)
         if found is None:
-            if name not in state.made and (name == "a" or "a" in state.made):
-                yield f"claim {name} is made", state.put(claim(name))._replace(made=state.made | {name})
+            if name not in state.created_names and (name == "a" or "a" in state.created_names):
+                yield (
+                    f"claim {name} is created",
+                    state.put(claim(name))._replace(created_names=state.created_names | {name}),
+                )
         elif not found.model.deleting and found.model.active:
             yield f"claim {name} is deleted", _deleted(state, found)
 
@@ -261,38 +285,42 @@ def _deleted(state, found):
 
 def faults(state):
     """Yield the possible failures of the environment."""
-    for part in COMPONENTS:
-        if part not in state.frozen and _has_work(state, part):
-            yield f"{part} get no turn", state._replace(frozen=state.frozen | {part})
+    for component in COMPONENTS:
+        if component not in state.stalled and _has_work(state, component):
+            yield f"component {component} stalls", state._replace(stalled=state.stalled | {component})
     for pod in state.all("Pod"):
         if "result" not in pod.body:
             for outcome in OUTCOMES[1:]:
                 yield run_script(state, pod, outcome)
     yield from deletions(state)
-    present = state.find("CoreNode", NODE)
-    if present is not None and is_ready(present) and state.power:
-        not_ready = state.put(with_ready(present, "False"))
-        yield "the kubelet is alive but not ready", not_ready._replace(frozen=state.frozen | {"kubelet"})
-        status_unknown = state.put(with_ready(present, "Unknown", "NodeStatusNeverUpdated"))
+    core_node = state.find("CoreNode", NODE)
+    if core_node is not None and is_ready(core_node) and state.power:
+        not_ready = state.put(with_ready(core_node, "False"))
+        yield "the kubelet is alive but not ready", not_ready._replace(stalled=state.stalled | {"kubelet"})
+        status_unknown = state.put(with_ready(core_node, "Unknown", "NodeStatusNeverUpdated"))
         yield (
-            "the node's status is lost, and its kubelet's refused",
-            status_unknown._replace(frozen=state.frozen | {"kubelet"}),
+            "the Node's status is lost and the kubelet's updates are denied",
+            status_unknown._replace(stalled=state.stalled | {"kubelet"}),
         )
-    yield "somebody presses the power button", set_power(state, on=not state.power)._replace(meddled=True)
+    yield "a user presses the power button", set_power(state, on=not state.power)._replace(manually_switched=True)
     yield tick(state, missed=True)
 
 
 def deletions(state):
     """Yield Job deletions, except for a Job that is the only record of a recent power-off."""
-    known = names.ANNOTATION_SHUTDOWN_LEDGER in state.find("Node", SLOT).body["metadata"]["annotations"]
+    has_shutdown_record = names.ANNOTATION_SHUTDOWN_RECORD in state.find("Node", SLOT).body["metadata"]["annotations"]
     for job in state.all("Job"):
-        if known or not state.stopped or invariants.job_type(job.model) == names.JOB_TYPE_STARTUP:
-            yield f"somebody deletes Job {job.name}", state.put(job.key)
+        if (
+            has_shutdown_record
+            or not state.recent_power_off
+            or invariants.job_type(job.model) == names.JOB_TYPE_STARTUP
+        ):
+            yield f"a user deletes Job {job.name}", state.put(job.key)
 
 
 def recoveries(state):
     """Yield the steps in which a stalled component resumes. They spend no budget."""
-    for part in sorted(state.frozen):
-        after = state._replace(frozen=state.frozen - {part})
-        if _has_work(after, part):
-            yield f"{part} get their turn", after
+    for component in sorted(state.stalled):
+        after = state._replace(stalled=state.stalled - {component})
+        if _has_work(after, component):
+            yield f"component {component} resumes", after

@@ -99,7 +99,7 @@ class CapiBackendHarness:
     """A control plane with Cluster API and a reconciler for the backend. Use it as a context manager.
 
     Attributes:
-        sm: The reconciler of the ScheduledMachine, or None until that is created.
+        reconciler: The reconciler of the ScheduledMachine, or None until that is created.
         crash_after_write: Crash once after the write with this number, starting at 1, before the response arrives.
         write_count: The number of writes that the reconciler has sent.
     """
@@ -112,7 +112,7 @@ class CapiBackendHarness:
         simulators = SimulatorOptions(host_node=False, companions=(self.capi,))
         options = ControlPlaneOptions(server=server or ApiServerOptions(), simulators=simulators)
         self.plane = LocalControlPlane(options, self.time)
-        self.sm = None
+        self.reconciler = None
         self.crash_after_write = None
         self.write_count = 0
         self._denied = []
@@ -144,10 +144,10 @@ class CapiBackendHarness:
         transport.interceptor = self._maybe_deny
         client = Client(ClientConfig(host="http://virtual"), self.clock, transport=transport)
         self.backend = build_backend(client, self.clock, self.node)
-        previous = self.sm
-        self.sm = BackendReconciler(client, self.clock, self.backend, "web", NAMESPACE)
+        previous = self.reconciler
+        self.reconciler = BackendReconciler(client, self.clock, self.backend, "web", NAMESPACE)
         if previous is not None:
-            self.sm.open = previous.open
+            self.reconciler.open = previous.open
 
     def _count_write(self, method, *_):
         if method == "GET":
@@ -178,13 +178,13 @@ class CapiBackendHarness:
         """Advance virtual time and run the reconciles that become due."""
         end = self.time.monotonic() + seconds
         while True:
-            due = self.sm.due if self.sm is not None else None
+            due = self.reconciler.due if self.reconciler is not None else None
             wait = max(0.0, (due - self.time.now()).total_seconds()) if due else seconds
             wait = min(wait, end - self.time.monotonic())
             self._run(self.time.advance(wait))
             if due is not None and due <= self.time.now():
                 try:
-                    self.sm.tick()
+                    self.reconciler.tick()
                 except SimulatedCrash:
                     self.start()
             elif self.time.monotonic() >= end:
@@ -208,20 +208,20 @@ class CapiBackendHarness:
     def edit(self, **spec):
         """Patch the spec and trigger a reconcile."""
         self.client.patch(ScheduledMachine, "web", NAMESPACE, MergePatch({"spec": spec}))
-        self.sm.wake()
+        self.reconciler.wake()
 
     def annotate(self, **annotations):
         self.client.patch(ScheduledMachine, "web", NAMESPACE, MergePatch({"metadata": {"annotations": annotations}}))
-        self.sm.wake()
+        self.reconciler.wake()
 
     def set_window(self, *, is_open):
         """Open or close the window and trigger a reconcile."""
-        self.sm.open = is_open
-        self.sm.wake()
+        self.reconciler.open = is_open
+        self.reconciler.wake()
 
     def delete(self):
         self.client.delete(ScheduledMachine, "web", NAMESPACE)
-        self.sm.wake()
+        self.reconciler.wake()
 
     def create(self, resource, body):
         full = {"apiVersion": resource.api_version, "kind": resource.kind, **body}
@@ -237,7 +237,7 @@ class CapiBackendHarness:
         """Delete an object as the administrator."""
         return run_sync(self.admin.delete(resources.path(resource, NAMESPACE, name)))
 
-    def pod(self, name, node="web", **labels):
+    def create_pod(self, name, node="web", **labels):
         """Create a workload pod on the Node."""
         spec = {"nodeName": node, "containers": [{"name": "c", "image": "app"}]}
         self.create(resources.PODS, {"metadata": {"name": name, "labels": labels}, "spec": spec})
@@ -286,7 +286,7 @@ class CapiBackendHarness:
         condition = next((entry for entry in self.read().status.conditions if entry.type == kind), None)
         return (condition.reason, condition.message) if condition else ("", "")
 
-    def ready(self):
+    def wait_until_ready(self):
         """Advance virtual time until the machine is ready."""
         self.until("the machine is ready", lambda: self.reported()[0] == "MachineReady")
 
@@ -306,4 +306,5 @@ class CapiBackendHarness:
     def describe(self):
         machine = self.read()
         status = machine.status.to_json() if machine else None
-        return f"parts {self.capi_objects}, status {status}, errors {self.sm.errors[-3:]}, machine {self.machine}"
+        errors = self.reconciler.errors[-3:]
+        return f"objects {self.capi_objects}, status {status}, errors {errors}, machine {self.machine}"

@@ -23,15 +23,15 @@ class CapiCluster(VirtualCluster):
         self.kinds = capi.kinds
         self.assembly = replace(self.assembly, cluster_api=True)
 
-    def define(self, *, nodes_stay=False, agents=True, **spec):
+    def define(self, *, keep_nodes=False, agent_namespace=True, **spec):
         """Create the Cluster API Cluster and the ScheduledMachine."""
-        if agents:
-            self.namespace(names.AGENT_NAMESPACE)
-        self._admin(
-            "create",
-            self.kinds.cluster,
-            capi_cluster_body(self.kinds) | ({"spec": {"paused": False}} if nodes_stay else {}),
-        )
+        if agent_namespace:
+            self.create_namespace(names.AGENT_NAMESPACE)
+        cluster_body = capi_cluster_body(self.kinds)
+        if keep_nodes:
+            # Cluster API deletes a Machine's Node only if the Cluster has a control plane, so drop `controlPlaneRef`.
+            cluster_body["spec"] = {"paused": False}
+        self._create_as_admin(self.kinds.cluster, cluster_body)
         body = scheduled_machine_body(
             "web", self.kinds.version, {"bootSeconds": 1, "stopSeconds": 1}, killIfCommands=["java"], **spec
         )
@@ -43,19 +43,23 @@ class CapiCluster(VirtualCluster):
         self.until("the machine is ready", self.is_machine_ready, within=120)
 
     def is_machine_ready(self):
-        return self.condition(self.sm("web"), "Ready") is not None and not self.web_node.spec.unschedulable
+        return (
+            self.condition(self.scheduled_machine("web"), "Ready") is not None and not self.web_node.spec.unschedulable
+        )
 
     def patch_node_metadata(self, **metadata):
         self.client.patch(CoreNode, "web", None, MergePatch({"metadata": metadata}))
 
-    def request(self):
+    def request_reclaim(self):
         """Annotate the Node with a reclaim request."""
         self.patch_node_metadata(annotations={names.ANNOTATION_RECLAIM_REQUESTED: "true"})
 
-    def take(self):
+    def reclaim_and_wait(self):
         """Request a reclaim and wait until the schedule is Disabled."""
-        self.request()
-        self.until("the machine is reclaimed", lambda: self.sm("web").status.phase == "Disabled", within=120)
+        self.request_reclaim()
+        self.until(
+            "the machine is reclaimed", lambda: self.scheduled_machine("web").status.phase == "Disabled", within=120
+        )
 
     @property
     def web_node(self):

@@ -14,7 +14,7 @@ _MAX_OVERRUN = timedelta(seconds=GRACE_SECONDS + DRAIN_SECONDS + 20)
 class CapiMonitor:
     """Checks every write about the ScheduledMachine `web`, which must have exactly one window in UTC.
 
-    In the violations, a "part" is the Machine, its bootstrap object or its infrastructure object.
+    In the violations, an "object" is the Machine, its bootstrap object or its infrastructure object.
     """
 
     def __init__(self):
@@ -27,24 +27,23 @@ class CapiMonitor:
     def on_write(self, write):
         if write.name != "web":
             return
-        self.at(write.time)
+        self.check_time(write.time)
         if write.resource == "scheduledmachines":
             self._schedule = None if write.type == "DELETED" else write.after
         elif write.resource == "nodes":
-            self._reclaim_requested |= names.ANNOTATION_RECLAIM_REQUESTED in write.after["metadata"].get(
-                "annotations", {}
-            )
+            if names.ANNOTATION_RECLAIM_REQUESTED in write.after["metadata"].get("annotations", {}):
+                self._reclaim_requested = True
         elif write.resource in CAPI_RESOURCES:
             self._check_capi_write(write)
 
-    def at(self, now):
+    def check_time(self, now):
         """Check the time-dependent guarantees at `now`."""
         if self._should_run(now):
             self._last_active_at = now
         elif self._existing and self._schedule is None:
-            self.violations.add("a part outlives its ScheduledMachine")
+            self.violations.add("an object outlives its ScheduledMachine")
         elif self._existing and self._last_active_at and now > self._last_active_at + _MAX_OVERRUN:
-            self.violations.add("it stays outside its window")
+            self.violations.add("the objects remain after the window")
 
     def _check_capi_write(self, write):
         should_run = self._should_run(write.time)
@@ -52,12 +51,12 @@ class CapiMonitor:
             self._existing.add(write.resource)
             self._reclaim_requested = False
             if not should_run:
-                self.violations.add("made outside its window")
+                self.violations.add("unexpected create outside the window")
         if write.verb == "delete" and write.user.endswith(":manager"):
             if write.resource == "machines" and should_run and not self._reclaim_requested:
-                self.violations.add("ended without a wish")
+                self.violations.add("the Machine is deleted during its window")
             if write.resource != "machines" and "machines" in self._existing:
-                self.violations.add("a part goes before its Machine")
+                self.violations.add("an object is deleted before its Machine")
         if write.type == "DELETED":
             self._existing.discard(write.resource)
 

@@ -66,43 +66,45 @@ class BackendReconciler:
             self.due = now
             return
         observed = self._backend.observe(machine, now)
-        facts = ScheduleInput(
-            reclaim=observed.reclaim_request is not None,
+        inputs = ScheduleInput(
+            reclaim_requested=observed.reclaim_request is not None,
             deleting=machine.deleting,
             kill_switch=machine.spec.kill_switch,
             enabled=machine.spec.schedule.enabled,
             in_window=self.open,
-            child=observed.exists,
-            going=observed.terminating,
+            exists=observed.exists,
+            terminating=observed.terminating,
         )
-        step = match_schedule_rule(facts).action
+        action = match_schedule_rule(inputs).action
         started = None
         outcome = None
-        if step in {ScheduleAction.END, ScheduleAction.FINISH_REMOVAL, ScheduleAction.REMOVE, ScheduleAction.KILL}:
+        if action in {ScheduleAction.END, ScheduleAction.FINISH_REMOVAL, ScheduleAction.REMOVE, ScheduleAction.KILL}:
             started = machine.status.shutdown_started_at or now.replace(microsecond=0)
-            outcome = self._backend.remove(machine, observed, self._ending(machine, observed, step, started), now)
-            if step is ScheduleAction.REMOVE and outcome.done:
+            outcome = self._backend.remove(
+                machine, observed, self._removal_request(machine, observed, action, started), now
+            )
+            if action is ScheduleAction.REMOVE and outcome.done:
                 outcome = self._backend.clean_up(machine, observed, now)
                 if outcome.done:
                     finalizers = [entry for entry in machine.metadata.finalizers if entry != FINALIZER]
                     patch = MergePatch({"metadata": {"finalizers": finalizers}})
                     self._client.patch(ScheduledMachine, *self._key, patch)
                     return
-        elif step is ScheduleAction.RECLAIM:
+        elif action is ScheduleAction.RECLAIM:
             outcome = self._backend.reclaim(machine, observed, now)
-        elif step is ScheduleAction.CREATE:
+        elif action is ScheduleAction.CREATE:
             outcome = self._backend.create(machine, observed, now)
-        elif step is ScheduleAction.MAINTAIN:
+        elif action is ScheduleAction.MAINTAIN:
             outcome = self._backend.maintain(machine, observed, now)
         self.outcome = outcome
         self._write_status(machine, observed, outcome, started, now)
 
-    def _ending(self, machine, observed, step, started):
+    def _removal_request(self, machine, observed, action, started):
         grace = parse_duration(machine.spec.graceful_shutdown_timeout)
         drain = parse_duration(machine.spec.node_drain_timeout)
-        if step is ScheduleAction.KILL or machine.spec.kill_switch:
+        if action is ScheduleAction.KILL or machine.spec.kill_switch:
             return RemovalRequest(RemovalCause.KILL_SWITCH, started, timedelta())
-        if step is ScheduleAction.REMOVE:
+        if action is ScheduleAction.REMOVE:
             return RemovalRequest(RemovalCause.DELETION, started, drain)
         return RemovalRequest(RemovalCause.WINDOW, started + (grace if observed.may_run_pods else timedelta()), drain)
 
@@ -116,12 +118,9 @@ class BackendReconciler:
             "appliedNodeTaints": [taint.to_json() for taint in refs.taints],
             "shutdownStartedAt": format_time(started) if started else None,
             "conditions": [entry.to_json() for entry in conditions],
-            **(
-                {"reclaim": outcome.reclaim.to_replacement_patch()}
-                if outcome is not None and outcome.reclaim is not None
-                else {}
-            ),
         }
+        if outcome is not None and outcome.reclaim is not None:
+            status["reclaim"] = outcome.reclaim.to_replacement_patch()
         written = self._client.patch_status(machine, status)
         changed = written.metadata.resource_version != machine.metadata.resource_version
         if changed or (outcome is not None and outcome.refs is not None):

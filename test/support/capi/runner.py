@@ -30,7 +30,7 @@ class FaultyCapiCluster(CapiCluster):
             at,
             NameNormalizer("lab"),
             now=self.time.now,
-            death=OperatorKilled,
+            killed_error=OperatorKilled,
             armed=False,
         )
 
@@ -41,7 +41,7 @@ class FaultyCapiCluster(CapiCluster):
             if self.injector.dead and self._start_count == 1:
                 self.run(_RESTART_SECONDS)
                 self.restart()
-            self.monitor.at(self.time.now())
+            self.monitor.check_time(self.time.now())
             return predicate()
 
         self.until(what, poll, within=200, step=step)
@@ -61,11 +61,13 @@ class FaultyCapiCluster(CapiCluster):
 
 def run_capi_scenario(scenario, fault, at, choose):
     """Run a Cluster API scenario for `VirtualRunner.run`."""
-    started, failure = time.process_time(), ""
+    started = time.process_time()
+    failure = ""
     with FaultyCapiCluster(scenario.variant) as cluster:
         cluster.start_with_fault(fault, at)
         scenario.before(cluster)
-        cluster.injector.armed, cluster.injector.choose = True, choose
+        cluster.injector.armed = True
+        cluster.injector.choose = choose
         try:
             scenario.run(cluster)
             end = cluster.seconds + _IDLE_SECONDS
@@ -74,11 +76,14 @@ def run_capi_scenario(scenario, fault, at, choose):
             failure = str(error)
             cluster.operator.bugs.clear()
         outcome = cluster.outcome()
-    made = tuple(outcome.counts[kind][0] for kind in CAPI_RESOURCES)
+    violations = sorted(cluster.monitor.violations)
+    create_counts = tuple(outcome.counts[kind][0] for kind in CAPI_RESOURCES)
+    if create_counts != scenario.created:
+        violations.append(f"created {create_counts} times")
     return ScenarioRun(
         outcome=None if failure else outcome,
         points=[write.point for write in cluster.injector.writes if write.point is not None],
-        violations=sorted(cluster.monitor.violations) + ([] if made == scenario.created else [f"made {made} times"]),
+        violations=violations,
         failure=failure,
         triggered=cluster.injector.triggered.is_set(),
         seconds=time.process_time() - started,

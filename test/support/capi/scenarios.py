@@ -43,7 +43,7 @@ def _create_schedule(cluster, begin="09:00"):
 
 
 def _wait_for_phase(cluster, phase):
-    cluster.wait(phase, lambda: cluster.sm("web").status.phase == phase)
+    cluster.wait(phase, lambda: cluster.scheduled_machine("web").status.phase == phase)
 
 
 def _wait_until_removed(cluster, phase):
@@ -69,7 +69,7 @@ def booting(cluster):
     cluster.until("an object is created", cluster.capi_objects, step=0.1)
 
 
-def half_made(cluster):
+def partly_created(cluster):
     """Start with only the bootstrap object, because creating the infrastructure object is denied."""
     denial = 403, orjson.dumps({"kind": "Status", "status": "Failure", "reason": "Forbidden", "code": 403})
     cluster.intercept_requests(
@@ -80,17 +80,17 @@ def half_made(cluster):
     assert cluster.capi_objects() == [cluster.kinds.bootstrap]
 
 
-def serving(cluster):
+def running(cluster):
     """Start with a ready machine that runs a pod."""
     _create_schedule(cluster)
     _wait_until_ready(cluster)
-    cluster.pod("work", "web")
+    cluster.create_pod("work", "web")
 
 
 def in_grace(cluster):
-    serving(cluster)
+    running(cluster)
     cluster.create_pdb("never", {"app": "work"})
-    cluster.schedule("web", schedule=_window("17:00"))
+    cluster.apply_schedule("web", schedule=_window("17:00"))
     _wait_for_phase(cluster, "ShuttingDown")
 
 
@@ -100,87 +100,100 @@ def in_drain(cluster):
 
 
 def terminated(cluster):
-    serving(cluster)
-    killed(cluster)
+    running(cluster)
+    kill_switch_set(cluster)
 
 
-def ejecting(cluster):
+def in_reclaim(cluster):
     """Start in the middle of a reclaim."""
-    serving(cluster)
-    cluster.request()
-    cluster.wait("the reclaim has started", lambda: cluster.sm("web").status.phase == "EmergencyRemove", step=0.1)
+    running(cluster)
+    cluster.request_reclaim()
+    cluster.wait(
+        "the reclaim has started", lambda: cluster.scheduled_machine("web").status.phase == "EmergencyRemove", step=0.1
+    )
 
 
 def disabled(cluster):
-    serving(cluster)
+    running(cluster)
     reclaimed(cluster)
 
 
-def opens(cluster):
+def window_opens(cluster):
     inactive(cluster)
     _wait_until_ready(cluster)
 
 
-def fails_half_way(cluster):
+def creation_fails_at_first(cluster):
     """Deny the creation of the infrastructure object at first, then allow it."""
-    half_made(cluster)
+    partly_created(cluster)
     cluster.intercept_requests(lambda *_: None)
     _wait_until_ready(cluster)
 
 
-def closes(cluster):
-    cluster.schedule("web", schedule=_window(end="09:01"))
+def window_closes(cluster):
+    cluster.apply_schedule("web", schedule=_window(end="09:01"))
     _wait_until_removed(cluster, "Inactive")
 
 
-def wanted_again(cluster):
+def requested_again(cluster):
     """Open the window, enable the schedule and clear the kill switch."""
-    cluster.schedule("web", schedule={**_window(), "enabled": True}, killSwitch=False)
+    cluster.apply_schedule("web", schedule={**_window(), "enabled": True}, killSwitch=False)
     _wait_until_ready(cluster)
 
 
-def misspelt(cluster):
+def invalid_time_zone(cluster):
     """Set an invalid time zone, then fix it."""
-    cluster.schedule("web", schedule={"timezone": "Europe/Nowhere"})
+    cluster.apply_schedule("web", schedule={"timezone": "Europe/Nowhere"})
     _wait_for_phase(cluster, "Error")
-    cluster.schedule("web", schedule={"timezone": "UTC"})
+    cluster.apply_schedule("web", schedule={"timezone": "UTC"})
     _wait_until_ready(cluster)
 
 
-def killed(cluster):
-    cluster.schedule("web", killSwitch=True)
+def kill_switch_set(cluster):
+    cluster.apply_schedule("web", killSwitch=True)
     _wait_until_removed(cluster, "Terminated")
 
 
 def reclaimed(cluster):
-    cluster.request()
+    cluster.request_reclaim()
     _wait_until_removed(cluster, "Disabled")
 
 
 def deleted(cluster):
     cluster.client.delete(ScheduledMachine, "web", "lab")
-    cluster.wait("everything is deleted", lambda: cluster.sm("web") is None and not cluster.has_agent_config())
+    cluster.wait(
+        "everything is deleted", lambda: cluster.scheduled_machine("web") is None and not cluster.has_agent_config()
+    )
 
 
 def namespace_deleted(cluster):
     cluster.call_in_loop(lambda: run_sync(cluster.plane.server.local().delete("/api/v1/namespaces/lab")))
-    cluster.wait("everything is deleted", lambda: cluster.sm("web") is None and not cluster.has_agent_config())
+    cluster.wait(
+        "everything is deleted", lambda: cluster.scheduled_machine("web") is None and not cluster.has_agent_config()
+    )
 
 
 _ONCE, _TWICE = (1, 1, 1), (2, 2, 2)
 CAPI_SCENARIOS = tuple(
     CapiScenario(action, before, created=creates, variant=version, virtual_only=True)
     for before, action, creates in (
-        (new, opens, _ONCE),
-        (new, fails_half_way, _ONCE),
-        *((serving, action, _ONCE) for action in (closes, misspelt, killed, reclaimed, namespace_deleted)),
-        *((before, action, _ONCE) for before in (in_grace, in_drain) for action in (wanted_again, killed, reclaimed)),
-        *((before, wanted_again, _TWICE) for before in (terminated, ejecting, disabled)),
+        (new, window_opens, _ONCE),
+        (new, creation_fails_at_first, _ONCE),
+        *(
+            (running, action, _ONCE)
+            for action in (window_closes, invalid_time_zone, kill_switch_set, reclaimed, namespace_deleted)
+        ),
+        *(
+            (before, action, _ONCE)
+            for before in (in_grace, in_drain)
+            for action in (requested_again, kill_switch_set, reclaimed)
+        ),
+        *((before, requested_again, _TWICE) for before in (terminated, in_reclaim, disabled)),
         (inactive, deleted, (0, 0, 0)),
-        *((half_made, action, (1, 0, 0)) for action in (closes, deleted, namespace_deleted)),
+        *((partly_created, action, (1, 0, 0)) for action in (window_closes, deleted, namespace_deleted)),
         *(
             (before, deleted, _ONCE)
-            for before in (booting, serving, in_grace, in_drain, terminated, ejecting, disabled)
+            for before in (booting, running, in_grace, in_drain, terminated, in_reclaim, disabled)
         ),
     )
     for version in ("v1beta1", "v1beta2")

@@ -11,17 +11,17 @@ class DeviceMachine:
     Attributes:
         on: Whether the machine is running.
         ignores_commands: Commands are accepted and recorded but have no effect.
-        refusing: The device rejects all commands.
+        rejects_commands: The device rejects all commands.
     """
 
     def __init__(self, *, on=False):
         self.on = on
         self.ignores_commands = False
-        self.refusing = False
+        self.rejects_commands = False
         self.ledger = []
 
     def command(self, *, on):
-        if self.refusing:
+        if self.rejects_commands:
             raise RejectedCommandError
         self.ledger.append("on" if on else "off")
         if not self.ignores_commands:
@@ -40,10 +40,12 @@ class FileBackedMachine(DeviceMachine):
         (folder / "on").write_text("0\n")
 
     def __setattr__(self, name, value):
-        if name in {"ignores_commands", "refusing"}:
-            (self._folder / name).touch() if value else (self._folder / name).unlink(missing_ok=True)
-        else:
+        if name not in {"ignores_commands", "rejects_commands"}:
             super().__setattr__(name, value)
+        elif value:
+            (self._folder / name).touch()
+        else:
+            (self._folder / name).unlink(missing_ok=True)
 
     @property
     def ledger(self):
@@ -57,15 +59,15 @@ class Device:
     Attributes:
         driver: The driver's field in the slot.
         secrets: The contents of the Secret `device`.
-        wrong: Contents of that Secret which the device rejects.
+        wrong_secrets: Contents of that Secret which the device rejects.
         machine: The machine that the device controls.
         off_only: The device cannot power the machine on.
-        is_the_machine: The server runs on the machine itself and stops responding when the machine is off.
+        runs_on_machine: The server runs on the machine itself and stops responding when the machine is off.
     """
 
     driver = ""
     off_only = False
-    is_the_machine = False
+    runs_on_machine = False
     can_reject = True
     """Whether the device can reject a command."""
 
@@ -73,7 +75,7 @@ class Device:
         self.folder = folder
         self.machine = DeviceMachine(on=self.off_only)
         self.secrets = {}
-        self.wrong = {}
+        self.wrong_secrets = {}
 
     def settings(self):
         """Return the driver settings for a slot that uses this device."""

@@ -20,7 +20,7 @@ class HttpDevice(Device):
     def __init__(self, folder):
         super().__init__(folder)
         self.secrets = {"username": USER, "password": PASSWORD}
-        self.wrong = {"username": USER, "password": "an0ther-secret"}
+        self.wrong_secrets = {"username": USER, "password": "an0ther-secret"}
         self._server = None
         self.address = ""
         self.responses_to_drop = 0
@@ -65,15 +65,17 @@ class HttpDevice(Device):
         headers = {"Content-Type": "application/json"}
         moved = self.moved(url.path)
         if moved:
-            status, payload, headers["Location"] = 308, None, moved
+            status, payload = 308, None
+            headers["Location"] = moved
         elif challenge is not None:
             status, payload = 401, {"message": "unauthorized"}
-            headers |= {"WWW-Authenticate": challenge} if challenge else {}
+            if challenge:
+                headers["WWW-Authenticate"] = challenge
         else:
             try:
                 status, payload = self.answer(method, url.path, query, body)
             except RejectedCommandError:
-                status, payload = self.refusal()
+                status, payload = self.rejection_response()
         if self.responses_to_drop and method == "POST":
             self.responses_to_drop -= 1
             request.close_connection = True
@@ -97,7 +99,7 @@ class HttpDevice(Device):
     def answer(self, method, path, query, body):
         raise NotImplementedError
 
-    def refusal(self):
+    def rejection_response(self):
         return 400, {"message": "not now"}
 
 
@@ -177,7 +179,7 @@ class Tasmota(HttpDevice):
         self.machine.command(on=value == "ON")
         return 200, {"POWER": value}
 
-    def refusal(self):
+    def rejection_response(self):
         return 200, {"Command": "Unknown"}
 
 
@@ -188,7 +190,7 @@ class HomeAssistant(HttpDevice):
 
     def __init__(self, folder):
         super().__init__(folder)
-        self.secrets, self.wrong = {"token": PASSWORD}, {"token": "an0ther-secret"}
+        self.secrets, self.wrong_secrets = {"token": PASSWORD}, {"token": "an0ther-secret"}
 
     def settings(self):
         entities = {"entity": "switch.rack_1", "powerEntity": "sensor.rack_1_power"}
@@ -221,7 +223,7 @@ class Proxmox(HttpDevice):
     def __init__(self, folder):
         super().__init__(folder)
         self.secrets = {"tokenId": self.token, "token": PASSWORD}
-        self.wrong = {"tokenId": self.token, "token": "an0ther-secret"}
+        self.wrong_secrets = {"tokenId": self.token, "token": "an0ther-secret"}
         self.failure = ""
 
     def settings(self):
@@ -231,13 +233,13 @@ class Proxmox(HttpDevice):
         return None if request.headers.get("Authorization") == f"PVEAPIToken={self.token}={PASSWORD}" else ""
 
     def answer(self, method, path, query, body):
-        _, _, rest = path.partition("/api2/json/nodes/pve1/")
-        if rest == "qemu/101/status/current":
+        _, _, subpath = path.partition("/api2/json/nodes/pve1/")
+        if subpath == "qemu/101/status/current":
             return 200, {"data": {"status": "running" if self.machine.on else "stopped", "vmid": 101}}
-        if rest.startswith("tasks/"):
+        if subpath.startswith("tasks/"):
             return 200, {"data": {"status": "stopped", "exitstatus": self.failure or "OK"}}
-        if rest.startswith("qemu/101/status/"):
-            self.machine.command(on=rest.endswith("start"))
+        if subpath.startswith("qemu/101/status/"):
+            self.machine.command(on=subpath.endswith("start"))
             return 200, {"data": "UPID:pve1:0000C530:001C9BEC:5F5E1000:qmstart:101:root@pam!autoscaler:"}
         return 500, {"data": None, "message": "Configuration file 'nodes/pve1/qemu-server/102.conf' does not exist"}
 
@@ -259,10 +261,12 @@ class Redfish(HttpDevice):
             reset = {"target": f"{self.path}/Actions/Reset", "ResetType@Redfish.AllowableValues": list(self.resets)}
             power = "On" if self.machine.on else "Off"
             return 200, {"PowerState": power, "Actions": {"#ComputerSystem.Reset": reset}}
-        kind = body["ResetType"]
-        self.machine.command(on=not self.machine.on if kind == "PushPowerButton" else kind == "On")
+        if body["ResetType"] == "PushPowerButton":
+            self.machine.command(on=not self.machine.on)
+        else:
+            self.machine.command(on=body["ResetType"] == "On")
         return 204, None
 
-    def refusal(self):
+    def rejection_response(self):
         extended_info = {"@Message.ExtendedInfo": [{"Message": "The lid is open.", "Severity": "Critical"}]}
         return 400, {"error": {"code": "Base.1.8.GeneralError", "message": "See ExtendedInfo", **extended_info}}

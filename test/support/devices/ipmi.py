@@ -9,7 +9,7 @@ _SCRIPT = """#!/bin/sh
 cd "$(dirname "$0")" || exit 1
 shift
 if [ "$1" = get ]; then echo "power:$(cat on)"; exit 0; fi
-[ -e refusing ] && exit 1
+[ -e rejects_commands ] && exit 1
 case "$2 $3" in "power 1") new=1 word=on ;; *) new=0 word=off ;; esac
 echo $word >> ledger
 [ -e ignores_commands ] || echo $new > on
@@ -45,7 +45,7 @@ class IpmiBmc(Device):
         super().__init__(folder)
         self.machine = FileBackedMachine(folder)
         self.secrets = {"username": "operator", "password": "s3cret-ipmi"}
-        self.wrong = {"username": "operator", "password": "an0ther"}
+        self.wrong_secrets = {"username": "operator", "password": "an0ther"}
         self.port = free_port()
         self._server = None
 

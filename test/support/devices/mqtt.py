@@ -26,7 +26,7 @@ class MqttPlug(Device):
     def __init__(self, folder):
         super().__init__(folder)
         self.secrets = {"username": "autoscaler", "password": "s3cret-mqtt"}
-        self.wrong = {"username": "autoscaler", "password": "an0ther"}
+        self.wrong_secrets = {"username": "autoscaler", "password": "an0ther"}
         self.port, self.secure_port = free_port(), free_port()
         now = datetime.now(UTC)
         signer, stranger = (create_ca(name, now, _DAY) for name in ("home", "other"))
@@ -40,12 +40,12 @@ class MqttPlug(Device):
         self._plug.on_message = self._on_message
 
     def settings(self):
-        command = "locked/set" if self.machine.refusing else f"{TOPIC}/set"
+        command = "locked/set" if self.machine.rejects_commands else f"{TOPIC}/set"
         topics = {"commandTopic": command, "stateTopic": TOPIC, "queryTopic": f"{TOPIC}/get"}
         return {"broker": f"mqtt://127.0.0.1:{self.port}", "secretName": "device", **topics}
 
     def __enter__(self):
-        users, acl, conf = (self.folder / name for name in ("users", "rights", "mosquitto.conf"))
+        users, acl, conf = (self.folder / name for name in ("users", "acl", "mosquitto.conf"))
         for number, (name, password) in enumerate([("plug", "plug"), tuple(self.secrets.values())]):
             flags = ["-b", "-c"] if not number else ["-b"]
             subprocess.run(["mosquitto_passwd", *flags, users, name, password], check=True, capture_output=True)

@@ -11,7 +11,7 @@ from kube_sandbox.net import free_port
 _SCRIPT = """#!/bin/sh
 # The forced command in authorized_keys. It runs instead of the requested command.
 cd "$(dirname "$0")" || exit 1
-if [ -e refusing ]; then echo "sudo: a password is required" >&2; exit 1; fi
+if [ -e rejects_commands ]; then echo "sudo: a password is required" >&2; exit 1; fi
 echo off >> ledger
 echo "$SSH_ORIGINAL_COMMAND" >> asked
 [ -e ignores_commands ] || kill "$(cat pid)"
@@ -23,7 +23,7 @@ class OpenSshMachine(Device):
 
     driver = "ssh"
     off_only = True
-    is_the_machine = True
+    runs_on_machine = True
 
     def __init__(self, folder):
         super().__init__(folder)
@@ -33,7 +33,7 @@ class OpenSshMachine(Device):
             command = ["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", name, "-f", folder / name]
             subprocess.run(command, check=True)
             keys[name] = (folder / name).read_text()
-        self.secrets, self.wrong = {"ssh-privatekey": keys["user"]}, {"ssh-privatekey": keys["stranger"]}
+        self.secrets, self.wrong_secrets = {"ssh-privatekey": keys["user"]}, {"ssh-privatekey": keys["stranger"]}
         self.port = free_port()
         self._server = self._dead_port = None
 

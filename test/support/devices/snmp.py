@@ -18,6 +18,9 @@ OUTLET = 3
 STATE_OID = f"1.3.6.1.4.1.318.1.1.12.3.3.1.1.4.{OUTLET}"
 METER_OID = f"1.3.6.1.4.1.318.1.1.26.9.4.3.1.7.{OUTLET}"
 COMMUNITY = "s3cret-community"
+_GENERAL_ERROR = 5
+"""The SNMP error status genErr."""
+_MAX_DATAGRAM_BYTES = 65507
 _V2C = api.PROTOCOL_MODULES[api.SNMP_VERSION_2C]
 
 
@@ -28,7 +31,7 @@ class Pdu(Device):
 
     def __init__(self, folder):
         super().__init__(folder)
-        self.secrets, self.wrong = {"community": COMMUNITY}, {"community": "reader-0nly"}
+        self.secrets, self.wrong_secrets = {"community": COMMUNITY}, {"community": "reader-0nly"}
         self.user = {"username": "switcher", "authPassword": "auth-s3cret-1", "privPassword": "priv-s3cret-1"}
         self._server = self._proxy = None
         self.port = 0
@@ -75,13 +78,13 @@ class Pdu(Device):
             backend.connect(("127.0.0.1", backend_port))
             backend.settimeout(60)
             while True:
-                request, sender = proxy.recvfrom(65507)
+                request, sender = proxy.recvfrom(_MAX_DATAGRAM_BYTES)
                 if not request:
                     return
                 response = self._intercept_set(request)
                 if response is None:
                     backend.send(request)
-                    response = backend.recv(65507)
+                    response = backend.recv(_MAX_DATAGRAM_BYTES)
                 proxy.sendto(response, sender)
 
     def _intercept_set(self, request):
@@ -100,6 +103,6 @@ class Pdu(Device):
         try:
             self.machine.command(on=int(value) == 1)
         except RejectedCommandError:
-            _V2C.apiPDU.set_error_status(response_pdu, 5)
+            _V2C.apiPDU.set_error_status(response_pdu, _GENERAL_ERROR)
             return encoder.encode(response)
         return encoder.encode(response) if self.machine.ignores_commands else None

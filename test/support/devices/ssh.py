@@ -24,7 +24,7 @@ class SshMachine(Device):
 
     driver = "ssh"
     off_only = True
-    is_the_machine = True
+    runs_on_machine = True
 
     def __init__(self, folder, *, hangs_after_login=False):
         super().__init__(folder)
@@ -33,7 +33,7 @@ class SshMachine(Device):
         user, stranger = (asyncssh.generate_private_key("ssh-ed25519") for _ in range(2))
         self._allowed = user.export_public_key().decode()
         self.secrets = {"ssh-privatekey": user.export_private_key().decode()}
-        self.wrong = {"ssh-privatekey": stranger.export_private_key().decode()}
+        self.wrong_secrets = {"ssh-privatekey": stranger.export_private_key().decode()}
         self._loop = asyncio.new_event_loop()
         self._server = self._dead_port = None
         self.port = free_port()

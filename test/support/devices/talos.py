@@ -32,7 +32,10 @@ def _issue(organization, authority=None):
     """Return an Ed25519 (certificate, key) pair. Without an authority, the certificate is a self-signed CA."""
     key, now = Ed25519PrivateKey.generate(), datetime.now(UTC)
     subject = x509.Name([x509.NameAttribute(NameOID.ORGANIZATION_NAME, organization)])
-    issuer, signer = (authority[0].subject, authority[1]) if authority else (subject, key)
+    issuer, signer = subject, key
+    if authority:
+        ca_certificate, signer = authority
+        issuer = ca_certificate.subject
     builder = (
         x509.CertificateBuilder(issuer, subject, key.public_key(), x509.random_serial_number(), now - _DAY, now + _DAY)
         .add_extension(x509.BasicConstraints(ca=authority is None, path_length=None), critical=True)
@@ -84,7 +87,7 @@ class TalosMachine(Device):
 
     driver = "talos"
     off_only = True
-    is_the_machine = True
+    runs_on_machine = True
 
     def __init__(self, folder, authority=None):
         super().__init__(folder)
@@ -104,7 +107,7 @@ class TalosMachine(Device):
             key = key.replace("PRIVATE KEY-----", "ED25519 PRIVATE KEY-----")
             return {"ca.crt": trusted, "tls.crt": certificate, "tls.key": key}
 
-        self.secrets, self.wrong = secret(authority), secret(_issue("talos"))
+        self.secrets, self.wrong_secrets = secret(authority), secret(_issue("talos"))
         self._server = self._proxy = self._dead_port = None
         self._stop_lock = threading.Lock()
         self.port = 0

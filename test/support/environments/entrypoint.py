@@ -47,7 +47,8 @@ def _manager_command(image: str, arguments: list[str]) -> list[str]:
 
 
 def _autoscaler_command(arguments: list[str]) -> list[str]:
-    mounted = yaml.safe_load(Path(dict(flag.partition("=")[::2] for flag in arguments)["--cloud-config"]).read_text())
+    flag_values = {name: value for name, _, value in (flag.partition("=") for flag in arguments)}
+    mounted = yaml.safe_load(Path(flag_values["--cloud-config"]).read_text())
     files = {name: os.environ["SANDBOX_ROOT"] + mounted[name] for name in ("cert", "key", "cacert")}
     config = Path.home() / "cloud-config.yaml"
     config.write_text(json.dumps({"address": os.environ["PROVIDER"], "grpc_timeout": "60s", **files}))

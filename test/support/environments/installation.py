@@ -102,14 +102,13 @@ class Installation:
 
     def leader(self) -> dict | None:
         """Return the manager pod, or None unless it is the only one, up to date, ready and the leader."""
-        expected_image = self._cluster.get(f"{_DEPLOYMENTS}/{MANAGER}")["spec"]["template"]["spec"]["containers"][0][
-            "image"
-        ]
+        deployment = self._cluster.get(f"{_DEPLOYMENTS}/{MANAGER}")
+        expected_image = deployment["spec"]["template"]["spec"]["containers"][0]["image"]
         match self._pods(MANAGER):
             case [{"status": {"containerStatuses": [{"ready": True}]}} as pod]:
-                is_leader = (
-                    self._cluster.get(_PROVIDER)["spec"]["selector"].items() <= pod["metadata"]["labels"].items()
-                )
+                # The provider's Service selects only the leader.
+                selector = self._cluster.get(_PROVIDER)["spec"]["selector"]
+                is_leader = selector.items() <= pod["metadata"]["labels"].items()
                 return pod if is_leader and pod["spec"]["containers"][0]["image"] == expected_image else None
         return None
 

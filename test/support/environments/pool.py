@@ -102,7 +102,7 @@ class E2EPool:
             lambda: self.slot(machine)["status"].get("observedGeneration") == generation,
         )
 
-    def claim(self, machine: Machine, suffix: str = "by-hand") -> None:
+    def create_claim(self, machine: Machine, suffix: str = "by-hand") -> None:
         self._cluster.create(CLAIMS, claim_body(f"{machine.name}-{suffix}", machine.name, group=GROUP))
 
     def delete_claim(self, machine: Machine) -> None:

@@ -20,7 +20,7 @@ class PowerEndpoint:
         """Send `on` or `off` as a manual command."""
         http_request("POST", f"{self._url}/machines/{machine}/power", {"command": command, "sender": MANUAL_SENDER})
 
-    def cut(self, machine: str) -> None:
+    def cut_power(self, machine: str) -> None:
         """Simulate a power failure."""
         http_request("POST", f"{self._url}/machines/{machine}/events", {"event": "cut"})
 

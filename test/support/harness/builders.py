@@ -58,7 +58,7 @@ class Builders:
         phase=None,
         *,
         slot="worker-01",
-        marked=False,
+        deleting=False,
         committed=False,
         created=-60,
         call="IncreaseSize",
@@ -75,7 +75,7 @@ class Builders:
             "finalizers": [names.FINALIZER_MACHINE] if committed else [],
             "annotations": annotations or {},
         }
-        if marked:
+        if deleting:
             metadata["deletionTimestamp"] = timestamp_at(-1)
         return NodeClaim.from_json(
             {
@@ -134,7 +134,9 @@ class Builders:
             }
         )
 
-    def snapshot(self, *claims, node=None, jobs=(), pulse=Heartbeat.UNKNOWN, reclaim=None, slot=None, group=None, at=0):
+    def snapshot(
+        self, *claims, node=None, jobs=(), heartbeat=Heartbeat.UNKNOWN, reclaim=None, slot=None, group=None, at=0
+    ):
         return SlotSnapshot(
             slot=slot or self.slot(),
             group=group or self.group(),
@@ -142,7 +144,7 @@ class Builders:
             reclaim=reclaim,
             node=node,
             jobs=tuple(jobs),
-            heartbeat=pulse,
+            heartbeat=heartbeat,
             now=self.at(at),
             off_settle=120,
         )

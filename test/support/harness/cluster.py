@@ -177,7 +177,7 @@ class HarnessCluster:
         pool.create_group(**(group or {}))
         return pool
 
-    def machine(
+    def add_machine(
         self, pool: PoolClient, name: str = "m", *, on: bool = False, slot: JsonObject | None = None, **behaviour
     ) -> str:
         """Create a machine and its slot, and return their shared name. Durations are real seconds."""
@@ -186,14 +186,14 @@ class HarnessCluster:
         # The kubelet registers with the pool label, as the docs advise. This keeps other pools' Jobs off a new Node.
         node = NodeSpec(f"node-{machine}", labels={names.LABEL_GROUP: "pool"})
         spec = MachineSpec(machine, node, Behaviour(**timing), initially_on=on)
-        self._cluster.call(lambda _: self._room.fleet.add(spec) and None)
+        self._cluster.call(lambda _: self._room.fleet.add(spec))
         pool.create_slot(machine, f"node-{machine}", **(slot or {}))
         return machine
 
     def machine_without_slot(self, name: str) -> str:
         """Create a running machine that has a Node of the same name but no slot. Return the URL of its BMC."""
         spec = MachineSpec(name, NodeSpec(name), Behaviour(**_QUICK_MACHINE), initially_on=True)
-        self._cluster.call(lambda _: self._room.fleet.add(spec) and None)
+        self._cluster.call(lambda _: self._room.fleet.add(spec))
         return self._room.url
 
     def set_behaviour(self, machine: str, **values: object) -> None:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.core import Job
-from homelab_autoscaler.runtime.client.paths import collection_path, with_query
+from homelab_autoscaler.runtime.client.request import collection_path, with_query
 
 if TYPE_CHECKING:
     from harness.pool import PoolClient

@@ -11,8 +11,7 @@ from harness.faults.injector import Fault, FaultInjector, NameNormalizer, WriteP
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
 from homelab_autoscaler.controllers.setup import setup_controllers
 from homelab_autoscaler.provider.errors import CallError
-from homelab_autoscaler.provider.state.index import PoolIndex
-from homelab_autoscaler.provider.state.informers import IndexUpdater
+from homelab_autoscaler.provider.state.index import IndexUpdater, PoolIndex
 from homelab_autoscaler.provider.state.pool import PoolState
 from homelab_autoscaler.runtime import (
     LeaderElectionOptions,

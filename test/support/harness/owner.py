@@ -7,10 +7,9 @@ from typing import TYPE_CHECKING, Final
 
 from harness.schedule import SCHEDULE_NAME, ScheduleClient
 from homelab_api import names
-from homelab_api.core import CoreNode
+from homelab_api.core import CoreNode, Namespace
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim
-from homelab_autoscaler.cli.builtin_kinds import Namespace
 from homelab_autoscaler.runtime import AlreadyExistsError, MergePatch, NotFoundError
 
 if TYPE_CHECKING:
@@ -35,7 +34,7 @@ class MachineOwner:
         body = {"spec": {"killIfCommands": [*commands]}}
         self._pool.client.patch(Node, self._machine, self._pool.namespace, MergePatch(body))
 
-    def request(self, number: int = 1) -> None:
+    def request_reclaim(self, number: int = 1) -> None:
         """Annotate the Node with a reclaim request, as the agent does. Each `number` is a distinct request."""
         request_annotations = {
             names.ANNOTATION_RECLAIM_REQUESTED: "true",

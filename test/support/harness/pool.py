@@ -95,7 +95,7 @@ class PoolClient:
         }
         return self.client.create_json(Node, body, self.namespace)
 
-    def claim(self, slot: str, call: Call = Call.INCREASE_SIZE) -> NodeClaim:
+    def create_claim(self, slot: str, call: Call = Call.INCREASE_SIZE) -> NodeClaim:
         factory = ClaimFactory(self.client, self.clock, self.settings)
         slot_object = self.client.get(Node, slot, self.namespace)
         return factory.create(slot_object, ClaimRequest(SOURCES[call]), read_at=self.clock.monotonic())

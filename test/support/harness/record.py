@@ -211,6 +211,7 @@ class RunRecorder:
         """Return the record for an object, or None. A Node's name contains the namespace of its pool."""
         record = self._records.get(namespace)
         if record is None and not namespace and name.startswith("node-"):
+            # For example, "node-lab-7-m" belongs to the namespace "lab-7".
             record = self._records.get("-".join(name.split("-")[1:3]))
         return record
 

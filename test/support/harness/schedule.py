@@ -46,11 +46,11 @@ class ScheduleClient:
         """Merge these fields into the spec."""
         self._patch({"spec": spec})
 
-    def until(self, after: timedelta, *, is_open: bool) -> str:
+    def override_text(self, after: timedelta, *, is_open: bool) -> str:
         """Return the value of an override annotation that expires `after` from now."""
         return format_override(ScheduleOverride(self._pool.now() + after, open=is_open))
 
-    def override(self, text: str | None) -> None:
+    def set_override(self, text: str | None) -> None:
         """Set the override annotation. None removes it."""
         self._patch({"metadata": {"annotations": {ANNOTATION_OVERRIDE: text}}})
 
@@ -75,8 +75,10 @@ class ScheduleClient:
         machine = self.current
         return "gone" if machine is None else str(machine.status.phase or "")
 
-    def says(self, kind: str) -> str:
+    def condition_reason(self, condition_type: str) -> str:
         """Return the reason of the condition of this type, or "" if there is none."""
         machine = self.current
-        reasons = [entry.reason for entry in machine.status.conditions if entry.type == kind] if machine else []
+        reasons = (
+            [entry.reason for entry in machine.status.conditions if entry.type == condition_type] if machine else []
+        )
         return reasons[0] if reasons else ""

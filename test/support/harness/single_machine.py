@@ -35,7 +35,7 @@ class SingleMachineHarness:
     ) -> None:
         self.world = world
         self.pool = world.pool(settings=settings)
-        self.machine = world.machine(self.pool, **machine)
+        self.machine = world.add_machine(self.pool, **machine)
         self.history = JobHistory(self.pool)
         self._folder = folder
         self._stack = contextlib.ExitStack()
@@ -45,12 +45,12 @@ class SingleMachineHarness:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, kind: object, *_: object) -> None:
+    def __exit__(self, error_type: object, *_: object) -> None:
         for proxy in self._proxies:
             proxy.release_all()
         self._managers.close()
         self._stack.close()
-        if kind is None:
+        if error_type is None:
             self.history.check()
         self.pool.client.close()
 
@@ -78,7 +78,7 @@ class SingleMachineHarness:
         self.manager(proxy)
         return proxy
 
-    def lock(self, seconds: float, kind: str = "scale-up") -> None:
+    def add_foreign_lock(self, seconds: float, kind: str = "scale-up") -> None:
         """Put another owner's lock on the slot, which blocks all operations for `seconds`."""
         now = self.pool.now()
         self.annotate(
@@ -109,16 +109,16 @@ class SingleMachineHarness:
 
     def press_button(self) -> None:
         """Press the machine's power button."""
-        self.world.on_machine(self.machine, lambda machine: machine.press_button() and None)
+        self.world.on_machine(self.machine, lambda machine: machine.press_button())
 
     @property
     def slot(self):
         """The slot as it is now."""
         return self.pool.slot(self.machine)
 
-    def says(self, kind: str) -> Condition | None:
+    def slot_condition(self, condition_type: str) -> Condition | None:
         """Return the slot's condition of this type, or None."""
-        return next((entry for entry in self.slot.status.conditions if entry.type == kind), None)
+        return next((entry for entry in self.slot.status.conditions if entry.type == condition_type), None)
 
     @property
     def commands(self) -> list[str]:
@@ -130,19 +130,15 @@ class SingleMachineHarness:
         node = self.pool.node(self.node)
         return node is not None and any(c.type == "Ready" and c.status == "True" for c in node.status.conditions)
 
-    def ready(self, **options: object) -> NodeClaim:
+    def claim_and_wait_until_ready(self, **options: object) -> NodeClaim:
         """Create a claim, wait until it is ready and return it."""
-        claim = self.pool.claim(self.machine, **options)
+        claim = self.pool.create_claim(self.machine, **options)
         self.until_phase(claim, "ready")
         return claim
 
     def until_phase(self, claim: NodeClaim, phase: str) -> None:
         """Wait until the claim is in this phase."""
         self.pool.until(f"claim {claim.name} {phase}", lambda: self.pool.phase(claim) == phase)
-
-    def until_power(self, power: str) -> None:
-        """Wait until the machine's actual power state is `power`."""
-        self.pool.until(f"machine {power}", lambda: self.world.power(self.machine) == power)
 
     def until_off_and_idle(self) -> None:
         """Wait until the machine is off and no active claim, running Job or lock is left."""

@@ -134,7 +134,9 @@ JUNK_VALUES = [
 def _value_paths(value, path=()):
     if path:
         yield path
-    children = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ()
+    if not isinstance(value, dict | list):
+        return
+    children = value.items() if isinstance(value, dict) else enumerate(value)
     for key, child in children:
         yield from _value_paths(child, (*path, key))
 
@@ -148,7 +150,11 @@ def corrupted(draw, body):
     for key in path[:-1]:
         parent = parent[key]
     last, value = path[-1], parent[path[-1]]
-    mutations = ["set", "set", "remove"] + ["repeat"] * isinstance(value, list) + ["add"] * isinstance(value, dict)
+    mutations = ["set", "set", "remove"]
+    if isinstance(value, list):
+        mutations.append("repeat")
+    if isinstance(value, dict):
+        mutations.append("add")
     mutation = draw(st.sampled_from(mutations))
     if mutation == "set":
         parent[last] = draw(st.sampled_from(JUNK_VALUES))

@@ -37,6 +37,8 @@ async def pod_logs(world, **query):
     """Return the log of the first pod's main container."""
     pods = await world.items(PODS)
     name = pods[0]["metadata"]["name"]
-    answer = await world.admin.request("GET", path(PODS, "default", name, "log"), query={"container": "main", **query})
-    assert answer.status == 200, answer.text
-    return answer.text
+    response = await world.admin.request(
+        "GET", path(PODS, "default", name, "log"), query={"container": "main", **query}
+    )
+    assert response.status == 200, response.text
+    return response.text

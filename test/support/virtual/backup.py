@@ -11,7 +11,7 @@ class Backup:
 
     def restore(self):
         """Kill the operator and restore the objects with their old UIDs and new resourceVersions."""
-        self._cluster.kill()
+        self._cluster.kill_operator()
         self._restore_objects()
 
     def _read_store(self):

@@ -93,7 +93,7 @@ class ChaosMonkey:
             if description:
                 self.action_log.append(f"{self._cluster.seconds:7.1f} {slot}: {description}")
 
-    def settle(self) -> None:
+    def stop_denying(self) -> None:
         """Stop denying requests."""
         self._denial_rules.clear()
 
@@ -149,7 +149,7 @@ class ChaosMonkey:
 
     def delete_job(self, slot: str) -> str:
         job = self._pick_job(slot, lambda _: True)
-        if job is None or names.ANNOTATION_SHUTDOWN_LEDGER not in self._annotations(slot):
+        if job is None or names.ANNOTATION_SHUTDOWN_RECORD not in self._annotations(slot):
             return ""
         propagation = self._rng.choice(("Background", "Orphan"))
         self._cluster.client.delete(Job, job.name, _NAMESPACE, propagation=propagation)
@@ -205,12 +205,12 @@ class ChaosMonkey:
     def corrupt_annotation(self, slot: str) -> str:
         keys = [key for key in self._annotations(slot) if key.startswith(_OUR_PREFIXES)]
         if not self._can_lose_pending_shutdown(slot):
-            keys = [key for key in keys if key != names.ANNOTATION_POWER_DEBT]
+            keys = [key for key in keys if key != names.ANNOTATION_PENDING_SHUTDOWN]
         if not keys:
             return ""
         key = self._rng.choice(keys)
         value = self._rng.choice((None, "nonsense"))
-        if key == names.ANNOTATION_SHUTDOWN_LEDGER:
+        if key == names.ANNOTATION_SHUTDOWN_RECORD:
             self.lost_shutdown_records.add(slot)
         self._annotate(slot, {key: value})
         return f"{key} is {'removed' if value is None else 'corrupted'}"
@@ -258,7 +258,7 @@ class ChaosMonkey:
 
     def restart(self, slot: str) -> str:
         del slot
-        self._cluster.kill()
+        self._cluster.kill_operator()
         self._cluster.run(self._rng.choice((0, 1, 20)))
         self._cluster.start()
         return "the manager was killed and restarted"

@@ -119,7 +119,8 @@ class InProcessTransport:
         self.before(method, target, body or b"")
         intercepted = self.interceptor(method, target)
         if intercepted is not None:
-            return Reply(intercepted[0], {"content-type": "application/json"}, intercepted[1])
+            status, response_body = intercepted
+            return Reply(status, {"content-type": "application/json"}, response_body)
         parts = urlsplit(target)
         headers = {"content-type": content_type or "application/json", "accept": "application/json"}
         api_request = ApiRequest(method, parts.path, parse_qs(parts.query), headers, body or b"", {}, self._user)
@@ -152,6 +153,14 @@ class VirtualCluster:
 
     Durations are virtual seconds. Time passes only when the test advances it, for example with `run` or `until`. Call
     `start` to start the operator.
+
+    Most methods default to the machine and slot "m", its Node "node-m", the Group "pool" and the namespace "lab".
+
+    Attributes:
+        room: The simulated machines and their BMC.
+        plane: The API server and the Kubernetes controllers.
+        reported: The Events that the operator has recorded.
+        assembly: The controller options that the next `start` uses.
     """
 
     def __init__(
@@ -183,7 +192,7 @@ class VirtualCluster:
         self.client = self._client(ADMIN, self.clock)
         for crd in _stored_crds():
             self.plane.server.store.put(_CRD_COLLECTION, crd.key, crd.load())
-        self._admin("create", resources.NAMESPACES, {"metadata": {"name": NAMESPACE}})
+        self._create_as_admin(resources.NAMESPACES, {"metadata": {"name": NAMESPACE}})
         self.scripts = ScriptRuntime(self.time, self.room)
         host = NodeSpec(
             "host",
@@ -194,23 +203,23 @@ class VirtualCluster:
         self._kubelet = Kubelet(client, self.time, host, self.scripts, _HOST_TIMINGS)
         self.spawn(self._kubelet.run())
         self.plane.server.store.listeners.append(self._wake_operator)
-        self.group()
+        self.apply_group()
         self.run(1)
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+    def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
         bugs: list[str] = []
         if self.operator is not None:
             # Report these after cleanup, because an event loop that is left open would fail later tests.
             bugs, self.operator.bugs = self.operator.bugs, []
-        self.kill()
+        self.kill_operator()
         for task in [*self._tasks, *self.scripts.tasks]:
             task.cancel()
         self._run(asyncio.gather(*self._tasks, *self.scripts.tasks, return_exceptions=True))
         self._run(self.plane.close())
         self._loop.run_until_complete(self._loop.shutdown_asyncgens())
         self._loop.close()
-        assert kind is not None or not bugs, bugs
+        assert error_type is not None or not bugs, bugs
 
     def _wake_operator(self, change: Change) -> None:
         # Most changes are kubelet heartbeats, which the operator does not watch.
@@ -240,7 +249,9 @@ class VirtualCluster:
 
     def start_second_operator(self, namespace: str) -> VirtualOperator:
         """Start a second installation, with its own Lease, for the pools in `namespace`."""
-        clock, store, changed = ServerClock(self.clock), self.plane.server.store, asyncio.Event()
+        clock = ServerClock(self.clock)
+        store = self.plane.server.store
+        changed = asyncio.Event()
         leadership = FakeLeadership("other", 1, self.time.now(), lease_uid="another-lease")
         options = replace(self.assembly, namespace=namespace)
         other = VirtualOperator(
@@ -257,7 +268,7 @@ class VirtualCluster:
     def _call_interceptor(self, method: str, target: str) -> tuple[int, bytes] | None:
         return self._interceptor(method, target)
 
-    def kill(self) -> None:
+    def kill_operator(self) -> None:
         """Stop the operator abruptly, if it is running."""
         if self.operator is None:
             return
@@ -268,7 +279,7 @@ class VirtualCluster:
 
     def restart(self) -> VirtualOperator:
         """Kill the operator and start a new one."""
-        self.kill()
+        self.kill_operator()
         return self.start()
 
     async def _run_operator(self, operator: VirtualOperator, changed: asyncio.Event) -> None:
@@ -326,7 +337,7 @@ class VirtualCluster:
         """Virtual seconds since the cluster was created."""
         return self.time.monotonic()
 
-    def group(self, name: str = "pool", **spec: Any) -> None:
+    def apply_group(self, name: str = "pool", **spec: Any) -> None:
         """Create a Group, or patch its spec if it exists."""
         with contextlib.suppress(NotFoundError):
             self.client.patch(Group, name, NAMESPACE, MergePatch({"spec": spec}))
@@ -346,7 +357,7 @@ class VirtualCluster:
             "spec": {key: value for key, value in fields.items() if value is not None},
         }
 
-    def machine(
+    def add_machine(
         self,
         name: str = "m",
         *,
@@ -355,27 +366,38 @@ class VirtualCluster:
         group: str = "pool",
         provider_id: str = "",
         taints: tuple[JsonObject, ...] = (),
-        says: tuple[str, str] = ("", ""),
-        declare: bool = True,
+        hardware_ids: tuple[str, str] = ("", ""),
+        create_slot: bool = True,
+        never_boots: bool = False,
         **behaviour: Any,
     ) -> str:
         """Create a simulated machine and return its name.
 
-        Its slot is created too, unless `declare` is False. `says` is the (system UUID, machine ID) that the kubelet
-        reports.
+        Args:
+            name: The name of the machine and its slot. Its Node is called `node-<name>`.
+            on: Whether the machine is already running.
+            slot: Fields of the slot's spec.
+            group: The name of its pool.
+            provider_id: The provider ID that the kubelet registers with.
+            taints: The taints that the kubelet registers with.
+            hardware_ids: The (system UUID, machine ID) that the kubelet reports.
+            create_slot: False creates a machine that the operator does not know.
+            never_boots: The machine powers on, but its operating system never starts.
+            **behaviour: Other fields of `Behaviour`. See docs/simulated-machines.md.
         """
+        system_uuid, machine_id = hardware_ids
         node = NodeSpec(
             f"node-{name}",
             labels={names.LABEL_GROUP: group},
             provider_id=provider_id,
             taints=taints,
-            system_uuid=says[0],
-            machine_id=says[1],
+            system_uuid=system_uuid,
+            machine_id=machine_id,
         )
-        timings = {"boot_seconds": 60.0, "stop_seconds": 5.0, "firmware_delay": 1.0, **behaviour}
-        spec = MachineSpec(name, node, Behaviour().changed(timings), initially_on=on)
-        self.call_in_loop(lambda: self.room.fleet.add(spec) and None)
-        if declare:
+        defaults = {"boot_seconds": 60.0, "stop_seconds": 5.0, "firmware_delay": 1.0, "dead": never_boots}
+        spec = MachineSpec(name, node, Behaviour().changed(defaults | behaviour), initially_on=on)
+        self.call_in_loop(lambda: self.room.fleet.add(spec))
+        if create_slot:
             self.client.create_json(Node, self.slot_body(name, group, **(slot or {})), NAMESPACE)
         return name
 
@@ -387,39 +409,46 @@ class VirtualCluster:
 
         return self._run(call())
 
-    def at(self, machine: str) -> Any:
+    def simulated_machine(self, machine: str) -> Any:
         """Return the simulated machine with this name."""
         return self.room.fleet[machine]
 
     def set_behaviour(self, machine: str, **values: Any) -> None:
         """Change fields of a simulated machine's behaviour."""
-        self.call_in_loop(lambda: self.at(machine).change(self.at(machine).behaviour.changed(values)))
+        simulated = self.simulated_machine(machine)
+        self.call_in_loop(lambda: simulated.change(simulated.behaviour.changed(values)))
+
+    def make_unbootable(self, machine: str) -> None:
+        """From now on, the machine powers on but its operating system never starts."""
+        self.set_behaviour(machine, dead=True)
+
+    def make_bootable(self, machine: str) -> None:
+        """Undo `make_unbootable` or `never_boots`."""
+        self.set_behaviour(machine, dead=False)
 
     def rename_node(self, machine: str, node: str) -> None:
         """Make the machine register under another Node name from its next boot, with unchanged hardware IDs."""
-        simulated = self.at(machine)
-        self.call_in_loop(
-            lambda: setattr(
-                simulated, "spec", replace(simulated.spec, node=replace(simulated.spec.node_spec, name=node))
-            )
-        )
+        self._change_node_spec(machine, name=node)
 
     def change_hardware_ids(self, machine: str, system_uuid: str, machine_id: str) -> None:
         """Make the machine report another system UUID and machine ID from its next boot."""
-        simulated = self.at(machine)
-        node = replace(simulated.spec.node_spec, system_uuid=system_uuid, machine_id=machine_id)
+        self._change_node_spec(machine, system_uuid=system_uuid, machine_id=machine_id)
+
+    def _change_node_spec(self, machine: str, **fields: Any) -> None:
+        simulated = self.simulated_machine(machine)
+        node = replace(simulated.spec.node_spec, **fields)
         self.call_in_loop(lambda: setattr(simulated, "spec", replace(simulated.spec, node=node)))
 
-    def script(self, command: str, machine: str, **values: Any) -> None:
-        """Set how the machine's "on" or "off" script behaves. See `PowerScript` for the values."""
+    def set_power_script(self, command: str, machine: str, **values: Any) -> None:
+        """Set how the machine's Job for a command, such as "on" or "off", behaves. See `PowerScript` for the values."""
         self.scripts.scripts[command, machine] = PowerScript(**values)
 
-    def schedule(
+    def apply_schedule(
         self, name: str = "hours", slot: str = "m", *, schedule: JsonObject | None = None, **spec: Any
     ) -> None:
         """Create a ScheduledMachine, or patch it if it exists. The default window is 09:05 to 09:20."""
         windows = {"windows": [{"from": "09:05", "to": "09:20"}]}
-        if self.sm(name) is not None:
+        if self.scheduled_machine(name) is not None:
             changes = {**({"schedule": schedule} if schedule else {}), **spec}
             self.client.patch(ScheduledMachine, name, NAMESPACE, MergePatch({"spec": changes}))
             return
@@ -435,7 +464,7 @@ class VirtualCluster:
         now = self.time.now()
         self.run((now.replace(hour=int(hour), minute=int(minute), second=0, microsecond=0) - now).total_seconds())
 
-    def claim(self, slot: str = "m", call: Call = Call.INCREASE_SIZE, **request: Any) -> NodeClaim:
+    def create_claim(self, slot: str = "m", call: Call = Call.INCREASE_SIZE, **request: Any) -> NodeClaim:
         """Create a claim as the provider, a schedule or the CLI does."""
         clock = self.operator.clock if self.operator else self.clock
         factory = ClaimFactory(self.client, clock, self.settings)
@@ -456,50 +485,50 @@ class VirtualCluster:
         self.client.patch(NodeClaim, claim.name, NAMESPACE, patch)
         self.client.delete(NodeClaim, claim.name, NAMESPACE)
 
-    def ready(self, slot: str = "m", **request: Any) -> NodeClaim:
+    def claim_and_wait_until_ready(self, slot: str = "m", **request: Any) -> NodeClaim:
         """Create a claim, wait until it is ready and return it."""
-        claim = self.claim(slot, **request)
+        claim = self.create_claim(slot, **request)
         self.until("ready", lambda: self.phase(claim) == "ready")
         return claim
 
-    def pod(self, name: str, node: str = "node-m", labels: JsonObject | None = None, **annotations: str) -> None:
+    def create_pod(self, name: str, node: str = "node-m", labels: JsonObject | None = None, **annotations: str) -> None:
         """Create a workload pod on a Node."""
         body = {
             "metadata": {"name": name, "labels": labels or {"app": name}, "annotations": annotations},
             "spec": {"nodeName": node, "containers": [{"name": "c", "image": "app"}]},
         }
-        self._admin("create", resources.PODS, body)
+        self._create_as_admin(resources.PODS, body)
 
     def annotate(self, obj: KubeObject, annotations: dict[str, str | None]) -> None:
         """Patch an object's annotations. None removes an annotation."""
         self.client.patch(type(obj), obj.name, obj.namespace, MergePatch({"metadata": {"annotations": annotations}}))
 
-    def taint(self, *taints: JsonObject, machine: str = "m") -> None:
+    def set_taints(self, *taints: JsonObject, machine: str = "m") -> None:
         """Replace a Node's taints with the given ones, keeping the operator's own taints."""
         kept = [taint.to_json() for taint in self.node(machine).spec.taints if taint.key.startswith(names.GROUP)]
         self.client.patch(CoreNode, f"node-{machine}", None, MergePatch({"spec": {"taints": [*kept, *taints]}}))
 
-    def set_node_condition(self, kind: str, status: str, machine: str = "m") -> None:
+    def set_node_condition(self, condition_type: str, status: str, machine: str = "m") -> None:
         """Set a Node condition. The node lifecycle controller turns it into a taint."""
-        entry = {"type": kind, "status": status, "reason": "Told", "message": "", "lastTransitionTime": None}
+        entry = {"type": condition_type, "status": status, "reason": "Told", "message": "", "lastTransitionTime": None}
         target = resources.path(resources.NODES, name=f"node-{machine}", sub="status")
         body = {"status": {"conditions": [entry]}}
         self._run(self.plane.server.local().patch(target, body, STRATEGIC_PATCH))
 
-    def namespace(self, name: str) -> None:
+    def create_namespace(self, name: str) -> None:
         """Create a namespace."""
-        self._admin("create", resources.NAMESPACES, {"metadata": {"name": name}})
+        self._create_as_admin(resources.NAMESPACES, {"metadata": {"name": name}})
 
     def create_pdb(self, name: str, labels: JsonObject, allowed: int = 0) -> None:
         """Create a PodDisruptionBudget with `maxUnavailable: allowed`, and wait until it has counted its pods."""
         spec = {"maxUnavailable": allowed, "selector": {"matchLabels": labels}}
-        self._admin("create", resources.POD_DISRUPTION_BUDGETS, {"metadata": {"name": name}, "spec": spec})
+        self._create_as_admin(resources.POD_DISRUPTION_BUDGETS, {"metadata": {"name": name}, "spec": spec})
         self.run(5)
 
-    def _admin(self, verb: str, resource: Any, body: JsonObject) -> JsonObject:
+    def _create_as_admin(self, resource: Any, body: JsonObject) -> JsonObject:
         full = {"apiVersion": resource.api_version, "kind": resource.kind, **body}
         target = resources.path(resource, NAMESPACE if resource.namespaced else None)
-        return run_sync(getattr(self.plane.server.local(), verb)(target, full))
+        return run_sync(self.plane.server.local().create(target, full))
 
     def provider(self) -> tuple[PoolState, Scaler]:
         """Build a new provider view and scaler from the operator's current caches."""
@@ -513,14 +542,16 @@ class VirtualCluster:
         pool = PoolState(index, clock, self.settings, NAMESPACE)
         return pool, Scaler(self.operator.client, pool, clock, self.settings)
 
-    def target(self, group: str = "pool") -> int:
+    def target_size(self, group: str = "pool") -> int:
         """Return the result of NodeGroupTargetSize."""
-        return self.provider()[0].view(group).target
+        pool, _ = self.provider()
+        return pool.view(group).target
 
-    def increase(self, delta: int = 1, group: str = "pool") -> bool:
+    def increase_size(self, delta: int = 1, group: str = "pool") -> bool:
         """Call NodeGroupIncreaseSize and return whether it succeeded."""
         try:
-            self.provider()[1].increase(group, delta)
+            _, scaler = self.provider()
+            scaler.increase(group, delta)
         except CallError:
             return False
         return True
@@ -530,8 +561,8 @@ class VirtualCluster:
         granted = 0
         end = self.seconds + seconds
         while self.seconds < end:
-            missing = machines - self.target(group)
-            while missing > 0 and not self.increase(missing, group):
+            missing = machines - self.target_size(group)
+            while missing > 0 and not self.increase_size(missing, group):
                 missing -= 1
             granted += max(0, missing)
             self.run(every)
@@ -549,7 +580,7 @@ class VirtualCluster:
         assert stored is not None
         return stored.load()
 
-    def sm(self, name: str = "hours") -> Any:
+    def scheduled_machine(self, name: str = "hours") -> Any:
         """Return the ScheduledMachine, or None if it does not exist."""
         return self.get(ScheduledMachine, name)
 
@@ -582,13 +613,16 @@ class VirtualCluster:
         current = self.refetch(claim)
         return "" if current is None else str(current.status.reason)
 
-    def condition(self, obj: Any, kind: str) -> Any:
+    def condition(self, obj: Any, condition_type: str) -> Any:
         """Return the object's condition of this type if its status is True, otherwise None."""
-        return next((entry for entry in obj.status.conditions if entry.type == kind and entry.status == "True"), None)
+        for condition in obj.status.conditions:
+            if condition.type == condition_type and condition.status == "True":
+                return condition
+        return None
 
     def power(self, machine: str = "m") -> str:
         """Return the machine's actual power state."""
-        return str(self.at(machine).power.value)
+        return str(self.simulated_machine(machine).power.value)
 
     def commands(self, machine: str = "m") -> list[str]:
         """Return the power commands that reached the machine, in order."""

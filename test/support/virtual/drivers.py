@@ -21,8 +21,7 @@ from aiohttp import StreamReader
 from aiohttp.test_utils import make_mocked_request
 
 from homelab_api import names
-from homelab_autoscaler.power.driver import DriverContext, StoppedError
-from homelab_autoscaler.power.driver import ExitCode as Code
+from homelab_autoscaler.power.driver import DriverContext, ExitCode, StoppedError
 from homelab_autoscaler.power.drivers import redfish
 from homelab_autoscaler.power.http_client import DeviceClient
 from homelab_autoscaler.power.request import PowerRequest
@@ -46,7 +45,7 @@ def redfish_slot_spec(machine: str, **power: Any) -> JsonObject:
 
 def power_request_of(pod: JsonObject) -> PowerRequest | None:
     """Return the power request in a driver pod's annotation, or None for a pod that runs a script."""
-    text = pod["metadata"].get("annotations", {}).get(names.ANNOTATION_POWER_ORDER)
+    text = pod["metadata"].get("annotations", {}).get(names.ANNOTATION_POWER_REQUEST)
     return PowerRequest.from_json(text) if text else None
 
 
@@ -80,13 +79,13 @@ class _LoopBridge:
 class _VirtualAdapter(requests.adapters.BaseAdapter):
     """Sends requests to the simulated BMC instead of the network."""
 
-    def __init__(self, time: _LoopBridge) -> None:
-        self._time = time
+    def __init__(self, bridge: _LoopBridge) -> None:
+        self._bridge = bridge
 
     def send(self, request: Any, **_: Any) -> requests.Response:
         sent = (request.method, urlsplit(request.url).path, dict(request.headers), request.body or b"")
         response = requests.Response()
-        response.status_code, data = self._time.request("request", sent)
+        response.status_code, data = self._bridge.request("request", sent)
         response.raw = io.BytesIO(data)
         return response
 
@@ -94,14 +93,14 @@ class _VirtualAdapter(requests.adapters.BaseAdapter):
         return None
 
 
-class _BridgedWebClient(DeviceClient):
-    def __init__(self, device: Any, tools: DriverContext, headers: Any) -> None:
-        super().__init__(device, tools, headers)
-        if isinstance(tools.clock, _LoopBridge):
-            self._session.mount("http://", _VirtualAdapter(tools.clock))
+class _BridgedDeviceClient(DeviceClient):
+    def __init__(self, device: Any, context: DriverContext, headers: Any) -> None:
+        super().__init__(device, context, headers)
+        if isinstance(context.clock, _LoopBridge):
+            self._session.mount("http://", _VirtualAdapter(context.clock))
 
 
-class _FakeSecretTools(DriverContext):
+class _FakeSecretContext(DriverContext):
     def optional_secret(self, name: str, key: str) -> str | None:
         return f"{key} of {name}"
 
@@ -111,42 +110,41 @@ class DriverRun:
 
     Args:
         clock: The sandbox clock.
-        order: The power request for the driver.
+        power_request: The power request for the driver.
         job: The name of the Job.
         bmc: Returns the web application of the simulated BMC.
         kill_after: Kill the container after this many sleeps and requests, or None to let it finish.
     """
 
     def __init__(
-        self, clock: SandboxClock, order: PowerRequest, job: str, bmc: Callable[[], Any], kill_after: int | None
+        self, clock: SandboxClock, power_request: PowerRequest, job: str, bmc: Callable[[], Any], kill_after: int | None
     ) -> None:
-        redfish.DeviceClient = _BridgedWebClient  # type: ignore[misc]
+        redfish.DeviceClient = _BridgedDeviceClient  # type: ignore[misc]
         self._clock = clock
         self._bmc = bmc
         self._kill_after = kill_after
         self._bridge = _LoopBridge(clock)
         self._stopping = asyncio.Event()
         self._exit: asyncio.Future[ContainerExit] = asyncio.get_running_loop().create_future()
-        tools = _FakeSecretTools((), self._bridge, job)
-        threading.Thread(target=self._run_driver, args=(order, tools), daemon=True).start()
+        context = _FakeSecretContext((), self._bridge, job)
+        threading.Thread(target=self._run_driver, args=(power_request, context), daemon=True).start()
         self.timer: asyncio.Task[None] | None = asyncio.get_running_loop().create_task(self._serve_calls())
 
-    def _run_driver(self, order: PowerRequest, tools: DriverContext) -> None:
+    def _run_driver(self, power_request: PowerRequest, context: DriverContext) -> None:
         try:
-            code, text = execute_request(order, tools)
+            code, text = execute_request(power_request, context)
         except _KilledError:
             return
         except Exception as error:  # noqa: BLE001 - the Job's entry point does the same
-            code, text = Code.UNCONFIRMED, f"the driver failed: {error!r}"
-        self._bridge.calls.put(("end", (int(code), termination_message(code, text, tools))))
+            code, text = ExitCode.UNCONFIRMED, f"the driver failed: {error!r}"
+        self._bridge.calls.put(("end", (int(code), termination_message(code, text, context))))
 
     async def _serve_calls(self) -> None:
         call_count = 0
         try:
             while True:
-                operation, argument = (
-                    self._bridge.calls.get()
-                )  # Blocks briefly in real time while the driver thread runs.
+                # This blocks briefly in real time while the driver thread runs.
+                operation, argument = self._bridge.calls.get()
                 if operation == "end":
                     self._set_exit(*argument)
                     return
@@ -155,7 +153,10 @@ class DriverRun:
                     self._bridge.results.put(_KilledError())
                     return
                 call_count += 1
-                result = await (self._sleep(argument) if operation == "wait" else self._request(*argument))
+                if operation == "wait":
+                    result = await self._sleep(argument)
+                else:
+                    result = await self._request(*argument)
                 self._bridge.results.put(result)
         except asyncio.CancelledError:
             self._bridge.results.put(_KilledError())

@@ -11,14 +11,14 @@ from homelab_autoscaler.monitoring.fleet import FleetCollector, FleetSnapshot, P
 class MetricsProbe:
     """A metrics registry that receives the watch events of the cluster's current operator."""
 
-    def __init__(self, cluster, *, leads=True):
+    def __init__(self, cluster, *, is_leader=True):
         operator = cluster.operator
         groups, slots, claims, jobs = map(operator.cache.lister, (Group, Node, NodeClaim, Job))
         activity = ActivityMetrics()
         observer = ActivityRecorder(
             activity=activity,
             label=PoolLabel(),
-            is_leader=lambda: leads,
+            is_leader=lambda: is_leader,
             groups=groups,
             slots=slots,
             claims=claims,

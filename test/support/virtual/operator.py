@@ -23,15 +23,17 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject, KubeObject
     from homelab_autoscaler.controllers.dependencies import ControllerOptions
-    from homelab_autoscaler.runtime.controller.spec import ControllerSpec
+    from homelab_autoscaler.runtime.controller.controller import ControllerSpec
     from homelab_autoscaler.settings import Settings
     from kube_sandbox.apiserver.store import Store
 
 WATCHED_KINDS = (Node, Group, NodeClaim, NodeReclaim, ScheduledMachine, CoreNode, Job)
 _MAX_RECONCILES_PER_TICK = 2000
 """More reconciles than this without time passing indicate a hot loop."""
+_IMMEDIATE_SECONDS = 0.05
+"""A requeue after this delay or less counts as immediate."""
 _MAX_IMMEDIATE_REQUEUES = 200
-"""This many consecutive requeues of 50 ms or less for one object indicate a hot loop."""
+"""This many consecutive immediate requeues for one object indicate a hot loop."""
 
 
 class OperatorKilled(BaseException):
@@ -103,7 +105,7 @@ class FakeInformer:
     transform: Callable[[JsonObject], JsonObject] | None = None
     namespace: str | None = None
 
-    def take(self, key: tuple[str, str], body: JsonObject) -> Any:
+    def store(self, key: tuple[str, str], body: JsonObject) -> Any:
         """Transform an object, store it and return it."""
         self.objects[key] = self.kind.from_json(self.transform(body) if self.transform else body)
         return self.objects[key]
@@ -243,7 +245,7 @@ class VirtualOperator:
                 cached = informer.objects.get(key)
                 if cached is not None and cached.metadata.resource_version == str(entry.revision):
                     continue
-                obj = informer.take(key, entry.load())
+                obj = informer.store(key, entry.load())
                 self._dispatch(kind, CreateEvent(obj) if cached is None else UpdateEvent(cached, obj))
 
     def _dispatch(self, kind: type[KubeObject], event: Any) -> None:
@@ -260,12 +262,12 @@ class VirtualOperator:
             self._failures.pop(key, None)
             self._detect_hot_loop(key, wait)
         except ConflictError:
-            wait = 0.05
+            wait = _IMMEDIATE_SECONDS
         except LockHeldError as rejection:
-            wait = max(0.05, (rejection.until - self.clock.now()).total_seconds())
+            wait = max(_IMMEDIATE_SECONDS, (rejection.until - self.clock.now()).total_seconds())
         except ApiError:
             self._failures[key] = self._failures.get(key, 0) + 1
-            wait = min(60.0, 0.5 * 2.0 ** self._failures[key])
+            wait = min(60.0, 0.5 * 2.0 ** self._failures[key])  # Exponential backoff.
         except Exception as error:  # noqa: BLE001 - the real runtime also continues after any exception
             self.bugs.append(f"{controller} {request}: {error!r}")
             wait = 1.0
@@ -275,7 +277,8 @@ class VirtualOperator:
 
     def _detect_hot_loop(self, key: tuple[str, Request], wait: float | None) -> None:
         """Report a reconciler that keeps requeueing immediately, which means that it waits for a time in the past."""
-        count = self._immediate_requeues.get(key, 0) + 1 if wait is not None and wait <= 0.05 else 0
+        is_immediate = wait is not None and wait <= _IMMEDIATE_SECONDS
+        count = self._immediate_requeues.get(key, 0) + 1 if is_immediate else 0
         self._immediate_requeues[key] = count
         if count == _MAX_IMMEDIATE_REQUEUES:
             self.bugs.append(f"{key[0]} {key[1]}: requeues immediately in an endless loop")

@@ -9,23 +9,22 @@ if TYPE_CHECKING:
     from virtual.cluster import VirtualCluster
 
 
-def is_off_and_idle(cluster: VirtualCluster, machine: str = "m", *, by_us: bool = True) -> bool:
+def is_off_and_idle(cluster: VirtualCluster, machine: str = "m", *, expect_node_deleted: bool = True) -> bool:
     """Return whether the machine is off and reported off, with no lock, running Job or unfinished claim.
 
-    With `by_us`, its Node must be gone too. Pass False for a machine that was powered off manually. The operator cannot
-    distinguish that from a network failure, so the Node stays until the next boot.
+    Pass `expect_node_deleted=False` for a machine that was powered off manually. The operator cannot distinguish that
+    from a network failure, so the Node stays until the next boot.
     """
     slot = cluster.slot(machine)
-    return (
-        cluster.power(machine) == "off"
-        and slot.status.phase == "off"
-        and (not by_us or cluster.node(machine) is None)
-        and not [key for key in slot.metadata.annotations if "/lock" in key]
-        and all(job.finished for job in cluster.jobs() if machine in job.name)
-        and not [
-            claim for claim in cluster.claims() if claim.slot_name == machine and (claim.active or claim.committed)
-        ]
-    )
+    if cluster.power(machine) != "off" or slot.status.phase != "off":
+        return False
+    if expect_node_deleted and cluster.node(machine) is not None:
+        return False
+    if any("/lock" in key for key in slot.metadata.annotations):
+        return False
+    if any(not job.finished for job in cluster.jobs() if machine in job.name):
+        return False
+    return not any(claim.active or claim.committed for claim in cluster.claims() if claim.slot_name == machine)
 
 
 def job_commands(cluster: VirtualCluster, machine: str = "m") -> list[str]:

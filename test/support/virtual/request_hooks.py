@@ -19,13 +19,13 @@ def is_job_creation(method: str, target: str, body: bytes) -> bool:
 
 
 class RequestHook:
-    """A hook that fires once, at the first request that matches.
+    """A hook that runs once, at the first request that matches.
 
-    It fires after the server has handled the request, or before that if `before` is set. It calls `action` and then, if
-    `kills` is set, kills the operator.
+    It runs after the server has handled the request, or before that if `before` is set. It calls `action` and then, if
+    `kills_operator` is set, kills the operator.
 
     Attributes:
-        triggered: Whether the hook has fired.
+        triggered: Whether the hook has run.
     """
 
     def __init__(
@@ -35,12 +35,12 @@ class RequestHook:
         *,
         before: bool = False,
         action: Callable[[], object] | None = None,
-        kills: bool = False,
+        kills_operator: bool = False,
     ) -> None:
         self.triggered = False
         self._matches = matches
         self._action = action
-        self._kills = kills
+        self._kills_operator = kills_operator
         assert cluster.operator is not None
         transport = cluster.operator.client.transport
         if before:
@@ -49,9 +49,9 @@ class RequestHook:
             transport.after = self._on_request  # type: ignore[attr-defined]
 
     def cancel(self) -> bool:
-        """Disable the hook and return whether it had fired."""
-        had_fired, self.triggered = self.triggered, True
-        return had_fired
+        """Disable the hook and return whether it had run."""
+        had_run, self.triggered = self.triggered, True
+        return had_run
 
     def _on_request(self, method: str, target: str, body: bytes) -> None:
         if self.triggered or not self._matches(method, target, body):
@@ -59,5 +59,5 @@ class RequestHook:
         self.triggered = True
         if self._action is not None:
             self._action()
-        if self._kills:
+        if self._kills_operator:
             raise OperatorKilled

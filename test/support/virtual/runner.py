@@ -6,6 +6,7 @@ exchange, a fault plan takes a fraction of a second.
 
 from __future__ import annotations
 
+import logging
 import time
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
@@ -75,7 +76,7 @@ class FaultyCluster(VirtualCluster):
             self.names if is_first else NameNormalizer(NAMESPACE),
             author=lambda: author,
             now=self.time.now,
-            death=OperatorKilled,
+            killed_error=OperatorKilled,
             armed=self._armed,
         )
         injector.observe = self._notify_observer
@@ -154,7 +155,7 @@ class VirtualPool(PoolClient):
 
     def send_manual_command(self, command: str) -> None:
         """Send a manual power command to the machine."""
-        self._cluster.call_in_loop(lambda: self._cluster.at(MACHINE).command(command, "hand"))
+        self._cluster.call_in_loop(lambda: self._cluster.simulated_machine(MACHINE).command(command, "hand"))
 
     def _restart_if_killed(self) -> None:
         if self._cluster.is_operator_dead():
@@ -165,7 +166,7 @@ class VirtualPool(PoolClient):
         if self._cluster.is_operator_dead():
             return
         try:
-            self.targets.append(TargetRead(self.clock.now(), self._cluster.target(), settled))
+            self.targets.append(TargetRead(self.clock.now(), self._cluster.target_size(), settled))
         except CallError:
             return
 
@@ -181,7 +182,7 @@ class VirtualRunner:
         """Run a scenario. See `ScenarioRunner`, and `FaultInjector` for `choose`."""
         started = time.process_time()
         config = structlog.get_config()
-        structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(50))
+        structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
         try:
             if isinstance(scenario, CapiScenario):
                 return run_capi_scenario(scenario, fault, at, choose)
@@ -192,7 +193,8 @@ class VirtualRunner:
     def _run_slot_scenario(
         self, scenario: Scenario, fault: Fault | None, at: int | WritePoint, choose: Choice, started: float
     ) -> ScenarioRun:
-        failure, ended_at = "", None
+        failure = ""
+        ended_at = None
         with FaultyCluster(fault, at, armed=scenario.before is None) as cluster:
             cluster.start_recording()
             pool = VirtualPool(cluster)
@@ -200,13 +202,13 @@ class VirtualRunner:
             cluster.client.create_json(
                 Secret, {**secret, "data": Secret.encode({"password": CANARY_PASSWORD.encode()})}, NAMESPACE
             )
-            cluster.group(**scenario.group)
+            cluster.apply_group(**scenario.group)
             cluster.start()
             first_injector = cluster.injectors[0]
             first_injector.choose = choose
-            cluster.machine(MACHINE, slot=_slot_spec(scenario), boot_seconds=10.0, **scenario.machine)
+            cluster.add_machine(MACHINE, slot=_slot_spec(scenario), boot_seconds=10.0, **scenario.machine)
             if scenario.slot.get("startup") == "fails":
-                cluster.script("on", MACHINE, sends=0, code=1)
+                cluster.set_power_script("on", MACHINE, commands_sent=0, code=1)
             if scenario.before is not None:
                 scenario.before(pool, MACHINE)
                 pool.settle()
@@ -223,7 +225,7 @@ class VirtualRunner:
             record = cluster.record
             for entry in cluster.room.ledger.entries():
                 record.add(PowerCommand.of(entry))
-            for changed_at, power in cluster.at(MACHINE).history:
+            for changed_at, power in cluster.simulated_machine(MACHINE).history:
                 record.add(PowerChange(changed_at, MACHINE, power.value))
         history = RunHistory(
             entries=record.entries(),

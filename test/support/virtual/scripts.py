@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from homelab_autoscaler.slot.job_identity import ENV_SLOT
 from kube_sandbox.kubelet.runtime import ContainerExit, NotReadyYetError, StartError
-from virtual.drivers import DriverRun, power_request_of
+from virtual.drivers import SIGKILL_EXIT_CODE, DriverRun, power_request_of
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
@@ -22,22 +22,22 @@ class PowerScript:
 
     Attributes:
         seconds: How long it runs.
-        sends: How many times it sends its power command when it starts.
+        commands_sent: How many times it sends its power command when it starts.
         code: Its exit code. None means 0 if the machine acknowledged the command, otherwise 1.
         hangs: It never exits and ignores SIGTERM.
         image_missing: It never starts because of ImagePullBackOff.
-        trouble: An error that the kubelet gets when it prepares the pod or starts the container.
-        says: Its termination message. If set, it exits with its own code instead of 137 when it is stopped.
+        kubelet_error: An error that the kubelet gets when it prepares the pod or starts the container.
+        termination_message: What it reports on exit. If set, it exits with its own code instead of 137 when stopped.
         killed_after: Run the real power driver and kill it after this many sleeps and requests.
     """
 
     seconds: float = 0.5
-    sends: int = 1
+    commands_sent: int = 1
     code: int | None = None
     hangs: bool = False
     image_missing: bool = False
-    trouble: NotReadyYetError | StartError | None = None
-    says: str = ""
+    kubelet_error: NotReadyYetError | StartError | None = None
+    termination_message: str = ""
     killed_after: int | None = None
 
 
@@ -60,27 +60,28 @@ class ScriptRuntime:
         self.tasks: list[asyncio.Task[None]] = []
 
     async def prepare(self, pod: JsonObject) -> None:
-        command, machine = _command_and_machine(pod)
-        while self.scripts.get((command, machine), PowerScript()).image_missing:
+        script = self.scripts.get(_command_and_machine(pod), PowerScript())
+        if script.image_missing:
             raise NotReadyYetError("no such image", waiting="ImagePullBackOff")
-        if isinstance(error := self.scripts.get((command, machine), PowerScript()).trouble, NotReadyYetError):
-            raise error
+        if isinstance(script.kubelet_error, NotReadyYetError):
+            raise script.kubelet_error
 
     async def start(self, pod: JsonObject, container: JsonObject, attempt: int) -> Any:
         del attempt, container
         command, machine = _command_and_machine(pod)
-        if isinstance(error := self.scripts.get((command, machine), PowerScript()).trouble, StartError):
-            raise error
+        override = self.scripts.get((command, machine))
+        script = override or PowerScript()
+        if isinstance(script.kubelet_error, StartError):
+            raise script.kubelet_error
         job = pod["metadata"]["ownerReferences"][0]["name"]
         self.runs.append((command, machine, job))
-        power_request, script = power_request_of(pod), self.scripts.get((command, machine))
-        if power_request is not None and (script is None or script.killed_after is not None):
-            driver_run = DriverRun(self._clock, power_request, job, self._bmc, script.killed_after if script else None)
+        power_request = power_request_of(pod)
+        if power_request is not None and (override is None or script.killed_after is not None):
+            driver_run = DriverRun(self._clock, power_request, job, self._bmc, script.killed_after)
             self.tasks.append(driver_run.timer)
             return driver_run
-        script = script or PowerScript()
         acknowledged = True
-        for _ in range(script.sends):
+        for _ in range(script.commands_sent):
             acknowledged = self._fleet[machine].command(command, job).acknowledged
         code = script.code if script.code is not None else int(not acknowledged)
         run = _ScriptRun(self._clock, script, code)
@@ -114,7 +115,7 @@ class _ScriptRun:
     def __init__(self, clock: SandboxClock, script: PowerScript, code: int) -> None:
         self._clock = clock
         self._script = script
-        self._stop_code = code if script.says else 137
+        self._stop_code = code if script.termination_message else SIGKILL_EXIT_CODE
         self._exit: asyncio.Future[ContainerExit] = asyncio.get_running_loop().create_future()
         self.timer: asyncio.Task[None] | None = None
         if not script.hangs:
@@ -123,7 +124,7 @@ class _ScriptRun:
     async def _exit_after(self, seconds: float, code: int) -> None:
         await self._clock.sleep(seconds)
         if not self._exit.done():
-            self._exit.set_result(ContainerExit(code, self._clock.now(), message=self._script.says))
+            self._exit.set_result(ContainerExit(code, self._clock.now(), message=self._script.termination_message))
 
     async def wait(self) -> ContainerExit:
         return await asyncio.shield(self._exit)
@@ -134,4 +135,6 @@ class _ScriptRun:
         if self.timer is not None:
             self.timer.cancel()
         if not self._exit.done():
-            self._exit.set_result(ContainerExit(self._stop_code, self._clock.now(), message=self._script.says))
+            self._exit.set_result(
+                ContainerExit(self._stop_code, self._clock.now(), message=self._script.termination_message)
+            )

@@ -112,7 +112,7 @@ def test_every_accepted_duration_can_be_parsed(text):
 
 
 @pytest.mark.parametrize(
-    ("model", "value", "says"),
+    ("model", "value", "expected_error"),
     [
         (Group, {"metadata": {"name": "g" * 64}}, "longer than 63 characters"),
         (Node, {"metadata": {"name": "n" * 41}}, "longer than 40 characters"),
@@ -128,9 +128,9 @@ def test_every_accepted_duration_can_be_parsed(text):
         (Volume, {"name": "v", "secretName": "a", "configMapName": "b"}, 'volume "v" must set exactly one'),
     ],
 )
-def test_inconsistent_object_is_rejected(model, value, says):
+def test_inconsistent_object_is_rejected(model, value, expected_error):
     (message,) = violations(model.rules, value)
-    assert says in message
+    assert expected_error in message
 
 
 @pytest.mark.parametrize(

@@ -276,9 +276,11 @@ class Untyped(KubeModel):
     """Arbitrary JSON."""
 
 
-@pytest.mark.parametrize(("model", "says"), [(Undescribed, "no description"), (Untyped, "no structural schema")])
-def test_generator_rejects_field_without_description_or_type(model, says):
-    with pytest.raises(SchemaError, match=f"{model.__name__}.field.*{says}"):
+@pytest.mark.parametrize(
+    ("model", "expected_error"), [(Undescribed, "no description"), (Untyped, "no structural schema")]
+)
+def test_generator_rejects_field_without_description_or_type(model, expected_error):
+    with pytest.raises(SchemaError, match=f"{model.__name__}.field.*{expected_error}"):
         object_schema(model)
 
 

@@ -2,6 +2,7 @@
 
 import importlib.util
 import re
+import sys
 from pathlib import Path
 
 import pytest
@@ -23,7 +24,9 @@ ROOT = Path(__file__).resolve().parents[3]
 def generator():
     spec = importlib.util.spec_from_file_location("generate_docs", ROOT / "hack" / "generate_docs.py")
     module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.syspath_prepend(ROOT / "hack")  # The script imports the package `reference_pages` from its own folder.
+        spec.loader.exec_module(module)
     return module
 
 
@@ -54,7 +57,8 @@ def test_docs_do_not_require_standalone_kustomize():
 
 
 def test_decision_table_page_lists_every_rule(generator):
-    lines = [line for line in generator.decision_table_markdown().splitlines()[2:] if line.startswith("|")]
+    table = sys.modules["reference_pages.decision_tables"].decision_table_markdown()
+    lines = [line for line in table.splitlines()[2:] if line.startswith("|")]
     assert [int(line.split("|")[1]) for line in lines] == [entry.number for entry in RULES]
 
 
@@ -92,7 +96,7 @@ def test_api_reference_lists_every_label_annotation_and_taint(generator):
 
 def test_api_reference_describes_every_enum_value(generator):
     page = generator.api_page()
-    for words in generator.ENUMS:
+    for words in sys.modules["reference_pages.api_reference"].ENUMS:
         for entry in words:
             assert f"- `{entry.value}`: " in page, entry
 

@@ -27,7 +27,7 @@ from homelab_autoscaler.schedule.parser import validate_spec
 from homelab_autoscaler.slot import annotation_values
 from homelab_autoscaler.slot.freeze import ClaimPause, FreezeAnnotation
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
-from homelab_autoscaler.slot.power_cycle_test import PowerCycleTestAnnotation
+from homelab_autoscaler.slot.power_cycle_annotation import PowerCycleTestAnnotation
 from homelab_autoscaler.slot.reclaim_request import last_handled_request
 from homelab_autoscaler.webhook.claims import ClaimValidator
 from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator

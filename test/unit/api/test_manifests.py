@@ -75,8 +75,8 @@ def test_sample_claim_references_sample_slot_and_has_future_deadline():
 
 def test_sample_slots_contain_no_inline_credentials():
     for slot in load_samples(Node):
-        for way in Action:
-            (step,) = driver_steps(slot.spec.power, way)
+        for action in Action:
+            (step,) = driver_steps(slot.spec.power, action)
             assert dict(step.secrets()) == {"secretName": f"bmc-{slot.name}", "caSecretName": "bmc-authority"}
             assert step.settings.keys() - dict(step.secrets()) == {"address"}
 

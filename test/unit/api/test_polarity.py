@@ -6,9 +6,8 @@ from pathlib import Path
 import pytest
 
 from homelab_api import v2alpha1
-from homelab_api.conditions import new_condition
+from homelab_api.conditions import ConditionType, Polarity, Severity, new_condition
 from homelab_api.fivespot import v1alpha1
-from homelab_api.polarity import ConditionType, Polarity, Severity
 from homelab_api.v2alpha1 import ClaimCondition, SlotCondition
 
 

@@ -32,6 +32,6 @@ def test_schema_revision_matches_current_fields():
     ]
     digest = hashlib.sha256("\n".join(sorted(lines)).encode()).hexdigest()[:16]
     assert FIELD_DIGESTS[-1] == digest, (
-        f'append "{digest}" to FIELDS in api/homelab_api/revision.py, then run generate_crds.py and generate_chart.py'
+        f'append "{digest}" to FIELD_DIGESTS in homelab_api/revision.py and run generate_crds.py and generate_chart.py'
     )
     assert {crd["metadata"]["annotations"][names.ANNOTATION_SCHEMA] for crd in crds} == {str(SCHEMA_REVISION)}

@@ -13,24 +13,28 @@ from homelab_autoscaler.settings import Settings
 SETTINGS = Settings()
 
 
-def last_claim_summary(make, attempt, streak=None, **fields):
+def last_claim_summary(make, attempt, streak_at=None, **fields):
+    """Return a failed last claim. `streak_at` is when a boot last failed, or None if no failures are counted."""
     return LastClaim(
         name="old",
         uid="u",
         phase="failed",
         attempt=attempt,
-        streak_at=None if streak is None else make.at(streak),
+        streak_at=None if streak_at is None else make.at(streak_at),
         **fields,
     )
 
 
 @pytest.mark.requirement("CLAIM-128", "STATE-88")
 @pytest.mark.parametrize(
-    ("attempt", "streak", "expected"),
+    ("attempt", "streak_at", "expected"),
     [(1, -60, 2), (2, -60, 3), (3, -60, 4), (1, None, 1), (2, None, 1), (7, None, 1), (3, -1801, 1), (2, -90000, 3)],
 )
-def test_attempt_increments_until_streak_ends_or_cooldown_passes(make, attempt, streak, expected):
-    assert next_attempt(last_claim_summary(make, attempt, streak), Call.INCREASE_SIZE, make.now, SETTINGS) == expected
+def test_attempt_increments_until_streak_ends_or_cooldown_passes(make, attempt, streak_at, expected):
+    """The cooldown of 1800 s resets the count only after the third attempt."""
+    assert (
+        next_attempt(last_claim_summary(make, attempt, streak_at), Call.INCREASE_SIZE, make.now, SETTINGS) == expected
+    )
 
 
 def test_first_claim_of_slot_is_attempt_one(make):
@@ -96,13 +100,15 @@ def test_failure_unrelated_to_machine_leaves_streak_unchanged(make, reason):
 def test_completion_without_ready_does_not_reset_attempts(make):
     claim = make.claim(phase="completed", reason="NodeDeleted", attempt=3, finishedAt=make.at(0).isoformat())
     summary = summarize_claim(claim, last_claim_summary(make, 2, -900))
-    assert (summary.attempt, summary.streak_at, summary.reached_ready) == (2, make.at(-900), False)
+    assert summary.attempt == 2
+    assert summary.streak_at == make.at(-900)
+    assert summary.reached_ready is False
 
 
-@pytest.mark.parametrize(("marked", "withdrawn"), [(True, -1), (False, None)])
-def test_summary_records_deletion_time(make, marked, withdrawn):
-    claim = make.claim(phase="failed", reason="MachineGone", marked=marked, finishedAt=make.at(0).isoformat())
-    assert summarize_claim(claim, None).withdrawn_at == (make.at(withdrawn) if withdrawn else None)
+@pytest.mark.parametrize(("deleting", "deleted_at"), [(True, -1), (False, None)])
+def test_summary_records_deletion_time(make, deleting, deleted_at):
+    claim = make.claim(phase="failed", reason="MachineGone", deleting=deleting, finishedAt=make.at(0).isoformat())
+    assert summarize_claim(claim, None).withdrawn_at == (make.at(deleted_at) if deleted_at else None)
 
 
 @pytest.mark.requirement("CLAIM-131")
@@ -112,7 +118,8 @@ def test_reaching_ready_resets_streak_regardless_of_final_phase(make, phase, rea
         phase=phase, reason=reason, attempt=3, readyAt=make.at(-300).isoformat(), finishedAt=make.at(0).isoformat()
     )
     summary = summarize_claim(claim, last_claim_summary(make, 2, -900))
-    assert (summary.streak_at, summary.reached_ready) == (None, True)
+    assert summary.streak_at is None
+    assert summary.reached_ready is True
     assert next_attempt(summary, Call.INCREASE_SIZE, make.now, SETTINGS) == 1
 
 
@@ -142,11 +149,8 @@ def test_missed_deadline_without_a_power_request_counts_only_for_an_adopted_mach
 
 def test_claim_needs_a_summary_only_if_it_ended_after_the_last_summarized_claim(make):
     ended = make.claim(phase="failed", finishedAt=make.now)
-    assert [needs_summary(ended, last_claim_summary(make, 1, finished_at=make.at(at))) for at in (-1, 0, 1)] == [
-        True,
-        False,
-        False,
-    ]
+    for finished_at, expected in ((-1, True), (0, False), (1, False)):
+        assert needs_summary(ended, last_claim_summary(make, 1, finished_at=make.at(finished_at))) is expected
     assert needs_summary(ended, None)
     assert not needs_summary(ended, LastClaim(name=ended.name, uid=ended.uid, phase="failed"))
     assert not needs_summary(make.claim(phase="ready"), None)

@@ -39,8 +39,8 @@ def active_claims(store):
     return [claim for claim in store.all(NodeClaim) if claim.wants_machine]
 
 
-def add_claim(store, claim_of, slot, **options):
-    return store.put(claim_of(slot, name=options.pop("name", "by-hand"), **options))
+def add_claim(store, build_claim, slot, **options):
+    return store.put(build_claim(slot, name=options.pop("name", "by-hand"), **options))
 
 
 @pytest.mark.requirement("CLAIM-127", "STATE-151")
@@ -136,9 +136,9 @@ def test_create_fails_if_slot_was_recreated(factory, clock, store, slot, make_sl
 
 
 def test_create_fails_if_slot_is_being_deleted(factory, clock, store, slot):
-    marked = store.change(slot, {"metadata": {"deletionTimestamp": "2026-03-04T12:00:00Z"}})
+    deleting = store.change(slot, {"metadata": {"deletionTimestamp": "2026-03-04T12:00:00Z"}})
     with pytest.raises(SlotGoneError, match="being deleted"):
-        factory.create(marked, MANUAL_REQUEST, read_at=clock.monotonic())
+        factory.create(deleting, MANUAL_REQUEST, read_at=clock.monotonic())
 
 
 @pytest.mark.requirement("CLAIM-33")
@@ -176,12 +176,12 @@ def test_booting_claim_of_same_second_keeps_slot(factory, clock, store, slot, ma
 
 
 def test_our_claim_is_deleted_if_newer_claim_starts_booting_first(factory, clock, store, slot, make_claim):
-    def appear():
+    def create_newer_claim():
         other = add_claim(store, make_claim, slot, created=clock.now() + timedelta(seconds=1))
         boot = {"metadata": {"finalizers": [names.FINALIZER_MACHINE]}, "status": {"phase": "booting"}}
         store.faults.append(Fault(verb="delete", before=lambda: store.change(other, boot)))
 
-    store.faults.append(Fault(verb="list", before=appear))
+    store.faults.append(Fault(verb="list", before=create_newer_claim))
     with pytest.raises(SlotTakenError):
         factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     assert [claim.name for claim in active_claims(store)] == ["by-hand"]
@@ -199,7 +199,7 @@ def test_concurrent_creates_leave_exactly_one_claim(factory, clock, store, setti
 
 
 def test_deleting_claim_still_occupies_slot(factory, clock, store, slot, make_claim):
-    add_claim(store, make_claim, slot, phase="ready", marked=True, created=clock.now() - timedelta(hours=1))
+    add_claim(store, make_claim, slot, phase="ready", deleting=True, created=clock.now() - timedelta(hours=1))
     with pytest.raises(SlotTakenError):
         factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
     assert not active_claims(store)
@@ -258,17 +258,17 @@ def test_create_propagates_admission_denial(factory, clock, store, slot):
 def test_release_of_committed_claim_records_end_reason(factory, clock, store, slot, make_claim):
     claim = add_claim(store, make_claim, slot, phase="ready")
     assert factory.release(claim, Reason.NODE_DELETED)
-    (marked,) = store.all(NodeClaim)
-    assert marked.deleting
-    assert marked.metadata.annotations[names.ANNOTATION_END_REASON] == "NodeDeleted"
+    (deleting,) = store.all(NodeClaim)
+    assert deleting.deleting
+    assert deleting.metadata.annotations[names.ANNOTATION_END_REASON] == "NodeDeleted"
 
 
 def test_second_release_writes_nothing(factory, store, slot, make_claim):
     claim = add_claim(store, make_claim, slot, phase="ready")
     factory.release(claim, Reason.NODE_DELETED)
-    (marked,) = store.all(NodeClaim)
+    (deleting,) = store.all(NodeClaim)
     writes = list(store.writes)
-    assert factory.release(marked, Reason.CANCELLED_BY_DECREASE)
+    assert factory.release(deleting, Reason.CANCELLED_BY_DECREASE)
     assert store.writes == writes
 
 
@@ -290,7 +290,7 @@ def test_release_writes_drain_timeout_and_reason_in_one_patch(factory, store, sl
 
 @pytest.mark.requirement("CLAIM-159")
 @pytest.mark.parametrize(
-    ("first", "then", "left"),
+    ("stored", "requested", "expected"),
     [
         (None, None, None),
         (None, 0, 0),
@@ -301,17 +301,17 @@ def test_release_writes_drain_timeout_and_reason_in_one_patch(factory, store, sl
         (None, 172800, 86400),
     ],
 )
-@pytest.mark.parametrize("state", ["live", "marked", "ended"])
+@pytest.mark.parametrize("state", ["live", "deleting", "ended"])
 def test_release_keeps_shorter_drain_timeout_and_first_reason(
-    factory, store, slot, make_claim, state, first, then, left
+    factory, store, slot, make_claim, state, stored, requested, expected
 ):
     ended = {"phase": "failed", "committed": True} if state == "ended" else {"phase": "ready"}
-    claim = add_claim(store, make_claim, slot, **ended, marked=state == "marked")
-    if first is not None:
-        claim = store.change(claim, {"spec": {"drainTimeout": f"{first}s"}})
-    limit = None if then is None else timedelta(seconds=then)
+    claim = add_claim(store, make_claim, slot, **ended, deleting=state == "deleting")
+    if stored is not None:
+        claim = store.change(claim, {"spec": {"drainTimeout": f"{stored}s"}})
+    limit = None if requested is None else timedelta(seconds=requested)
     assert factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=limit)
-    assert stored_drain_timeout(store) == (None if left is None else timedelta(seconds=left))
+    assert stored_drain_timeout(store) == (None if expected is None else timedelta(seconds=expected))
     (found,) = store.all(NodeClaim)
     end_reason = found.metadata.annotations.get(names.ANNOTATION_END_REASON)
     assert end_reason == ("ScheduleEnded" if state == "live" else None), "the first release sets the reason"
@@ -325,7 +325,7 @@ def test_release_of_ended_uncommitted_claim_writes_nothing(factory, store, slot,
 
 
 def test_release_keeps_concurrently_shortened_drain_timeout(factory, store, slot, make_claim):
-    claim = add_claim(store, make_claim, slot, phase="ready", marked=True)
+    claim = add_claim(store, make_claim, slot, phase="ready", deleting=True)
     urgent = {"spec": {"drainTimeout": "0s"}}
     store.faults.append(Fault(verb="patch", before=lambda: store.change(claim, urgent)))
     assert factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=timedelta(minutes=5))
@@ -333,7 +333,7 @@ def test_release_keeps_concurrently_shortened_drain_timeout(factory, store, slot
 
 
 def test_release_raises_if_drain_timeout_cannot_be_written(factory, store, slot, make_claim):
-    claim = add_claim(store, make_claim, slot, phase="ready", marked=True)
+    claim = add_claim(store, make_claim, slot, phase="ready", deleting=True)
     store.faults.append(Fault(TransportError("reset"), verb="patch", times=99))
     with pytest.raises(TransportError):
         factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=timedelta())
@@ -353,8 +353,8 @@ def test_release_succeeds_despite_lost_response(factory, store, slot, make_claim
     claim = add_claim(store, make_claim, slot, phase="ready")
     store.faults.append(Fault(error, verb=verb, committed=committed))
     assert factory.release(claim, Reason.NODE_DELETED)
-    (marked,) = store.all(NodeClaim)
-    assert marked.deleting
+    (deleting,) = store.all(NodeClaim)
+    assert deleting.deleting
 
 
 @pytest.mark.parametrize("phase", ["pending", "booting"])

@@ -17,7 +17,7 @@ from homelab_autoscaler.claim.deadlines import (
         ({"phase": "pending"}, True, True),
         ({"phase": "booting"}, True, True),
         ({"phase": "ready"}, False, True),
-        ({"phase": "booting", "marked": True}, False, False),
+        ({"phase": "booting", "deleting": True}, False, False),
         ({"phase": "failed"}, False, False),
     ],
 )
@@ -28,6 +28,7 @@ def test_deadline_and_expiry_apply_from_their_exact_time(make, state, can_be_ove
 
 
 def test_long_startup_timeout_extends_the_boot_window_and_the_stuck_threshold(make, settings):
+    """A Job timeout of 400 s instead of the default 300 s adds 100 s to both limits."""
     slow = make.slot(spec={"startupPodSpec": {"image": "power", "timeoutSeconds": 400}})
     assert [boot_window(make.claim(), slot, settings).total_seconds() for slot in (None, slow)] == [730, 830]
     assert [stuck_timeout(make.claim(), slot, settings).total_seconds() for slot in (None, slow)] == [1030, 1130]

@@ -12,13 +12,13 @@ from homelab_autoscaler.runtime.testing.clock import FakeClock
 class CountingReader:
     """Wraps a MemoryStore, records the size of each list result and can reject field selectors."""
 
-    def __init__(self, store, *, selects=True):
+    def __init__(self, store, *, supports_selectors=True):
         self._store = store
-        self._selects = selects
+        self._supports_selectors = supports_selectors
         self.result_sizes = []
 
     def list(self, kind, namespace=None, *, field_selector=None):
-        if field_selector is not None and not self._selects:
+        if field_selector is not None and not self._supports_selectors:
             raise BadRequestError("field label not supported: spec.slotRef.name", status=400)
         found = self._store.list(kind, namespace, field_selector=field_selector)
         self.result_sizes.append(len(found.items))
@@ -54,7 +54,7 @@ def test_claims_of_one_slot_are_listed_with_field_selector(store):
 
 
 def test_lookup_falls_back_to_full_list_without_field_selectors(store):
-    reader = CountingReader(store, selects=False)
+    reader = CountingReader(store, supports_selectors=False)
     assert sorted_names(list_claims_for_slots(reader, "x", {"rack-1"})) == ["a", "c"]
     assert reader.result_sizes == [3]
 
@@ -66,9 +66,9 @@ def test_claims_of_several_slots_come_from_one_list(store):
 
 
 def test_forbidden_error_does_not_trigger_fallback(store):
-    class Refusing(CountingReader):
+    class ForbiddenReader(CountingReader):
         def list(self, kind, namespace=None, *, field_selector=None):
             raise ForbiddenError("no", status=403)
 
     with pytest.raises(ForbiddenError):
-        list_claims_for_slots(Refusing(store), "x", {"rack-1"})
+        list_claims_for_slots(ForbiddenReader(store), "x", {"rack-1"})

@@ -20,9 +20,9 @@ def app(received):
 
     @application.command()
     @with_settings_flags
-    def command(*, name: str = "x", **numbers: str | None) -> None:
+    def command(*, name: str = "x", **settings: str | None) -> None:
         received["name"] = name
-        received["numbers"] = numbers
+        received["settings"] = settings
 
     return application
 
@@ -42,7 +42,7 @@ def test_command_receives_settings_flags_and_its_own_options(app, received):
 
     assert result.exit_code == 0
     assert received["name"] == "y"
-    given = {name: value for name, value in received["numbers"].items() if value is not None}
+    given = {name: value for name, value in received["settings"].items() if value is not None}
     assert given == {"job_timeout": "6m", "max_attempts": "5"}
 
 

@@ -45,13 +45,13 @@ def enqueued():
 
 @pytest.fixture
 def reconciler(monitor, clock, enqueued):
-    made = JobMonitorReconciler(monitor, clock, POLL)
-    made.attach(enqueued.append)
-    return made
+    job_monitor = JobMonitorReconciler(monitor, clock, POLL)
+    job_monitor.attach(enqueued.append)
+    return job_monitor
 
 
-def tracked_requests(operations, *requests):
-    return operations.only_tracked(lambda requests: requests)(requests)
+def tracked_requests(reconciler, *requests):
+    return reconciler.only_tracked(lambda requests: requests)(requests)
 
 
 def test_events_enqueue_only_tracked_slots(reconciler, enqueued):
@@ -79,8 +79,10 @@ def test_requeue_delay_is_between_minimum_retry_and_poll_interval(reconciler, mo
 
 
 def test_locked_slot_is_requeued_at_lock_expiry(reconciler, monitor, clock):
-    seven = clock.now() + timedelta(seconds=7)
-    monitor.result = LockHeldError("rack-1", SlotLock(LockKind.SCALE_UP, "another/3", clock.now(), timeout=7.0), seven)
+    expires_at = clock.now() + timedelta(seconds=7)
+    monitor.result = LockHeldError(
+        "rack-1", SlotLock(LockKind.SCALE_UP, "another/3", clock.now(), timeout=7.0), expires_at
+    )
     assert reconciler.reconcile(SLOT).requeue_after == 7.0
     assert tracked_requests(reconciler, SLOT) == [SLOT]
 
@@ -103,6 +105,6 @@ def test_slot_registered_during_final_step_is_tracked_again(reconciler, monitor,
 
 
 def test_slot_registered_before_attach_is_tracked(monitor, clock):
-    operations = JobMonitorReconciler(monitor, clock, POLL)
-    operations.track(*SLOT)
-    assert tracked_requests(operations, SLOT) == [SLOT]
+    reconciler = JobMonitorReconciler(monitor, clock, POLL)
+    reconciler.track(*SLOT)
+    assert tracked_requests(reconciler, SLOT) == [SLOT]

@@ -46,8 +46,8 @@ def test_node_transform_keeps_only_internal_addresses():
 
 
 def test_node_with_nothing_to_drop_is_returned_unchanged():
-    odd = {"metadata": {"name": "w1"}, "status": {"conditions": ["no condition"], "nodeInfo": None}}
-    for node in (NODE, odd, {"metadata": {"name": "w1"}}, {"metadata": {"name": "w1"}, "status": None}):
+    malformed = {"metadata": {"name": "w1"}, "status": {"conditions": ["no condition"], "nodeInfo": None}}
+    for node in (NODE, malformed, {"metadata": {"name": "w1"}}, {"metadata": {"name": "w1"}, "status": None}):
         assert trim_node(node) is node
 
 
@@ -56,12 +56,14 @@ def test_job_transform_drops_fields_that_are_never_read(make):
     body = build_job(
         "m-startup", "startup", slot, claim, PowerCommand(slot.spec.startup_pod_spec), JobOptions(), ["w1", "w2"]
     )
-    whole, kept = Job.from_json(body), Job.from_json(trim_job(body))
-    assert identify_job(kept) == identify_job(whole) is not None
-    assert template_annotations(kept) == template_annotations(whole) != {}
-    assert was_unsuspended_by_operator(kept) == was_unsuspended_by_operator(whole)
-    assert (kept.metadata, kept.spec.suspend, kept.status) == (whole.metadata, whole.spec.suspend, whole.status)
-    assert "affinity" not in kept.spec.template["spec"]
+    full, trimmed = Job.from_json(body), Job.from_json(trim_job(body))
+    assert identify_job(trimmed) == identify_job(full) is not None
+    assert template_annotations(trimmed) == template_annotations(full) != {}
+    assert was_unsuspended_by_operator(trimmed) == was_unsuspended_by_operator(full)
+    assert trimmed.metadata == full.metadata
+    assert trimmed.spec.suspend == full.spec.suspend
+    assert trimmed.status == full.status
+    assert "affinity" not in trimmed.spec.template["spec"]
     assert "affinity" in body["spec"]["template"]["spec"], "the input must not be modified"
     assert trim_job(trim_job(body)) == trim_job(body)
 

@@ -15,7 +15,7 @@ from homelab_autoscaler.cli.commands.doctor import run_checks
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck
 from homelab_autoscaler.doctor.state import CrdWithSchemas, DoctorState, DoctorTarget
 from homelab_autoscaler.runtime.certs import create_ca
-from homelab_autoscaler.runtime.certs.model import ValidatingWebhookConfiguration
+from homelab_autoscaler.runtime.certs.serving import ValidatingWebhookConfiguration
 
 NOW = datetime(2027, 3, 1, 12, tzinfo=UTC)
 POD = {"image": "power"}
@@ -104,14 +104,14 @@ def healthy(bundle):
     )
 
 
-def findings(facts, check):
-    return [entry for entry in run_checks(facts) if entry.check is check and entry.verdict is not CheckOutcome.OK]
+def findings(inputs, check):
+    return [entry for entry in run_checks(inputs) if entry.check is check and entry.verdict is not CheckOutcome.OK]
 
 
 def test_healthy_cluster_has_no_findings(healthy):
     results = run_checks(healthy)
     assert [entry for entry in results if entry.verdict is not CheckOutcome.OK] == []
-    assert {entry.check for entry in results} == set(DoctorCheck) - {DoctorCheck.CARDS}, (
+    assert {entry.check for entry in results} == set(DoctorCheck) - {DoctorCheck.MAC_ADDRESSES}, (
         "network cards are checked only on request"
     )
 
@@ -137,15 +137,15 @@ CLAIM = {
 CASES = {
     "a kind is missing": (
         lambda well: {"crds": {name: crd for name, crd in well.crds.items() if name != SLOTS}},
-        DoctorCheck.KINDS,
+        DoctorCheck.CRDS,
         "does not know it",
     ),
     "a kind is older": (
         lambda well: {"crds": {**well.crds, SLOTS: outdated_crd(well.crds[SLOTS])}},
-        DoctorCheck.KINDS,
+        DoctorCheck.CRDS,
         "spec.power",
     ),
-    "kinds may not be read": (lambda _: {"crds": None}, DoctorCheck.KINDS, "may not read"),
+    "kinds may not be read": (lambda _: {"crds": None}, DoctorCheck.CRDS, "may not read"),
     "no leader": (lambda _: {"leader": lease("l", -60)}, DoctorCheck.MANAGER, "no manager leads"),
     "no Lease": (lambda _: {"leader": None}, DoctorCheck.MANAGER, "--own-namespace"),
     "a slot was never reconciled": (
@@ -153,15 +153,15 @@ CASES = {
         DoctorCheck.MANAGER,
         "no manager has looked at one",
     ),
-    "no admission": (lambda _: {"webhook_denial": ""}, DoctorCheck.ADMISSION, "not installed"),
+    "no admission": (lambda _: {"webhook_denial": ""}, DoctorCheck.WEBHOOK, "not installed"),
     "webhook unreachable": (
         lambda _: {"webhook_denial": 'failed calling webhook "slots": connection refused'},
-        DoctorCheck.ADMISSION,
+        DoctorCheck.WEBHOOK,
         "does not answer",
     ),
     "no permission to write slots": (
         lambda _: {"webhook_denial": "nodes is forbidden"},
-        DoctorCheck.ADMISSION,
+        DoctorCheck.WEBHOOK,
         "before admission",
     ),
     "no authority": (lambda _: {"webhook": webhook(b"")}, DoctorCheck.CERTIFICATES, "no authority"),
@@ -181,7 +181,7 @@ CASES = {
     ),
     "nowhere for Jobs": (
         lambda well: {"nodes": (well.nodes[0], node("x", taints=[{"key": "gpu", "effect": "NoSchedule"}]))},
-        DoctorCheck.JOB_PLACE,
+        DoctorCheck.JOB_PLACEMENT,
         "nowhere to run",
     ),
     "a slow boot": (lambda _: {"claims": (NodeClaim.from_json(CLAIM),)}, DoctorCheck.BOOT_TIME, "490 s of 730 s"),

@@ -83,7 +83,7 @@ def override_until(seconds):
 
 def scheduled_machine(schedule=ALWAYS_OPEN, **spec):
     """Return a scenario with a machine that a schedule has powered on."""
-    return HistoryBuilder().hours(schedule, **spec).scheduled_claim("c").command("on", "c-startup").power("up")
+    return HistoryBuilder().schedule(schedule, **spec).scheduled_claim("c").command("on", "c-startup").power("up")
 
 
 def request_reclaim(scenario):
@@ -222,8 +222,8 @@ VIOLATIONS = {
             HistoryBuilder().put("slot", "m", by="", annotations=lock("other/7", 0)).put("slot", "m", annotations={})
         ),
     ),
-    "S8 stale target": (TargetSizeMatchesClaims, lambda: booted().observe(0)),
-    "S8 wrong target": (TargetSizeMatchesClaims, lambda: booted().observe(5, settled=False)),
+    "S8 stale target": (TargetSizeMatchesClaims, lambda: booted().read_target(0)),
+    "S8 wrong target": (TargetSizeMatchesClaims, lambda: booted().read_target(5, settled=False)),
     "S8 report": (TargetSizeMatchesClaims, lambda: booted().put("group", "pool", status={"target": 2})),
     "S9 a new Job": (
         NoJobsWhileReclaimed,
@@ -260,8 +260,8 @@ VIOLATIONS = {
     "L1 hot loop": (
         BecomesIdle,
         lambda: [
-            story := HistoryBuilder(),
-            *(story.put("slot", "m", status={"phase": f"{number}"}) for number in range(60)),
+            history := HistoryBuilder(),
+            *(history.put("slot", "m", status={"phase": f"{number}"}) for number in range(60)),
         ][0],
     ),
     "L2 ready too late": (
@@ -302,11 +302,13 @@ VIOLATIONS = {
     ),
     "H1 on after its grace": (
         OffOutsideWindow,
-        lambda: scheduled_machine().hours(ALWAYS_CLOSED, gracefulShutdownTimeout="1m", nodeDrainTimeout="1m").wait(490),
+        lambda: (
+            scheduled_machine().schedule(ALWAYS_CLOSED, gracefulShutdownTimeout="1m", nodeDrainTimeout="1m").wait(490)
+        ),
     ),
     "H1 on in spite of the kill switch": (
         OffOutsideWindow,
-        lambda: scheduled_machine().hours(ALWAYS_OPEN, gracefulShutdownTimeout="1h", killSwitch=True).wait(370),
+        lambda: scheduled_machine().schedule(ALWAYS_OPEN, gracefulShutdownTimeout="1h", killSwitch=True).wait(370),
     ),
     "H1 on after what a person wanted beside the hours": (
         OffOutsideWindow,
@@ -344,7 +346,7 @@ VIOLATIONS = {
         lambda: shut_down(
             request_reclaim(booted())
             .put("slot", "m", spec={"killIfCommands": []})
-            .hours(ALWAYS_OPEN, killIfCommands=["x"])
+            .schedule(ALWAYS_OPEN, killIfCommands=["x"])
         ),
     ),
     "R2 off in the grace of its return": (NoPowerOffDuringReturnGrace, lambda: shut_down(return_machine(booted()))),
@@ -424,7 +426,7 @@ VALID_SCENARIOS = {
             .put("slot", "m", annotations={})
         ),
     ),
-    "S8": (TargetSizeMatchesClaims, lambda: booted().observe(1)),
+    "S8": (TargetSizeMatchesClaims, lambda: booted().read_target(1)),
     "S9": (NoJobsWhileReclaimed, lambda: shut_down(booted()).put("reclaim", "m", spec={"slotRef": {"name": "m"}})),
     "S10": (AllowedTargets, lambda: shut_down(booted())),
     "L1": (BecomesIdle, booted),
@@ -453,7 +455,7 @@ VALID_SCENARIOS = {
     "H1 in its window": (OffOutsideWindow, lambda: scheduled_machine().wait(2000)),
     "H1 while nobody can read the schedule": (
         OffOutsideWindow,
-        lambda: scheduled_machine().hours({**ALWAYS_CLOSED, "timezone": "Europe/Nowhere"}).wait(2000),
+        lambda: scheduled_machine().schedule({**ALWAYS_CLOSED, "timezone": "Europe/Nowhere"}).wait(2000),
     ),
     "H1 wanted by a person beside the hours": (
         OffOutsideWindow,
@@ -495,7 +497,7 @@ VALID_SCENARIOS = {
     "H4 ended after its window": (
         ClaimKeptDuringWindow,
         lambda: (
-            scheduled_machine().wait(9).hours(ALWAYS_CLOSED).put("claim", "c", deletionTimestamp=timestamp_after(9))
+            scheduled_machine().wait(9).schedule(ALWAYS_CLOSED).put("claim", "c", deletionTimestamp=timestamp_after(9))
         ),
     ),
     "H4 withdrawn for another": (
@@ -542,37 +544,37 @@ VALID_SCENARIOS = {
 }
 
 
-@pytest.mark.parametrize(("monitor", "story"), VIOLATIONS.values(), ids=VIOLATIONS)
-def test_monitor_detects_violation(monitor, story):
-    found = story().check_with(monitor)
+@pytest.mark.parametrize(("monitor", "build_history"), VIOLATIONS.values(), ids=VIOLATIONS)
+def test_monitor_detects_violation(monitor, build_history):
+    found = build_history().check_with(monitor)
     assert found
     assert all(line.startswith(f"{monitor.guarantee}: ") for line in found)
 
 
-@pytest.mark.parametrize(("monitor", "story"), VALID_SCENARIOS.values(), ids=VALID_SCENARIOS)
-def test_monitor_accepts_valid_scenario(monitor, story):
-    assert story().check_with(monitor) == []
+@pytest.mark.parametrize(("monitor", "build_history"), VALID_SCENARIOS.values(), ids=VALID_SCENARIOS)
+def test_monitor_accepts_valid_scenario(monitor, build_history):
+    assert build_history().check_with(monitor) == []
 
 
 def test_write_after_scenario_end_is_a_violation():
-    story = booted().put("slot", "m", status={"phase": "off"})
-    assert story.check_with(BecomesIdle, after_end=1) == ["L1: slot m was written after everything was over"]
+    history = booted().put("slot", "m", status={"phase": "off"})
+    assert history.check_with(BecomesIdle, after_end=1) == ["L1: slot m was written after everything was over"]
 
 
 @pytest.mark.requirement("FAULT-129")
 @pytest.mark.parametrize(
     "leak",
     [
-        lambda story: story.put("event", "e", status={"message": "login with s3cret failed"}),
-        lambda story: story.send("POST", "/jobs", b'{"args":["s3cret"]}'),
-        lambda story: story.logs.append("password=s3cret"),
+        lambda history: history.put("event", "e", status={"message": "login with s3cret failed"}),
+        lambda history: history.send("POST", "/jobs", b'{"args":["s3cret"]}'),
+        lambda history: history.logs.append("password=s3cret"),
     ],
     ids=["object", "request", "log"],
 )
 def test_leaked_secret_is_detected_in_objects_requests_and_logs(leak):
-    story = booted()
-    leak(story)
-    assert len(story.check_with(NoSecretLeaks, canary="s3cret")) == 1
+    history = booted()
+    leak(history)
+    assert len(history.check_with(NoSecretLeaks, canary="s3cret")) == 1
     assert booted().check_with(NoSecretLeaks, canary="s3cret") == []
 
 

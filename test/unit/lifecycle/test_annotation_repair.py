@@ -14,10 +14,10 @@ GARBAGE = ["", " ", "nan", "-1", "²", "9" * 5000, "999999999", "1.5", "[]", "nu
 
 @pytest.fixture
 def make_snapshot(make):
-    def scope(annotations, *claims, jobs=()):
+    def snapshot(annotations, *claims, jobs=()):
         return make.snapshot(*claims, slot=make.slot(metadata={"annotations": annotations}), jobs=jobs)
 
-    return scope
+    return snapshot
 
 
 @pytest.fixture
@@ -34,7 +34,7 @@ def repaired_values(found):
 
 @pytest.mark.parametrize("text", [None, *GARBAGE, "2"])
 def test_sequence_number_is_raised_to_highest_job_number(make_snapshot, make_shutdown_job, settings, text):
-    annotations = {names.ANNOTATION_SHUTDOWN_LEDGER: "{}"}
+    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: "{}"}
     if text is not None:
         annotations[names.ANNOTATION_SHUTDOWN_SEQ] = text
     found = find_repairs(
@@ -47,9 +47,9 @@ def test_sequence_number_is_raised_to_highest_job_number(make_snapshot, make_shu
 
 @pytest.mark.parametrize("text", GARBAGE)
 def test_invalid_sequence_number_resets_to_zero_without_jobs(make_snapshot, settings, text):
-    scope = make_snapshot({names.ANNOTATION_SHUTDOWN_SEQ: text})
-    assert repaired_values(find_repairs(scope, settings)) == {names.ANNOTATION_SHUTDOWN_SEQ: "0"}
-    assert shutdown_sequence(scope.slot) == 0
+    snapshot = make_snapshot({names.ANNOTATION_SHUTDOWN_SEQ: text})
+    assert repaired_values(find_repairs(snapshot, settings)) == {names.ANNOTATION_SHUTDOWN_SEQ: "0"}
+    assert shutdown_sequence(snapshot.slot) == 0
 
 
 def test_unrelated_job_names_do_not_affect_sequence_number(make_snapshot, make, settings):
@@ -58,17 +58,17 @@ def test_unrelated_job_names_do_not_affect_sequence_number(make_snapshot, make, 
 
 
 @pytest.mark.parametrize(
-    "marks",
+    "annotations",
     [
         {},
-        {names.ANNOTATION_SHUTDOWN_SEQ: "7", names.ANNOTATION_SHUTDOWN_LEDGER: "{}"},
-        {names.ANNOTATION_SHUTDOWN_SEQ: "12", names.ANNOTATION_SHUTDOWN_LEDGER: "{}"},
-        {names.ANNOTATION_SHUTDOWN_LEDGER: ShutdownRecord().serialize()},
-        {names.ANNOTATION_SHUTDOWN_LEDGER: "{}"},
+        {names.ANNOTATION_SHUTDOWN_SEQ: "7", names.ANNOTATION_SHUTDOWN_RECORD: "{}"},
+        {names.ANNOTATION_SHUTDOWN_SEQ: "12", names.ANNOTATION_SHUTDOWN_RECORD: "{}"},
+        {names.ANNOTATION_SHUTDOWN_RECORD: ShutdownRecord().serialize()},
+        {names.ANNOTATION_SHUTDOWN_RECORD: "{}"},
     ],
 )
-def test_valid_annotations_are_not_repaired(make_snapshot, settings, marks):
-    assert find_repairs(make_snapshot(marks), settings) == []
+def test_valid_annotations_are_not_repaired(make_snapshot, settings, annotations):
+    assert find_repairs(make_snapshot(annotations), settings) == []
 
 
 @pytest.mark.parametrize(
@@ -96,7 +96,7 @@ def test_corrupt_shutdown_record_is_rebuilt_from_jobs(make_snapshot, make_shutdo
         make_shutdown_job(2, -300, owner="uid-worker-01", end="Failed"),
         make_shutdown_job(3, -100, owner="uid-worker-01"),
     )
-    annotations = {names.ANNOTATION_SHUTDOWN_LEDGER: text, names.ANNOTATION_SHUTDOWN_SEQ: "3"}
+    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: text, names.ANNOTATION_SHUTDOWN_SEQ: "3"}
     (found,) = find_repairs(make_snapshot(annotations, jobs=jobs), settings)
     record = ShutdownRecord.parse(found.value)
     assert len(record.start_times) == 3
@@ -109,27 +109,28 @@ def test_missing_record_is_rebuilt_if_sequence_number_or_job_exists(make_snapsho
     number = {names.ANNOTATION_SHUTDOWN_SEQ: "3"}
     (found,) = find_repairs(make_snapshot(number, jobs=(make_shutdown_job(3, -100, owner="uid-worker-01"),)), settings)
     record = ShutdownRecord.parse(found.value)
-    assert (record.job_name, record.counted_job, record.in_progress) == ("worker-01-shutdown-3",) * 2 + (True,)
+    assert record.job_name == record.counted_job == "worker-01-shutdown-3"
+    assert record.in_progress is True
     assert "is missing" in found.message
     found = find_repairs(make_snapshot({}, jobs=(make_shutdown_job(3, -100),)), settings)
     assert repaired_values(found)[names.ANNOTATION_SHUTDOWN_SEQ] == "3"
     assert (
-        ShutdownRecord.parse(repaired_values(found)[names.ANNOTATION_SHUTDOWN_LEDGER]).job_name
+        ShutdownRecord.parse(repaired_values(found)[names.ANNOTATION_SHUTDOWN_RECORD]).job_name
         == "worker-01-shutdown-3"
     )
 
 
-@pytest.mark.parametrize("jobs", [(), (2,)])
-def test_rebuilt_record_ends_now_if_latest_job_is_gone(make_snapshot, make_shutdown_job, settings, jobs):
-    scope = make_snapshot(
-        {names.ANNOTATION_SHUTDOWN_SEQ: "3"}, jobs=[make_shutdown_job(n, -900, end="Failed") for n in jobs]
+@pytest.mark.parametrize("job_numbers", [(), (2,)])
+def test_rebuilt_record_ends_now_if_latest_job_is_gone(make_snapshot, make_shutdown_job, settings, job_numbers):
+    snapshot = make_snapshot(
+        {names.ANNOTATION_SHUTDOWN_SEQ: "3"}, jobs=[make_shutdown_job(n, -900, end="Failed") for n in job_numbers]
     )
-    (found,) = find_repairs(scope, settings)
-    assert ShutdownRecord.parse(found.value).ended_at == scope.now.replace(microsecond=0)
+    (found,) = find_repairs(snapshot, settings)
+    assert ShutdownRecord.parse(found.value).ended_at == snapshot.now.replace(microsecond=0)
 
 
 def test_rebuilt_record_of_finished_job_is_closed(make_snapshot, make_shutdown_job, settings):
-    annotations = {names.ANNOTATION_SHUTDOWN_LEDGER: "gone", names.ANNOTATION_SHUTDOWN_SEQ: "3"}
+    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: "gone", names.ANNOTATION_SHUTDOWN_SEQ: "3"}
     (found,) = find_repairs(make_snapshot(annotations, jobs=(make_shutdown_job(3, -100, end="Complete"),)), settings)
     assert not json.loads(found.value).get("open", False)
 
@@ -141,28 +142,31 @@ def test_invalid_return_grace_period_restarts_now(make_snapshot, settings, make,
     assert found.value.startswith((make.at(0) + timedelta(seconds=600)).strftime("%Y-%m-%dT%H:%M:%S"))
 
 
-@pytest.mark.parametrize("ahead", [-86400 * 400, -1, 0, 600, 86400])
-def test_return_grace_period_ending_within_one_day_is_kept(make_snapshot, settings, make, ahead):
-    text = (make.at(0) + timedelta(seconds=ahead)).isoformat()
+@pytest.mark.parametrize("seconds_ahead", [-86400 * 400, -1, 0, 600, 86400])
+def test_return_grace_period_ending_within_one_day_is_kept(make_snapshot, settings, make, seconds_ahead):
+    text = (make.at(0) + timedelta(seconds=seconds_ahead)).isoformat()
     assert find_repairs(make_snapshot({names.ANNOTATION_RETURN_UNTIL: text}), settings) == []
 
 
-@pytest.mark.parametrize(("text", "heard"), [("yes", False), ("", False), ("uid-worker-01", True), ("uid-c", True)])
-def test_abandon_annotation_with_unknown_uid_is_reported(make_snapshot, make, text, heard):
-    scope = make_snapshot({names.ANNOTATION_ABANDON: text}, make.claim("c"))
-    found = invalid_abandon_condition(scope)
-    assert (found is None) is heard
+@pytest.mark.parametrize(
+    ("text", "is_known_uid"), [("yes", False), ("", False), ("uid-worker-01", True), ("uid-c", True)]
+)
+def test_abandon_annotation_with_unknown_uid_is_reported(make_snapshot, make, text, is_known_uid):
+    snapshot = make_snapshot({names.ANNOTATION_ABANDON: text}, make.claim("c"))
+    found = invalid_abandon_condition(snapshot)
+    assert (found is None) is is_known_uid
     if found is not None:
-        assert scope.slot.uid in found.message
+        assert snapshot.slot.uid in found.message
 
 
-def rebuilt_record(scope_with, settings, number, *jobs):
+def rebuilt_record(make_snapshot, settings, number, *jobs):
     annotations = {names.ANNOTATION_SHUTDOWN_SEQ: str(number)}
-    found = repaired_values(find_repairs(scope_with(annotations, jobs=jobs), settings))
-    return ShutdownRecord.parse(found[names.ANNOTATION_SHUTDOWN_LEDGER])
+    found = repaired_values(find_repairs(make_snapshot(annotations, jobs=jobs), settings))
+    return ShutdownRecord.parse(found[names.ANNOTATION_SHUTDOWN_RECORD])
 
 
 def test_rebuilt_record_counts_recent_jobs_and_attempts_without_claim(make_snapshot, make_shutdown_job, settings, make):
+    """Start times cover the last hour and exclude the future. Attempts count only Jobs that the slot owns."""
     jobs = [
         make_shutdown_job(5, 1),
         make_shutdown_job(4, 0, end="Failed"),
@@ -195,6 +199,7 @@ def test_rebuilt_record_counts_recent_jobs_and_attempts_without_claim(make_snaps
 def test_rebuilt_record_ends_with_last_job_or_now_if_later_job_is_gone(
     make_snapshot, settings, make, number, end, ended
 ):
+    """The only Job has number 3 and ends at -50. A sequence number of 4 means that a later Job is gone."""
     job = make.job("shutdown", end, name="worker-01-shutdown-3", created=-100, ended=-50)
     assert rebuilt_record(make_snapshot, settings, number, job).ended_at == (None if ended is None else make.at(ended))
 
@@ -210,7 +215,7 @@ def test_rebuilt_record_of_first_shutdown_without_job_ends_now(make_snapshot, se
 
 @pytest.mark.parametrize(("text", "number"), [("99999999", 99_999_999), ("100000000", 0), ("100000001", 0)])
 def test_sequence_numbers_end_below_one_hundred_million(make_snapshot, make_shutdown_job, settings, text, number):
-    annotations = {names.ANNOTATION_SHUTDOWN_LEDGER: "{}", names.ANNOTATION_SHUTDOWN_SEQ: text}
+    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: "{}", names.ANNOTATION_SHUTDOWN_SEQ: text}
     assert shutdown_sequence(make_snapshot(annotations).slot) == number
     found = find_repairs(make_snapshot(annotations, jobs=[make_shutdown_job(text)]), settings)
     assert repaired_values(found) == ({} if number else {names.ANNOTATION_SHUTDOWN_SEQ: "0"})
@@ -218,7 +223,7 @@ def test_sequence_numbers_end_below_one_hundred_million(make_snapshot, make_shut
 
 @pytest.mark.parametrize(("text", "quoted"), [(None, "is missing:"), ("oops", 'says "oops":')])
 def test_repair_message_quotes_the_old_value(make_snapshot, make_shutdown_job, settings, text, quoted):
-    annotations = dict.fromkeys([names.ANNOTATION_SHUTDOWN_SEQ, names.ANNOTATION_SHUTDOWN_LEDGER], text) if text else {}
+    annotations = dict.fromkeys([names.ANNOTATION_SHUTDOWN_SEQ, names.ANNOTATION_SHUTDOWN_RECORD], text) if text else {}
     found = find_repairs(make_snapshot(annotations, jobs=[make_shutdown_job(1)]), settings)
     assert [quoted in repair.message for repair in found] == [True, True]
 

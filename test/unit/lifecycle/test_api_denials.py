@@ -6,7 +6,7 @@ from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, ApiDenials, SlotKey
 from homelab_autoscaler.runtime import errors
-from homelab_autoscaler.runtime.client.hooks import RequestInfo
+from homelab_autoscaler.runtime.client.request import RequestInfo
 from homelab_autoscaler.runtime.errors import ForbiddenError
 from homelab_autoscaler.runtime.testing import FakeClock
 
@@ -16,6 +16,7 @@ WEBHOOK_DOWN = errors.InternalServerError("failed calling webhook", status=500)
 
 
 def make_tracker():
+    """Return a clock and a tracker whose retry delay starts at 1 s and is at most 300 s."""
     clock = FakeClock()
     return clock, ApiDenials(clock, 1.0, 300.0)
 
@@ -112,7 +113,7 @@ def retry_delay(clock, denials):
 
 
 @pytest.mark.parametrize(
-    ("asked", "error", "reason"),
+    ("api_request", "error", "reason"),
     [
         (PATCH, errors.DeniedError("no"), "AdmissionDenied"),
         (PATCH, ForbiddenError("exceeded quota: jobs"), "QuotaExceeded"),
@@ -127,15 +128,16 @@ def retry_delay(clock, denials):
         (LIST, errors.BadRequestError("no"), None),
     ],
 )
-def test_only_permanent_errors_are_reported_and_each_has_its_reason(asked, error, reason):
+def test_only_permanent_errors_are_reported_and_each_has_its_reason(api_request, error, reason):
     _, denials = make_tracker()
-    denials.observe(asked, error)
+    denials.observe(api_request, error)
     assert [entry.reason for entry in denials.for_slot(GLOBAL_KEY)] == ([reason] if reason else [])
 
 
 def test_retry_delay_doubles_up_to_the_limit_and_the_message_keeps_the_first_time():
     clock, denials = make_tracker()
-    first, delays = clock.now(), []
+    first = clock.now()
+    delays = []
     clock.step(0.5)
     with denials.tracking(SLOT_KEY, "slot"):
         for _ in range(10):
@@ -143,10 +145,12 @@ def test_retry_delay_doubles_up_to_the_limit_and_the_message_keeps_the_first_tim
             delays.append(retry_delay(clock, denials))
             clock.step(1)
         text = f"patch Node n is refused since {first:%Y-%m-%dT%H:%M:%SZ}: no"
-        assert (delays, denials.summary(SLOT_KEY)) == ([1, 2, 4, 8, 16, 32, 64, 128, 256, 300], text)
+        assert delays == [1, 2, 4, 8, 16, 32, 64, 128, 256, 300]
+        assert denials.summary(SLOT_KEY) == text
         deny_requests(denials, RequestInfo("create", Pod, "lab", "app", "eviction"))
     assert denials.summary(SLOT_KEY) == f"{text} (and 1 more)"
-    assert (denied_requests(denials)[1], denials.summary(GLOBAL_KEY)) == ("create Pod/eviction app", "")
+    assert denied_requests(denials)[1] == "create Pod/eviction app"
+    assert denials.summary(GLOBAL_KEY) == ""
     clock.step(1)
     assert retry_delay(clock, denials) == 298, "a retry that is due now is not scheduled again"
 
@@ -163,9 +167,12 @@ def test_unreachable_webhook_is_reported_after_30_seconds(seconds, expected):
 
 
 @pytest.mark.parametrize(
-    ("seconds", "settled", "reported"), [(59, False, 1), (60, True, 1), (90, True, 1), (91, True, 0), (92, True, 0)]
+    ("seconds", "is_warmed_up", "watch_denials"),
+    [(59, False, 1), (60, True, 1), (90, True, 1), (91, True, 0), (92, True, 0)],
 )
-def test_start_up_lasts_60_seconds_and_a_denied_watch_expires_90_seconds_after_its_retry(seconds, settled, reported):
+def test_start_up_lasts_60_seconds_and_a_denied_watch_expires_90_seconds_after_its_retry(
+    seconds, is_warmed_up, watch_denials
+):
     clock, denials = make_tracker()
     denials.observe_watch_error(Pod, ForbiddenError("no"))
     for error in (errors.InvalidError("no"), errors.TransportError("no"), OSError()):
@@ -173,8 +180,9 @@ def test_start_up_lasts_60_seconds_and_a_denied_watch_expires_90_seconds_after_i
     with denials.tracking(SLOT_KEY, "slot"):
         deny_requests(denials, PATCH)
     clock.step(seconds)
-    assert (denials.is_warmed_up, denied_requests(denials)) == (settled, ["patch Node n"])
-    assert [entry.request for entry in denials.for_slot(GLOBAL_KEY)] == ["watch pods"] * reported
+    assert denials.is_warmed_up == is_warmed_up
+    assert denied_requests(denials) == ["patch Node n"]
+    assert [entry.request for entry in denials.for_slot(GLOBAL_KEY)] == ["watch pods"] * watch_denials
 
 
 @pytest.mark.parametrize(
@@ -199,6 +207,7 @@ def test_start_up_lasts_60_seconds_and_a_denied_watch_expires_90_seconds_after_i
     ],
 )
 def test_accepted_request_clears_only_an_equivalent_denial(denied, rolled_back, seconds, accepted, cleared):
+    """A denial is cleared by an equivalent request. After a rollback, a Node patch counts only from 300 s on."""
     clock, denials = make_tracker()
     with denials.tracking(SLOT_KEY, "slot"):
         deny_requests(denials, denied)
@@ -216,11 +225,9 @@ def test_denied_job_pods_pause_jobs_and_stay_one_denial_until_a_pod_is_created()
     for job in ("first", "second"):
         denials.record_pod_denied(SLOT_KEY, job, "x" * 700)
     until = clock.now() + timedelta(seconds=300)
-    assert (denials.jobs_blocked_until(SLOT_KEY, clock.now()), denials.jobs_blocked_until(SLOT_KEY, until)) == (
-        until,
-        None,
-    )
-    assert len(denials.for_slot(SLOT_KEY)[0].message) == 600
+    assert denials.jobs_blocked_until(SLOT_KEY, clock.now()) == until
+    assert denials.jobs_blocked_until(SLOT_KEY, until) is None
+    assert len(denials.for_slot(SLOT_KEY)[0].message) == 600, "the message is truncated"
     clock.step(300)
     with denials.tracking(SLOT_KEY, "slot"):
         denials.keep_pod_denial()

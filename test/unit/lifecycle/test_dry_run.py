@@ -42,9 +42,9 @@ def transport():
 
 @pytest.fixture
 def client(transport):
-    made = Client(ClientConfig(host="http://nowhere"), SystemClock(), transport=transport)
-    made.before_request(enforce_dry_run)
-    return made
+    dry_run_client = Client(ClientConfig(host="http://nowhere"), SystemClock(), transport=transport)
+    dry_run_client.before_request(enforce_dry_run)
+    return dry_run_client
 
 
 POD = Pod.from_json({"metadata": {"name": "x", "namespace": "lab", "uid": "u"}})
@@ -63,21 +63,21 @@ ALLOWED_REQUESTS = {
     "slot status is patched": lambda client: client.patch(Node, "x", "lab", MergePatch({}), subresource="status"),
     "a claim is made": lambda client: client.create_json(NodeClaim, {"metadata": {"name": "x"}}, "lab"),
     "pool status is patched": lambda client: client.patch(Group, "x", "lab", MergePatch({}), subresource="status"),
-    "its certificate": lambda client: client.patch(Secret, "x", "lab", MergePatch({})),
+    "the certificate Secret is patched": lambda client: client.patch(Secret, "x", "lab", MergePatch({})),
     "its pod is labelled": lambda client: client.patch(Pod, "x", "lab", MergePatch({})),
     "nodes are read": lambda client: client.list(CoreNode),
 }
 
 
 @pytest.mark.requirement("FREEZE-13")
-@pytest.mark.parametrize("ask", BLOCKED_REQUESTS.values(), ids=BLOCKED_REQUESTS)
-def test_request_that_affects_machine_is_not_sent(client, transport, ask):
+@pytest.mark.parametrize("send", BLOCKED_REQUESTS.values(), ids=BLOCKED_REQUESTS)
+def test_request_that_affects_machine_is_not_sent(client, transport, send):
     with pytest.raises(ForbiddenError, match=r"only watches \(--observe\)"):
-        ask(client)
+        send(client)
     assert transport.sent == []
 
 
-@pytest.mark.parametrize("ask", ALLOWED_REQUESTS.values(), ids=ALLOWED_REQUESTS)
-def test_reads_status_writes_and_housekeeping_are_sent(client, transport, ask):
-    ask(client)
+@pytest.mark.parametrize("send", ALLOWED_REQUESTS.values(), ids=ALLOWED_REQUESTS)
+def test_reads_status_writes_and_housekeeping_are_sent(client, transport, send):
+    send(client)
     assert len(transport.sent) == 1

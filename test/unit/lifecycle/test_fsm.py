@@ -73,11 +73,13 @@ def test_event_follows_its_transition_or_raises_without_side_effects(event, sour
     machine = fsm_in(source)
     if (event, source) in SPECIFIED:
         assert machine.trigger(EVENTS[event])
-        assert (machine.state, len(calls)) == (SPECIFIED[event, source], 1)
+        assert machine.state == SPECIFIED[event, source]
+        assert len(calls) == 1
     else:
         with pytest.raises(MachineError):
             machine.trigger(EVENTS[event])
-        assert (machine.state, calls) == (source, [])
+        assert machine.state == source
+        assert calls == []
 
 
 @pytest.mark.requirement("CLAIM-75", "STATE-54")
@@ -98,15 +100,18 @@ def test_failed_condition_keeps_state_and_runs_no_callback(use_callback):
     use_callback(calls.append, conditions=(lambda _ctx: False,))
     machine = fsm_in("shutdown")
     assert not machine.trigger(Operation.START_NODE)
-    assert (machine.state, calls) == ("shutdown", [])
+    assert machine.state == "shutdown"
+    assert calls == []
 
 
 @pytest.mark.requirement("CLAIM-75", "CLAIM-76", "STATE-54")
 def test_state_changes_only_after_callbacks_have_run(use_callback):
-    machine, seen = fsm_in("shutdown"), []
-    use_callback(lambda _ctx: seen.append(machine.state))
+    machine = fsm_in("shutdown")
+    states_in_callback = []
+    use_callback(lambda _ctx: states_in_callback.append(machine.state))
     machine.trigger(Operation.START_NODE)
-    assert (seen, machine.state) == (["shutdown"], "startingup")
+    assert states_in_callback == ["shutdown"]
+    assert machine.state == "startingup"
 
 
 @pytest.mark.requirement("CLAIM-76", "STATE-52")

@@ -6,9 +6,9 @@ from homelab_api import names
 from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord, power_mismatch_condition, slot_of_probe
 
 
-@pytest.mark.parametrize(("against", "status"), [(0, None), (1, None), (2, "True"), (3, "True")])
-def test_record_is_read_back_and_two_contradictions_are_a_mismatch(make, against, status):
-    record = ProbeRecord(request="1", started_at=make.now, job_uid="uid", answer="off", contradictions=against)
+@pytest.mark.parametrize(("contradictions", "status"), [(0, None), (1, None), (2, "True"), (3, "True")])
+def test_record_is_read_back_and_two_contradictions_are_a_mismatch(make, contradictions, status):
+    record = ProbeRecord(trigger="1", started_at=make.now, job_uid="uid", answer="off", contradictions=contradictions)
     slot = make.slot(metadata={"annotations": {names.ANNOTATION_PROBED: record.serialize()}})
     assert ProbeRecord.read(slot) == record
     assert getattr(power_mismatch_condition(slot), "status", None) == status
@@ -22,10 +22,10 @@ def test_empty_or_malformed_record_reads_as_no_probe(make, text):
 
 
 @pytest.mark.parametrize(
-    ("kind", "owned", "keys"), [("probe", True, ["lab/m"]), ("probe", False, []), ("startup", True, [])]
+    ("job_type", "owned", "keys"), [("probe", True, ["lab/m"]), ("probe", False, []), ("startup", True, [])]
 )
-def test_only_probe_jobs_owned_by_a_slot_are_indexed(make, kind, owned, keys):
-    job = make.job(kind)
+def test_only_probe_jobs_owned_by_a_slot_are_indexed(make, job_type, owned, keys):
+    job = make.job(job_type)
     if owned:
         job.metadata.owner_references[:] = [make.slot("m").owner_reference(controller=True)]
     assert list(slot_of_probe(job)) == keys

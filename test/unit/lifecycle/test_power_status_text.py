@@ -17,13 +17,21 @@ from homelab_autoscaler.views.slot_summary import summarize_slots
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 ROOT = Path(__file__).resolve().parents[3]
-ENDED = {"name": "c", "uid": "u", "phase": "completed", "reason": "NodeDeleted"}
-GONE = {"name": "c", "uid": "u", "phase": "failed", "reason": "MachineGone"}
+COMPLETED_CLAIM = {"name": "c", "uid": "u", "phase": "completed", "reason": "NodeDeleted"}
+MACHINE_GONE_CLAIM = {"name": "c", "uid": "u", "phase": "failed", "reason": "MachineGone"}
 POWER_UNKNOWN_CONDITIONS = [{"type": "PowerUnknown", "status": "True"}]
 
 
 def make_snapshot(
-    make, ready=None, pulse=Heartbeat.UNKNOWN, *, claim=None, jobs=(), powered_on_at=None, last=None, doubt=False
+    make,
+    ready=None,
+    heartbeat=Heartbeat.UNKNOWN,
+    *,
+    claim=None,
+    jobs=(),
+    powered_on_at=None,
+    last_claim=None,
+    power_unknown=False,
 ):
     """Return a snapshot whose Node has the given Ready status. None means no Node, "" means no Ready condition."""
     node = None if ready is None else make.node(ready)
@@ -33,64 +41,70 @@ def make_snapshot(
     if claim:
         power_request = {"powerRequestedAt": make.at(powered_on_at).isoformat()} if powered_on_at is not None else {}
         claims = [make.claim(phase=claim, committed=True, **power_request)]
-    status = {"lastClaim": last, "conditions": POWER_UNKNOWN_CONDITIONS if doubt else []}
+    status = {"lastClaim": last_claim, "conditions": POWER_UNKNOWN_CONDITIONS if power_unknown else []}
     slot = Node.from_json({**make.slot().to_json(), "status": status})
-    return make.snapshot(*claims, node=node, pulse=pulse, jobs=jobs, slot=slot)
+    return make.snapshot(*claims, node=node, heartbeat=heartbeat, jobs=jobs, slot=slot)
 
 
 @pytest.mark.parametrize(
-    ("known", "facts"),
+    ("power", "scenario"),
     [
         (KnownPower.ON, {"ready": "True"}),
-        (KnownPower.ON, {"ready": "True", "last": ENDED}),
+        (KnownPower.ON, {"ready": "True", "last_claim": COMPLETED_CLAIM}),
         (KnownPower.NOT_READY, {"ready": "False"}),
-        (KnownPower.NOT_READY, {"ready": "False", "pulse": Heartbeat.ALIVE, "last": ENDED}),
-        (KnownPower.NOT_READY, {"ready": "False", "pulse": Heartbeat.NOT_FOUND}),
-        (KnownPower.NOT_READY, {"ready": "Unknown", "pulse": Heartbeat.ALIVE, "last": ENDED}),
-        (KnownPower.NOT_READY, {"ready": "", "pulse": Heartbeat.ALIVE}),
-        (KnownPower.SILENT, {"ready": "False", "pulse": Heartbeat.STOPPED}),
-        (KnownPower.SILENT, {"ready": "Unknown", "pulse": Heartbeat.STOPPED}),
-        (KnownPower.SILENT, {"ready": "Unknown", "pulse": Heartbeat.STOPPED, "last": GONE}),
-        (KnownPower.SILENT, {"ready": "Unknown", "pulse": Heartbeat.STOPPED, "last": ENDED, "doubt": True}),
-        (KnownPower.SILENT, {"ready": "Unknown", "pulse": Heartbeat.STOPPED, "claim": "ready", "last": ENDED}),
-        (KnownPower.SILENT, {"ready": "", "pulse": Heartbeat.STOPPED}),
-        (KnownPower.OFF, {"ready": "Unknown", "pulse": Heartbeat.STOPPED, "last": ENDED}),
-        (KnownPower.OFF, {"last": ENDED, "pulse": Heartbeat.NOT_FOUND}),
-        (KnownPower.NO_NODE, {"pulse": Heartbeat.NOT_FOUND}),
-        (KnownPower.NO_NODE, {"pulse": Heartbeat.NOT_FOUND, "claim": "booting", "last": ENDED}),
-        (KnownPower.NO_NODE, {"pulse": Heartbeat.NOT_FOUND, "last": GONE}),
+        (KnownPower.NOT_READY, {"ready": "False", "heartbeat": Heartbeat.ALIVE, "last_claim": COMPLETED_CLAIM}),
+        (KnownPower.NOT_READY, {"ready": "False", "heartbeat": Heartbeat.NOT_FOUND}),
+        (KnownPower.NOT_READY, {"ready": "Unknown", "heartbeat": Heartbeat.ALIVE, "last_claim": COMPLETED_CLAIM}),
+        (KnownPower.NOT_READY, {"ready": "", "heartbeat": Heartbeat.ALIVE}),
+        (KnownPower.SILENT, {"ready": "False", "heartbeat": Heartbeat.STOPPED}),
+        (KnownPower.SILENT, {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED}),
+        (KnownPower.SILENT, {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "last_claim": MACHINE_GONE_CLAIM}),
+        (
+            KnownPower.SILENT,
+            {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "last_claim": COMPLETED_CLAIM, "power_unknown": True},
+        ),
+        (
+            KnownPower.SILENT,
+            {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "claim": "ready", "last_claim": COMPLETED_CLAIM},
+        ),
+        (KnownPower.SILENT, {"ready": "", "heartbeat": Heartbeat.STOPPED}),
+        (KnownPower.OFF, {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "last_claim": COMPLETED_CLAIM}),
+        (KnownPower.OFF, {"last_claim": COMPLETED_CLAIM, "heartbeat": Heartbeat.NOT_FOUND}),
+        (KnownPower.NO_NODE, {"heartbeat": Heartbeat.NOT_FOUND}),
+        (KnownPower.NO_NODE, {"heartbeat": Heartbeat.NOT_FOUND, "claim": "booting", "last_claim": COMPLETED_CLAIM}),
+        (KnownPower.NO_NODE, {"heartbeat": Heartbeat.NOT_FOUND, "last_claim": MACHINE_GONE_CLAIM}),
         (KnownPower.UNKNOWN, {"ready": ""}),
-        (KnownPower.OFF, {"ready": "False", "pulse": Heartbeat.STOPPED, "last": ENDED}),
-        (KnownPower.NO_NODE, {"last": {**ENDED, "reason": "Abandoned"}}),
-        (KnownPower.NO_NODE, {"claim": "failed", "last": ENDED}),
+        (KnownPower.OFF, {"ready": "False", "heartbeat": Heartbeat.STOPPED, "last_claim": COMPLETED_CLAIM}),
+        (KnownPower.NO_NODE, {"last_claim": {**COMPLETED_CLAIM, "reason": "Abandoned"}}),
+        (KnownPower.NO_NODE, {"claim": "failed", "last_claim": COMPLETED_CLAIM}),
     ],
 )
-def test_power_status_follows_node_heartbeat_and_last_claim(make, known, facts):
-    assert wording.power_from_snapshot(make_snapshot(make, **facts)) is known
+def test_power_status_follows_node_heartbeat_and_last_claim(make, power, scenario):
+    assert wording.power_from_snapshot(make_snapshot(make, **scenario)) is power
 
 
-@pytest.mark.parametrize(("woken", "known"), [(-10, KnownPower.OFF), (10, KnownPower.SILENT)])
-def test_shutdown_before_last_startup_does_not_prove_power_off(make, woken, known):
+@pytest.mark.parametrize(("powered_on_at", "power"), [(-10, KnownPower.OFF), (10, KnownPower.SILENT)])
+def test_shutdown_before_last_startup_does_not_prove_power_off(make, powered_on_at, power):
     jobs = [make.job("shutdown", "Complete", ended=0)]
-    found = make_snapshot(make, "Unknown", Heartbeat.STOPPED, claim="failed", jobs=jobs, powered_on_at=woken)
-    assert wording.power_from_snapshot(found) is known
+    found = make_snapshot(make, "Unknown", Heartbeat.STOPPED, claim="failed", jobs=jobs, powered_on_at=powered_on_at)
+    assert wording.power_from_snapshot(found) is power
 
 
 @pytest.mark.requirement("FIELD-52")
 @pytest.mark.parametrize("ready", ["True", "False"])
 @pytest.mark.parametrize("claim", [None, "booting", "ready", "failed"])
-@pytest.mark.parametrize("pulse", [Heartbeat.UNKNOWN, Heartbeat.ALIVE, Heartbeat.NOT_FOUND])
-def test_machine_with_running_kubelet_is_never_described_as_off(make, ready, claim, pulse):
-    found = make_snapshot(make, ready, pulse, claim=claim, last=ENDED)
+@pytest.mark.parametrize("heartbeat", [Heartbeat.UNKNOWN, Heartbeat.ALIVE, Heartbeat.NOT_FOUND])
+def test_machine_with_running_kubelet_is_never_described_as_off(make, ready, claim, heartbeat):
+    found = make_snapshot(make, ready, heartbeat, claim=claim, last_claim=COMPLETED_CLAIM)
     messages = [f"{entry.reason} {entry.message}" for entry in conditions.node_conditions(found)]
     messages.append(wording.describe_power(found))
     for text in messages:
         assert not re.search(r"\b(off|gone|silent)\b", text, re.IGNORECASE), text
     slot = Node.from_json({**found.slot.to_json(), "status": {"phase": "off", "powerState": "off"}})
-    seen = PoolSnapshot(slots=(slot,), nodes=(found.node,), claims=found.claims)
-    [view] = summarize_slots(seen)
+    pool = PoolSnapshot(slots=(slot,), nodes=(found.node,), claims=found.claims)
+    [view] = summarize_slots(pool)
     assert view.power in {KnownPower.ON, KnownPower.NOT_READY}
-    assert [machine.power for machine in powered_on_machines(seen)] == [ON]
+    assert [machine.power for machine in powered_on_machines(pool)] == [ON]
 
 
 def test_not_ready_text_includes_kubelet_message_except_during_boot(make):
@@ -98,9 +112,9 @@ def test_not_ready_text_includes_kubelet_message_except_during_boot(make):
     messages = {"message": "no network\x1b[31m"}
     node.status.conditions[0] = node.status.conditions[0].model_copy(update=messages)
     ready = make.snapshot(make.claim(phase="ready", committed=True), node=node)
-    boots = make.snapshot(make.claim(phase="booting", committed=True), node=node)
+    booting = make.snapshot(make.claim(phase="booting", committed=True), node=node)
     assert wording.describe_power(ready) == "on, not usable: KubeletNotReady: no network [31m"
-    assert wording.describe_power(boots) == "on, not usable: KubeletNotReady"
+    assert wording.describe_power(booting) == "on, not usable: KubeletNotReady"
 
 
 @pytest.mark.parametrize(
@@ -119,8 +133,8 @@ def test_message_is_kept_when_only_numbers_change(before, after, kept):
 
 def test_docs_list_every_power_status():
     page = (ROOT / "docs" / "power-words.md").read_text(encoding="utf-8")
-    for known in KnownPower:
-        assert f"| {known.value} | `{wording.POWER_REASONS[known]}` |" in page
+    for power in KnownPower:
+        assert f"| {power.value} | `{wording.POWER_REASONS[power]}` |" in page
     for reasons in ("Observed", "KubeletAlive"):
         text = (ROOT / "docs" / "reasons" / f"{reasons}.md").read_text(encoding="utf-8")
         assert all(f"`{reason}`" in text for reason in wording.POWER_REASONS.values()), reasons
@@ -133,7 +147,7 @@ def test_rule_titles_never_call_claimed_machine_off():
 
 
 @pytest.mark.parametrize(
-    ("facts", "alive", "text"),
+    ("scenario", "reports_status", "text"),
     [
         (("True",), True, "node node-worker-01 is Ready"),
         (("False",), True, "on, not usable: KubeletReady"),
@@ -153,9 +167,10 @@ def test_rule_titles_never_call_claimed_machine_off():
         ((), False, "no node node-worker-01 is registered"),
     ],
 )
-def test_each_node_state_has_its_message(make, facts, alive, text):
-    found = make_snapshot(make, *facts)
-    assert (wording.kubelet_reports_status(found.node), wording.describe_power(found)) == (alive, text)
+def test_each_node_state_has_its_message(make, scenario, reports_status, text):
+    found = make_snapshot(make, *scenario)
+    assert wording.kubelet_reports_status(found.node) == reports_status
+    assert wording.describe_power(found) == text
 
 
 def test_kubelet_reason_and_message_are_truncated(make):
@@ -176,8 +191,8 @@ def test_unconfirmed_shutdown_names_the_cause():
     ).startswith("its shutdown Job found nobody (ssh): ")
 
 
-@pytest.mark.parametrize(("kind", "status"), [("PowerUnknown", "False"), ("Usable", "True")])
-def test_other_conditions_do_not_put_a_completed_shutdown_in_doubt(make, kind, status):
+@pytest.mark.parametrize(("condition_type", "status"), [("PowerUnknown", "False"), ("Usable", "True")])
+def test_other_conditions_do_not_put_a_completed_shutdown_in_doubt(make, condition_type, status):
     assert wording.last_claim_powered_off(
-        make.slot(status={"lastClaim": ENDED, "conditions": [{"type": kind, "status": status}]})
+        make.slot(status={"lastClaim": COMPLETED_CLAIM, "conditions": [{"type": condition_type, "status": status}]})
     )

@@ -1,3 +1,5 @@
+"""What a slot's snapshot derives from its claims, Jobs and Node. Times are seconds relative to `make.now`."""
+
 import json
 from dataclasses import replace
 from datetime import timedelta
@@ -47,18 +49,23 @@ def test_suspended_startup_job_is_still_required_by_its_booting_claim(make):
 
 @pytest.mark.requirement("CLAIM-143")
 @pytest.mark.parametrize(
-    ("scope_of", "why"),
+    ("build_snapshot", "message"),
     [
-        (lambda m, c, j: m.snapshot(c, jobs=[j], reclaim=m.reclaim()), "owner's hands"),
-        (lambda m, c, j: m.snapshot(c, m.claim("newer", created=0), jobs=[j]), "another claim"),
-        (lambda m, c, j: m.snapshot(m.claim(phase="booting", committed=True, marked=True), jobs=[j]), "does not ask"),
-        (lambda m, c, j: m.snapshot(c, jobs=[j], node=m.node()), "does not ask"),
-        (lambda m, c, j: m.snapshot(c, jobs=[j, m.job("shutdown", name="other")]), "does not ask"),
+        (lambda make, claim, job: make.snapshot(claim, jobs=[job], reclaim=make.reclaim()), "owner's hands"),
+        (lambda make, claim, job: make.snapshot(claim, make.claim("newer", created=0), jobs=[job]), "another claim"),
+        (
+            lambda make, claim, job: make.snapshot(
+                make.claim(phase="booting", committed=True, deleting=True), jobs=[job]
+            ),
+            "does not ask",
+        ),
+        (lambda make, claim, job: make.snapshot(claim, jobs=[job], node=make.node()), "does not ask"),
+        (lambda make, claim, job: make.snapshot(claim, jobs=[job, make.job("shutdown", name="other")]), "does not ask"),
     ],
 )
-def test_uncached_check_rejects_startup_that_is_no_longer_needed(make, scope_of, why):
+def test_uncached_check_rejects_startup_that_is_no_longer_needed(make, build_snapshot, message):
     job, claim = make.job("startup", suspended=True), make.claim(phase="booting", committed=True)
-    assert why in rejection_reason(scope_of(make, claim, job), Operation.START_NODE, claim.uid, job)
+    assert message in rejection_reason(build_snapshot(make, claim, job), Operation.START_NODE, claim.uid, job)
 
 
 @pytest.mark.requirement("CLAIM-143")
@@ -70,8 +77,8 @@ def test_uncached_check_rejects_startup_of_deleted_slot():
 def test_uncached_check_rejects_second_power_on_for_same_claim(make):
     job = make.job("startup", suspended=True)
     claim = make.claim(phase="booting", committed=True, powerRequestedAt=make.at(-30).isoformat())
-    why = rejection_reason(make.snapshot(claim, jobs=[job]), Operation.START_NODE, claim.uid, job)
-    assert why == "the machine was asked to start already: one power-on per claim"
+    message = rejection_reason(make.snapshot(claim, jobs=[job]), Operation.START_NODE, claim.uid, job)
+    assert message == "the machine was asked to start already: one power-on per claim"
 
 
 def test_uncached_check_rejects_shutdown_when_claim_is_pending(make):
@@ -92,9 +99,11 @@ def test_uncached_check_rejects_automatic_shutdown_in_return_grace_period(make):
         )
         == ""
     )
-    claim = make.claim(phase="ready", committed=True, marked=True)
-    withdrawn = make.snapshot(claim, node=make.node(), jobs=[job], slot=slot)
-    assert rejection_reason(withdrawn, Operation.SHUTDOWN_NODE, claim.uid, job) == "", "a user requested the shutdown"
+    claim = make.claim(phase="ready", committed=True, deleting=True)
+    claim_deleted = make.snapshot(claim, node=make.node(), jobs=[job], slot=slot)
+    assert rejection_reason(claim_deleted, Operation.SHUTDOWN_NODE, claim.uid, job) == "", (
+        "a user requested the shutdown"
+    )
 
 
 @pytest.mark.parametrize("text", ["", "soon", "2026-03-04T09:48:15"])
@@ -105,25 +114,24 @@ def test_invalid_return_annotation_gives_no_grace_period(make, text):
 
 @pytest.mark.requirement("CLAIM-56")
 def test_shutdown_is_repeated_only_after_two_minute_wait(make):
-    claim = make.claim(phase="ready", committed=True, marked=True)
+    claim = make.claim(phase="ready", committed=True, deleting=True)
     jobs = [make.job("shutdown", "Complete", ended=0)]
     early = make.snapshot(claim, node=make.node(), jobs=jobs, at=119)
     late = make.snapshot(claim, node=make.node(), jobs=jobs, at=120)
-    assert (state(early.decision_input()), next_event(early.decision_input())) == (MachineState.SHUTTINGDOWN, None)
-    assert (state(late.decision_input()), next_event(late.decision_input())) == (
-        MachineState.READY,
-        Operation.SHUTDOWN_NODE,
-    )
+    assert state(early.decision_input()) == MachineState.SHUTTINGDOWN
+    assert next_event(early.decision_input()) is None
+    assert state(late.decision_input()) == MachineState.READY
+    assert next_event(late.decision_input()) == Operation.SHUTDOWN_NODE
 
 
 @pytest.mark.parametrize("end", ["Complete", "Failed"])
 def test_shutdown_is_not_repeated_at_once_when_power_off_is_unconfirmed(make, end):
-    claim = make.claim(phase="ready", committed=True, marked=True)
-    for node, pulse in ((make.node("False"), Heartbeat.ALIVE), (None, Heartbeat.NOT_FOUND)):
+    claim = make.claim(phase="ready", committed=True, deleting=True)
+    for node, heartbeat in ((make.node("False"), Heartbeat.ALIVE), (None, Heartbeat.NOT_FOUND)):
         jobs = [make.job("shutdown", end, ended=0)]
-        snapshot = make.snapshot(claim, node=node, jobs=jobs, pulse=pulse, at=1)
+        snapshot = make.snapshot(claim, node=node, jobs=jobs, heartbeat=heartbeat, at=1)
         assert next_event(snapshot.decision_input()) is None
-    failed = make.snapshot(claim, jobs=[make.job("shutdown", "Failed", ended=0)], pulse=Heartbeat.NOT_FOUND, at=120)
+    failed = make.snapshot(claim, jobs=[make.job("shutdown", "Failed", ended=0)], heartbeat=Heartbeat.NOT_FOUND, at=120)
     assert next_event(failed.decision_input()) is Operation.SHUTDOWN_NODE
 
 
@@ -135,14 +143,14 @@ def test_new_claim_starts_powered_off_machine_without_waiting(make):
 
 
 def test_unclaimed_not_ready_machine_with_heartbeat_is_shut_down(make):
-    snapshot = make.snapshot(node=make.node("False"), pulse=Heartbeat.ALIVE)
+    snapshot = make.snapshot(node=make.node("False"), heartbeat=Heartbeat.ALIVE)
     assert next_event(snapshot.decision_input()) is Operation.SHUTDOWN_NODE
 
 
 @pytest.mark.requirement("CLAIM-57")
 def test_deleted_booting_claim_triggers_shutdown_even_without_node(make):
-    claim = make.claim(phase="booting", committed=True, marked=True)
-    snapshot = make.snapshot(claim, pulse=Heartbeat.NOT_FOUND)
+    claim = make.claim(phase="booting", committed=True, deleting=True)
+    snapshot = make.snapshot(claim, heartbeat=Heartbeat.NOT_FOUND)
     assert snapshot.power is PowerState.OFF
     assert next_event(snapshot.decision_input()) is Operation.SHUTDOWN_NODE
     assert not can_finalize_claim(snapshot.decision_input())
@@ -150,28 +158,28 @@ def test_deleted_booting_claim_triggers_shutdown_even_without_node(make):
 
 @pytest.mark.requirement("CLAIM-181")
 def test_machine_without_node_is_confirmed_off_after_shutdown_job(make):
-    claim = make.claim(phase="booting", committed=True, marked=True)
-    snapshot = make.snapshot(claim, jobs=[make.job("shutdown", "Complete")], pulse=Heartbeat.NOT_FOUND)
+    claim = make.claim(phase="booting", committed=True, deleting=True)
+    snapshot = make.snapshot(claim, jobs=[make.job("shutdown", "Complete")], heartbeat=Heartbeat.NOT_FOUND)
     assert can_finalize_claim(snapshot.decision_input())
 
 
 @pytest.mark.requirement("CLAIM-181", "FIELD-104")
 def test_deleted_node_object_does_not_prove_power_off(make):
-    claim = make.claim(phase="ready", committed=True, marked=True)
-    snapshot = make.snapshot(claim, pulse=Heartbeat.NOT_FOUND)
+    claim = make.claim(phase="ready", committed=True, deleting=True)
+    snapshot = make.snapshot(claim, heartbeat=Heartbeat.NOT_FOUND)
     assert next_event(snapshot.decision_input()) is Operation.SHUTDOWN_NODE
     assert not can_finalize_claim(snapshot.decision_input())
 
 
 @pytest.mark.requirement("CLAIM-179", "STATE-65")
 def test_power_off_is_confirmed_only_after_heartbeat_stops(make):
-    claim = make.claim(phase="ready", committed=True, marked=True)
+    claim = make.claim(phase="ready", committed=True, deleting=True)
     jobs = [make.job("shutdown", "Complete")]
     assert not can_finalize_claim(
-        make.snapshot(claim, node=make.node("False"), jobs=jobs, pulse=Heartbeat.UNKNOWN).decision_input()
+        make.snapshot(claim, node=make.node("False"), jobs=jobs, heartbeat=Heartbeat.UNKNOWN).decision_input()
     )
     assert can_finalize_claim(
-        make.snapshot(claim, node=make.node("False"), jobs=jobs, pulse=Heartbeat.STOPPED).decision_input()
+        make.snapshot(claim, node=make.node("False"), jobs=jobs, heartbeat=Heartbeat.STOPPED).decision_input()
     )
 
 
@@ -184,7 +192,7 @@ def test_two_active_claims_trigger_no_operation_and_no_monitor(make):
 
 @pytest.mark.requirement("CLAIM-39")
 def test_reclaimed_slot_triggers_no_operation(make):
-    for claim in (make.claim(phase="pending"), make.claim(phase="ready", marked=True, committed=True)):
+    for claim in (make.claim(phase="pending"), make.claim(phase="ready", deleting=True, committed=True)):
         snapshot = make.snapshot(claim, node=make.node(), reclaim=make.reclaim())
         assert matching_rule(snapshot.decision_input()).name is RuleName.RECLAIMED
         assert next_event(snapshot.decision_input()) is None
@@ -199,7 +207,7 @@ def test_committed_claim_keeps_node_name_after_slot_changes(make):
 
 
 @pytest.mark.parametrize(
-    ("phase", "pulse", "due", "silent"),
+    ("phase", "heartbeat", "needs_drain", "heartbeat_lost"),
     [
         ("ready", Heartbeat.UNKNOWN, True, None),
         ("ready", Heartbeat.NOT_FOUND, True, None),
@@ -210,20 +218,25 @@ def test_committed_claim_keeps_node_name_after_slot_changes(make):
     ],
 )
 @pytest.mark.parametrize("ready", ["False", "Unknown"])
-def test_drain_is_required_unless_heartbeat_has_stopped(make, phase, pulse, due, silent, ready):
+def test_drain_is_required_unless_heartbeat_has_stopped(make, phase, heartbeat, needs_drain, heartbeat_lost, ready):
     claims = [make.claim(phase=phase, committed=True)] if phase else []
-    snapshot = make.snapshot(*claims, node=make.node(ready), pulse=pulse)
-    assert (snapshot.needs_drain, snapshot.heartbeat_lost) == (due, silent)
+    snapshot = make.snapshot(*claims, node=make.node(ready), heartbeat=heartbeat)
+    assert snapshot.needs_drain == needs_drain
+    assert snapshot.heartbeat_lost == heartbeat_lost
 
 
 def test_missing_node_needs_no_drain_and_has_no_heartbeat(make):
-    snapshot = make.snapshot(make.claim(phase="ready", committed=True), pulse=Heartbeat.NOT_FOUND)
-    assert (snapshot.needs_drain, snapshot.heartbeat_lost, snapshot.is_kubelet_running) == (False, True, False)
+    snapshot = make.snapshot(make.claim(phase="ready", committed=True), heartbeat=Heartbeat.NOT_FOUND)
+    assert snapshot.needs_drain is False
+    assert snapshot.heartbeat_lost is True
+    assert snapshot.is_kubelet_running is False
 
 
-@pytest.mark.parametrize(("pulse", "fired"), [(Heartbeat.UNKNOWN, None), (Heartbeat.ALIVE, Operation.SHUTDOWN_NODE)])
-def test_unclaimed_not_ready_machine_is_shut_down_only_with_heartbeat(make, pulse, fired):
-    assert next_event(make.snapshot(node=make.node("False"), pulse=pulse).decision_input()) is fired
+@pytest.mark.parametrize(
+    ("heartbeat", "next_operation"), [(Heartbeat.UNKNOWN, None), (Heartbeat.ALIVE, Operation.SHUTDOWN_NODE)]
+)
+def test_unclaimed_not_ready_machine_is_shut_down_only_with_heartbeat(make, heartbeat, next_operation):
+    assert next_event(make.snapshot(node=make.node("False"), heartbeat=heartbeat).decision_input()) is next_operation
 
 
 def test_startup_waits_while_node_is_not_ready_just_after_shutdown(make):
@@ -240,29 +253,47 @@ def test_startup_waits_while_node_is_not_ready_just_after_shutdown(make):
     )
 
 
-CLAIM = "uid-worker-01-7f4b9c00"
-LOST = {"open": True, "lost": "JobVanished", "asker": CLAIM, "releases": [timestamp_at(-900), timestamp_at(-120)]}
+# Keys of the shutdown record in the tests below:
+#   asker: the UID of the claim that requested the shutdown
+#   open: the shutdown is in progress
+#   releases: the start times of recent shutdowns
+#   lost: why the Job's result is unknown
+#   idle: the Job sent no power command
+#   nobody: the machine was unreachable
+#   said: the last error
+CLAIM_UID = "uid-worker-01-7f4b9c00"
+LOST_JOB_RECORD = {
+    "open": True,
+    "lost": "JobVanished",
+    "asker": CLAIM_UID,
+    "releases": [timestamp_at(-900), timestamp_at(-120)],
+}
 
 
-def slot_with(make, ledger=None, *, paid=None, returned=None, lent=None, **fields):
+def slot_with(make, shutdown_record=None, *, shut_down_at=None, grace_until=None, taken_by_schedule=None, **fields):
     """Return a slot with a shutdown record, a completed shutdown, a return grace period or a handled reclaim."""
-    annotations = {
-        names.ANNOTATION_SHUTDOWN_LEDGER: ledger and json.dumps(ledger),
-        names.ANNOTATION_POWER_DEBT: paid and json.dumps({"since": timestamp_at(-9000), "paidAt": timestamp_at(paid)}),
-        names.ANNOTATION_RETURN_UNTIL: returned and timestamp_at(returned),
-        names.ANNOTATION_LAST_RECLAIM: lent is not None and json.dumps({"reclaimUid": "uid-r", "lent": lent}),
-    }
-    return make.slot(metadata={"annotations": {key: value for key, value in annotations.items() if value}}, **fields)
+    annotations = {}
+    if shutdown_record:
+        annotations[names.ANNOTATION_SHUTDOWN_RECORD] = json.dumps(shutdown_record)
+    if shut_down_at:
+        completed = {"since": timestamp_at(-9000), "paidAt": timestamp_at(shut_down_at)}
+        annotations[names.ANNOTATION_PENDING_SHUTDOWN] = json.dumps(completed)
+    if grace_until:
+        annotations[names.ANNOTATION_RETURN_UNTIL] = timestamp_at(grace_until)
+    if taken_by_schedule is not None:
+        annotations[names.ANNOTATION_LAST_RECLAIM] = json.dumps({"reclaimUid": "uid-r", "lent": taken_by_schedule})
+    return make.slot(metadata={"annotations": annotations}, **fields)
 
 
 def node_since(status, changed, created=-3600):
+    """Return a Node whose Ready condition has had `status` since `changed`. None omits the value."""
     ready = {"type": "Ready", "status": status, "lastTransitionTime": changed and timestamp_at(changed)}
     metadata = {"name": "node-worker-01", "creationTimestamp": timestamp_at(created)}
     return CoreNode.from_json({"metadata": metadata, "status": {"conditions": [ready] if status else []}})
 
 
 @pytest.mark.parametrize(
-    ("ledger", "job", "attempted", "pending"),
+    ("shutdown_record", "job", "attempted_at", "pending"),
     [
         (None, None, None, True),
         (None, None, -119, True),
@@ -272,57 +303,62 @@ def node_since(status, changed, created=-3600):
         (None, {"end": None}, -500, True),
         (None, {"end": "Failed", "owner": "other"}, None, True),
         (None, {"end": "Failed", "kind": "startup"}, None, True),
-        ({"idle": True, "asker": CLAIM}, {"end": "Failed"}, None, True),
+        ({"idle": True, "asker": CLAIM_UID}, {"end": "Failed"}, None, True),
         ({"idle": True}, {"end": "Failed"}, None, True),
         ({"idle": True, "asker": "other"}, {"end": "Failed"}, None, False),
-        ({"idle": True, "asker": CLAIM, "nobody": True}, {"end": "Failed"}, None, False),
-        (LOST, None, None, False),
-        ({**LOST, "releases": [timestamp_at(-121)]}, None, None, False),
-        ({**LOST, "releases": [timestamp_at(-900), timestamp_at(-119)]}, None, -500, True),
-        ({**LOST, "open": False}, None, None, True),
-        ({**LOST, "lost": ""}, None, None, True),
-        ({**LOST, "asker": "other"}, None, None, True),
-        ({**LOST, "releases": []}, None, None, True),
+        ({"idle": True, "asker": CLAIM_UID, "nobody": True}, {"end": "Failed"}, None, False),
+        (LOST_JOB_RECORD, None, None, False),
+        ({**LOST_JOB_RECORD, "releases": [timestamp_at(-121)]}, None, None, False),
+        ({**LOST_JOB_RECORD, "releases": [timestamp_at(-900), timestamp_at(-119)]}, None, -500, True),
+        ({**LOST_JOB_RECORD, "open": False}, None, None, True),
+        ({**LOST_JOB_RECORD, "lost": ""}, None, None, True),
+        ({**LOST_JOB_RECORD, "asker": "other"}, None, None, True),
+        ({**LOST_JOB_RECORD, "releases": []}, None, None, True),
     ],
 )
-def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(make, ledger, job, attempted, pending):
-    status = {"lastShutdownAttemptAt": attempted and timestamp_at(attempted)}
-    claim = make.claim(phase="ready", committed=True, marked=True, **status)
-    jobs, slot = [make.job(**job)] if job else [], slot_with(make, ledger)
+def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(
+    make, shutdown_record, job, attempted_at, pending
+):
+    """The shutdown is pending until a Job of this claim has tried the machine or the last try is 120 s old."""
+    status = {"lastShutdownAttemptAt": attempted_at and timestamp_at(attempted_at)}
+    claim = make.claim(phase="ready", committed=True, deleting=True, **status)
+    jobs = [make.job(**job)] if job else []
+    slot = slot_with(make, shutdown_record)
     assert (
         make.snapshot(
-            claim, node=make.node("Unknown"), pulse=Heartbeat.STOPPED, jobs=jobs, slot=slot
+            claim, node=make.node("Unknown"), heartbeat=Heartbeat.STOPPED, jobs=jobs, slot=slot
         ).has_pending_shutdown
         is pending
     )
 
 
 @pytest.mark.parametrize(
-    ("node", "pulse", "history", "expected"),
+    ("node", "heartbeat", "history", "expected"),
     [
         (node_since("True", -50), Heartbeat.UNKNOWN, {}, True),
-        (node_since("True", -50), Heartbeat.UNKNOWN, {"paid": -51}, True),
-        (node_since("True", -50), Heartbeat.UNKNOWN, {"paid": -50}, False),
-        (node_since("True", -50), Heartbeat.UNKNOWN, {"paid": -99, "returned": -49}, False),
-        (node_since("True", -50), Heartbeat.UNKNOWN, {"returned": -49, "lent": False}, False),
-        (node_since("True", -50), Heartbeat.UNKNOWN, {"returned": -49, "lent": True}, True),
-        (node_since("True", None), Heartbeat.UNKNOWN, {"paid": -51}, False),
+        (node_since("True", -50), Heartbeat.UNKNOWN, {"shut_down_at": -51}, True),
+        (node_since("True", -50), Heartbeat.UNKNOWN, {"shut_down_at": -50}, False),
+        (node_since("True", -50), Heartbeat.UNKNOWN, {"shut_down_at": -99, "grace_until": -49}, False),
+        (node_since("True", -50), Heartbeat.UNKNOWN, {"grace_until": -49, "taken_by_schedule": False}, False),
+        (node_since("True", -50), Heartbeat.UNKNOWN, {"grace_until": -49, "taken_by_schedule": True}, True),
+        (node_since("True", None), Heartbeat.UNKNOWN, {"shut_down_at": -51}, False),
         (node_since("False", -50), Heartbeat.UNKNOWN, {}, False),
-        (node_since("False", -50), Heartbeat.ALIVE, {"paid": -51}, False),
-        (node_since("False", -60, created=-50), Heartbeat.ALIVE, {"paid": -51}, True),
+        (node_since("False", -50), Heartbeat.ALIVE, {"shut_down_at": -51}, False),
+        (node_since("False", -60, created=-50), Heartbeat.ALIVE, {"shut_down_at": -51}, True),
         (node_since(None, None), Heartbeat.ALIVE, {}, False),
         (None, Heartbeat.NOT_FOUND, {}, False),
     ],
 )
-def test_owner_powered_the_machine_on_if_it_booted_after_the_last_operation(make, node, pulse, history, expected):
+def test_owner_powered_the_machine_on_if_it_booted_after_the_last_operation(make, node, heartbeat, history, expected):
+    """The owner is assumed only for an unclaimed slot with `killIfCommands` whose Node came up afterwards."""
     slot = slot_with(make, spec={"killIfCommands": ["game"]}, **history)
-    assert make.snapshot(node=node, pulse=pulse, slot=slot).powered_on_by_owner is expected
-    assert not make.snapshot(make.claim(), node=node, pulse=pulse, slot=slot).powered_on_by_owner
-    assert not make.snapshot(node=node, pulse=pulse, slot=slot_with(make, **history)).powered_on_by_owner
+    assert make.snapshot(node=node, heartbeat=heartbeat, slot=slot).powered_on_by_owner is expected
+    assert not make.snapshot(make.claim(), node=node, heartbeat=heartbeat, slot=slot).powered_on_by_owner
+    assert not make.snapshot(node=node, heartbeat=heartbeat, slot=slot_with(make, **history)).powered_on_by_owner
 
 
 @pytest.mark.parametrize(
-    ("ledger", "status", "node", "pulse", "expected"),
+    ("shutdown_record", "status", "node", "heartbeat", "expected"),
     [
         ({}, {}, None, Heartbeat.NOT_FOUND, True),
         ({"open": True}, {}, None, Heartbeat.NOT_FOUND, False),
@@ -338,14 +374,19 @@ def test_owner_powered_the_machine_on_if_it_booted_after_the_last_operation(make
         ({}, {}, node_since("True", -31), Heartbeat.STOPPED, False),
     ],
 )
-def test_unanswered_shutdown_is_final_only_if_the_machine_never_booted(make, ledger, status, node, pulse, expected):
+def test_unanswered_shutdown_is_final_only_if_the_machine_never_booted(
+    make, shutdown_record, status, node, heartbeat, expected
+):
+    """The machine never booted if its Node is absent or was already unreachable at the power-on request (-30)."""
     claim = make.claim(phase="failed", committed=True, **{"powerRequestedAt": timestamp_at(-30), **status})
-    slot = slot_with(make, {"nobody": True, "asker": CLAIM, **ledger})
-    assert make.snapshot(claim, node=node, pulse=pulse, slot=slot).never_booted_and_unreachable(claim) is expected
+    slot = slot_with(make, {"nobody": True, "asker": CLAIM_UID, **shutdown_record})
+    assert (
+        make.snapshot(claim, node=node, heartbeat=heartbeat, slot=slot).never_booted_and_unreachable(claim) is expected
+    )
 
 
 @pytest.mark.parametrize(
-    ("job", "paid", "created", "powered_on", "proven"),
+    ("job", "shut_down_at", "node_created_at", "powered_on_at", "proven"),
     [
         (None, None, -99, None, False),
         (("shutdown", "Complete"), None, -99, None, True),
@@ -358,21 +399,30 @@ def test_unanswered_shutdown_is_final_only_if_the_machine_never_booted(make, led
         (None, 1, -99, None, False),
     ],
 )
-def test_only_a_successful_shutdown_after_the_last_boot_proves_power_off(make, job, paid, created, powered_on, proven):
-    claim = make.claim(phase="completed", powerRequestedAt=powered_on and timestamp_at(powered_on))
-    jobs, node = [make.job(*job, ended=-50)] if job else [], make.node("Unknown", created=created)
-    assert make.snapshot(claim, node=node, jobs=jobs, slot=slot_with(make, paid=paid)).is_proven_off is proven
+def test_only_a_successful_shutdown_after_the_last_boot_proves_power_off(
+    make, job, shut_down_at, node_created_at, powered_on_at, proven
+):
+    """A shutdown (the Job ends at -50) is no proof if the Node was created or power was requested after it."""
+    claim = make.claim(phase="completed", powerRequestedAt=powered_on_at and timestamp_at(powered_on_at))
+    jobs = [make.job(*job, ended=-50)] if job else []
+    node = make.node("Unknown", created=node_created_at)
+    assert (
+        make.snapshot(claim, node=node, jobs=jobs, slot=slot_with(make, shut_down_at=shut_down_at)).is_proven_off
+        is proven
+    )
 
 
 @pytest.mark.parametrize(("at", "ended", "proven"), [(9, -5, False), (10, 10, True), (20, 20, True), (30, 20, True)])
 def test_recorded_shutdown_times_in_the_future_are_ignored(make, at, ended, proven):
+    """A recorded time counts once it is reached. The slot records a successful shutdown at 10 and an end at 20."""
     jobs = [make.job("shutdown", "Failed", ended=-5), make.job("startup", "Complete", ended=5)]
-    snapshot = make.snapshot(jobs=jobs, slot=slot_with(make, {"endedAt": timestamp_at(20)}, paid=10), at=at)
-    assert (snapshot.shutdown_ended_at(), snapshot.is_proven_off) == (make.at(ended), proven)
+    snapshot = make.snapshot(jobs=jobs, slot=slot_with(make, {"endedAt": timestamp_at(20)}, shut_down_at=10), at=at)
+    assert snapshot.shutdown_ended_at() == make.at(ended)
+    assert snapshot.is_proven_off == proven
 
 
 @pytest.mark.parametrize(
-    ("ledger", "counted", "job", "missing"),
+    ("shutdown_record", "claim_job_name", "job", "missing"),
     [
         ({}, "", "", ""),
         ({"asker": ""}, "", "", ""),
@@ -383,15 +433,19 @@ def test_recorded_shutdown_times_in_the_future_are_ignored(make, at, ended, prov
         ({"open": False}, "off-1", "", ""),
     ],
 )
-def test_shutdown_job_is_missing_only_if_it_was_created_and_has_not_ended(make, ledger, counted, job, missing):
-    slot = slot_with(make, {"open": True, "jobName": "off-1", "asker": CLAIM, **ledger})
+def test_shutdown_job_is_missing_only_if_it_was_created_and_has_not_ended(
+    make, shutdown_record, claim_job_name, job, missing
+):
+    """Job "off-1" is missing if it is not listed although its attempt was counted or its claim is gone."""
+    slot = slot_with(make, {"open": True, "jobName": "off-1", "asker": CLAIM_UID, **shutdown_record})
     jobs = [make.job("startup", name=job)] if job else []
-    snapshot = make.snapshot(make.claim(shutdownJobName=counted), jobs=jobs, slot=slot)
-    assert (snapshot.missing_shutdown_job, snapshot.decision_input().shutdown_in_flight) == (missing, bool(missing))
+    snapshot = make.snapshot(make.claim(shutdownJobName=claim_job_name), jobs=jobs, slot=slot)
+    assert snapshot.missing_shutdown_job == missing
+    assert snapshot.decision_input().shutdown_in_flight == bool(missing)
 
 
 def test_slot_is_unused_until_it_has_a_claim_an_activation_or_a_pending_shutdown(make):
-    pending = make.slot(metadata={"annotations": {names.ANNOTATION_POWER_DEBT: "{}"}})
+    pending = make.slot(metadata={"annotations": {names.ANNOTATION_PENDING_SHUTDOWN: "{}"}})
     assert make.snapshot().never_used
     assert not make.snapshot(make.claim()).never_used
     assert not make.snapshot(slot=pending).never_used
@@ -402,7 +456,7 @@ def test_slot_is_unused_until_it_has_a_claim_an_activation_or_a_pending_shutdown
 def test_machine_is_returning_only_when_a_completed_reclaim_is_deleted(make, deleted, handled):
     reclaim = make.reclaim()
     metadata = reclaim.metadata.model_copy(update={"deletion_timestamp": make.now if deleted else None})
-    slot = slot_with(make, lent=False if handled else None, spec={"killIfCommands": ["game"]})
+    slot = slot_with(make, taken_by_schedule=False if handled else None, spec={"killIfCommands": ["game"]})
     snapshot = make.snapshot(reclaim=reclaim.model_copy(update={"metadata": metadata}), slot=slot)
     assert snapshot.is_returning is (deleted and handled)
     assert not replace(snapshot, node=make.node(annotations={names.ANNOTATION_RECLAIM_REQUESTED: "true"})).is_returning
@@ -413,31 +467,35 @@ def test_machine_is_returning_only_when_a_completed_reclaim_is_deleted(make, del
     [
         ({"phase": "ready"}, False),
         ({"phase": "failed"}, True),
-        ({"phase": "ready", "marked": True, "annotations": {names.ANNOTATION_END_REASON: "NodeDeleted"}}, True),
+        ({"phase": "ready", "deleting": True, "annotations": {names.ANNOTATION_END_REASON: "NodeDeleted"}}, True),
     ],
 )
 def test_return_grace_period_applies_when_no_user_requested_the_shutdown(make, claim, kept_on):
-    claim, slot = make.claim(committed=True, **claim), slot_with(make, returned=600)
+    claim, slot = make.claim(committed=True, **claim), slot_with(make, grace_until=600)
     assert make.snapshot(claim, slot=slot).return_grace_until == (make.at(600) if kept_on else None)
     assert make.snapshot(claim, slot=slot, at=601).return_grace_until is None
 
 
 @pytest.mark.parametrize(
-    ("phase", "reason", "asker", "expected"),
+    ("phase", "reason", "shutdown_claim_uid", "expected"),
     [
         ("failed", "StartupJobTimeout", None, ("StartupJobTimeout", "no image")),
         ("failed", "StartupJobFailed", "older-claim", ("StartupJobFailed", "no image")),
-        ("failed", "StartupJobFailed", CLAIM, ("ShutdownJobFailed", "a shutdown Job failed: no route")),
-        (None, None, CLAIM, ("ShutdownJobFailed", "a shutdown Job failed: no route")),
+        ("failed", "StartupJobFailed", CLAIM_UID, ("ShutdownJobFailed", "a shutdown Job failed: no route")),
+        (None, None, CLAIM_UID, ("ShutdownJobFailed", "a shutdown Job failed: no route")),
         ("failed", "DeadlineExceeded", None, None),
-        ("pending", None, CLAIM, None),
+        ("pending", None, CLAIM_UID, None),
     ],
 )
-def test_slot_reports_the_last_failed_job_until_the_machine_is_requested_again(make, phase, reason, asker, expected):
+def test_slot_reports_the_last_failed_job_until_the_machine_is_requested_again(
+    make, phase, reason, shutdown_claim_uid, expected
+):
     older = make.claim("older", "failed", created=-900, reason="StartupJobFailed", message="outdated", attempt=3)
     claims = [older, make.claim(phase=phase, reason=reason, message="no image", attempt=1)] if phase else []
     found = last_job_failure(
-        make.snapshot(*claims, slot=slot_with(make, asker and {"asker": asker, "said": "no route"}))
+        make.snapshot(
+            *claims, slot=slot_with(make, shutdown_claim_uid and {"asker": shutdown_claim_uid, "said": "no route"})
+        )
     )
     assert [(c.type, c.status, c.reason, c.message) for c in found] == (
         [("JobFailed", "True", *expected)] if expected else []
@@ -486,7 +544,8 @@ def test_node_is_unusable_with_a_readiness_taint_of_its_pool_or_the_wrong_machin
     assert snapshot.unusable_reason is None
     assert taint["key"] in replace(snapshot, group=make.group(nodeReadinessTaints=[taint])).unusable_reason
     assert (
-        replace(snapshot, identity=IdentityCheck(wrong_machine="another machine")).unusable_reason == "another machine"
+        replace(snapshot, identity=IdentityCheck(wrong_machine_message="another machine")).unusable_reason
+        == "another machine"
     )
 
 
@@ -499,7 +558,7 @@ def test_wait_for_power_off_ends_after_two_minutes_and_does_not_delay_a_boot(mak
 
 
 @pytest.mark.parametrize(
-    ("claim", "on", "job", "expected"),
+    ("claim", "node_ready", "job", "expected"),
     [
         (None, False, None, False),
         (None, True, {}, True),
@@ -508,18 +567,18 @@ def test_wait_for_power_off_ends_after_two_minutes_and_does_not_delay_a_boot(mak
         ({"phase": "pending"}, False, None, False),
         ({"phase": "pending"}, True, None, True),
         ({"phase": "booting"}, False, None, True),
-        ({"phase": "booting", "committed": True, "marked": True}, False, None, False),
+        ({"phase": "booting", "committed": True, "deleting": True}, False, None, False),
         ({"phase": "ready"}, True, None, False),
     ],
 )
-def test_a_monitor_is_needed_while_a_job_runs_or_a_claim_waits_for_its_node(make, claim, on, job, expected):
+def test_a_monitor_is_needed_while_a_job_runs_or_a_claim_waits_for_its_node(make, claim, node_ready, job, expected):
     claims = [make.claim(**claim)] if claim else []
     jobs = [] if job is None else [make.job(**job)]
-    assert needs_monitor(make.snapshot(*claims, node=make.node() if on else None, jobs=jobs)) is expected
+    assert needs_monitor(make.snapshot(*claims, node=make.node() if node_ready else None, jobs=jobs)) is expected
 
 
-@pytest.mark.parametrize(("at", "why"), [(9, ""), (10, "the time of its claim is over")])
-def test_a_startup_job_is_not_unsuspended_after_its_claim_expired(make, at, why):
+@pytest.mark.parametrize(("at", "message"), [(9, ""), (10, "the time of its claim is over")])
+def test_a_startup_job_is_not_unsuspended_after_its_claim_expired(make, at, message):
     job = make.job("startup", suspended=True)
     claim = make.claim(phase="booting", committed=True, attempt=1, spec={"expiresAt": make.at(10)})
-    assert rejection_reason(make.snapshot(claim, jobs=[job], at=at), Operation.START_NODE, claim.uid, job) == why
+    assert rejection_reason(make.snapshot(claim, jobs=[job], at=at), Operation.START_NODE, claim.uid, job) == message

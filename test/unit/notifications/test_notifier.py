@@ -29,9 +29,9 @@ class InstantClock(FakeClock):
 
 
 class NotifierHarness:
-    def __init__(self, url, form=NotificationFormat.JSON):
+    def __init__(self, url, payload_format=NotificationFormat.JSON):
         self.clock = InstantClock()
-        notifier = Notifier(NotificationReceiver(url, form), self.clock)
+        notifier = Notifier(NotificationReceiver(url, payload_format), self.clock)
         self.run = notifier.run
         self._recorder = EventRecorder(None, self.clock)
         self._recorder.on_event(notifier.enqueue)
@@ -52,8 +52,8 @@ def received(receiver, field, count):
     return [json.loads(receiver.next().body)[field] for _ in range(count)]
 
 
-def send_one(receiver, url, form, message):
-    sender = NotifierHarness(url, form)
+def send_one(receiver, url, payload_format, message):
+    sender = NotifierHarness(url, payload_format)
     with run_in_thread(sender.run):
         sender.emit("MachineReclaimed", message=message)
     return receiver.next()
@@ -80,17 +80,18 @@ def test_machine_without_slot_is_reported_through_its_schedule(receiver):
 
 
 def test_payload_formats_match_docs(receiver):
-    shown = json.loads(*code_blocks("notices.md", "json"))
+    documented = json.loads(*code_blocks("notices.md", "json"))
     assert (
-        json.loads(send_one(receiver, receiver.url, NotificationFormat.JSON, shown["message"]).body)
-        | {"at": shown["at"]}
-        == shown
+        json.loads(send_one(receiver, receiver.url, NotificationFormat.JSON, documented["message"]).body)
+        | {"at": documented["at"]}
+        == documented
     )
     ntfy = send_one(receiver, receiver.url.replace("//", "//me:p%40ss@"), NotificationFormat.NTFY, "früh\r\nX: y")
-    assert (ntfy.headers["Title"], ntfy.body.decode()) == (shown["title"], "früh\r\nX: y")
+    assert ntfy.headers["Title"] == documented["title"]
+    assert ntfy.body.decode() == "früh\r\nX: y"
     assert ntfy.headers["Authorization"] == "Basic bWU6cEBzcw=="
     slack = send_one(receiver, receiver.url, NotificationFormat.SLACK, "<!channel>")
-    assert json.loads(slack.body) == {"text": f"*{shown['title']}*\n&lt;!channel&gt;"}
+    assert json.loads(slack.body) == {"text": f"*{documented['title']}*\n&lt;!channel&gt;"}
 
 
 def test_burst_sends_ten_notifications_then_summary(receiver):

@@ -20,6 +20,7 @@ from homelab_autoscaler.zones import load_zone
 
 NOON = datetime(2026, 3, 4, 12, tzinfo=UTC)
 HOUR, DAY = timedelta(hours=1), timedelta(days=1)
+JOULES_PER_KWH = 3.6e6
 
 
 def new_slot(**watts):
@@ -30,12 +31,12 @@ def pool(**tariff):
     return Group.from_json({"spec": {"energy": tariff}})
 
 
-def record_state(slot, state, at, time_zone="UTC", **seen):
+def record_state(slot, state, at, time_zone="UTC", **observed):
     observation = EnergyObservation(
         at,
         state,
         zone=load_zone(time_zone),
-        **{"tariff": Tariff(), "leader_since": NOON, "running": state is EnergyState.ON, **seen},
+        **{"tariff": Tariff(), "leader_since": NOON, "running": state is EnergyState.ON, **observed},
     )
     fields = record_energy(slot, observation)
     return slot.model_copy(update={"status": SlotStatus.model_validate(fields)}) if fields else slot
@@ -46,7 +47,7 @@ def recorded_days(slot):
 
 
 @pytest.mark.parametrize(
-    ("place", "date", "hours"),
+    ("zone_name", "date", "hours"),
     [
         ("Europe/Berlin", "2025-03-30", 23),
         ("Europe/Berlin", "2025-10-26", 25),
@@ -55,29 +56,32 @@ def recorded_days(slot):
         ("Australia/Lord_Howe", "2025-10-05", 23.5),
     ],
 )
-def test_day_length_follows_daylight_saving_time(place, date, hours):
-    ends = datetime.fromisoformat(f"{date}T23:59:59").replace(tzinfo=load_zone(place)).astimezone(UTC)
-    on = record_state(new_slot(idle=100), EnergyState.ON, ends - 2 * DAY, place, startup_joules=0)
-    today = slot_energy(on, pool(timeZone=place), ends).periods[EnergyPeriod.TODAY]
+def test_day_length_follows_daylight_saving_time(zone_name, date, hours):
+    ends = datetime.fromisoformat(f"{date}T23:59:59").replace(tzinfo=load_zone(zone_name)).astimezone(UTC)
+    on = record_state(new_slot(idle=100), EnergyState.ON, ends - 2 * DAY, zone_name, startup_joules=0)
+    today = slot_energy(on, pool(timeZone=zone_name), ends).periods[EnergyPeriod.TODAY]
     assert (round(today.on_hours * 3600), today.source) == (hours * 3600 - 1, "declared")
-    assert slot_energy(on, pool(timeZone=place), ends + timedelta(seconds=1)).periods[EnergyPeriod.TODAY].kwh == 0
-    written = recorded_days(record_state(on, EnergyState.OFF, ends + DAY, place, shutdown_joules=1_000_003))
+    assert slot_energy(on, pool(timeZone=zone_name), ends + timedelta(seconds=1)).periods[EnergyPeriod.TODAY].kwh == 0
+    written = recorded_days(record_state(on, EnergyState.OFF, ends + DAY, zone_name, shutdown_joules=1_000_003))
     assert [(day["onSeconds"], day["measured"]) for day in written if day["date"] == date] == [(hours * 3600, True)]
     assert sum(day["joules"] for day in written) == 1_000_003
 
 
 def test_days_older_than_31_are_dropped_but_stay_in_total():
+    """A 1 kW machine runs for 400 days until noon. The periods are today, 7 days and 30 days."""
     on, later = record_state(new_slot(idle=1000), EnergyState.ON, NOON), NOON + 400 * DAY
     off = record_state(on, EnergyState.OFF, later)
     assert len(recorded_days(off)) == 31
     for slot in (on, off):
-        assert [used.kwh for used in slot_energy(slot, None, later).periods.values()] == [12, 6 * 24 + 12, 30 * 24 + 12]
-    rested = slot_energy(off, None, later + 40 * DAY)
-    assert (rested.kwh_total, rested.periods[EnergyPeriod.MONTH].kwh, rested.periods[EnergyPeriod.TODAY].saved_kwh) == (
-        9600,
-        0,
-        12,
-    )
+        assert [usage.kwh for usage in slot_energy(slot, None, later).periods.values()] == [
+            12,
+            6 * 24 + 12,
+            30 * 24 + 12,
+        ]
+    after_40_days = slot_energy(off, None, later + 40 * DAY)
+    assert after_40_days.kwh_total == 400 * 24
+    assert after_40_days.periods[EnergyPeriod.MONTH].kwh == 0
+    assert after_40_days.periods[EnergyPeriod.TODAY].saved_kwh == 12
 
 
 @pytest.mark.parametrize(("unsuspended_at", "hours"), [(NOON + 3 * HOUR, 1), (None, 0)])
@@ -86,8 +90,8 @@ def test_boot_counts_from_job_unsuspend_if_known(unsuspended_at, hours):
         record_state(new_slot(idle=1000), EnergyState.OFF, NOON), EnergyState.ON, NOON + HOUR, running=False
     )
     off = record_state(booting, EnergyState.OFF, NOON + 4 * HOUR, unsuspended_at=unsuspended_at)
-    used = slot_energy(off, None, NOON + 4 * HOUR).periods[EnergyPeriod.TODAY]
-    assert (used.on_hours, used.saved_kwh) == (hours, 4 - hours)
+    usage = slot_energy(off, None, NOON + 4 * HOUR).periods[EnergyPeriod.TODAY]
+    assert (usage.on_hours, usage.saved_kwh) == (hours, 4 - hours)
 
 
 @pytest.mark.parametrize(
@@ -102,21 +106,21 @@ def test_boot_counts_from_job_unsuspend_if_known(unsuspended_at, hours):
     ids=["increased", "reset", "small drop", "false zero", "another plug"],
 )
 def test_implausible_meter_readings_fall_back_to_estimate(first, last, kwh, source):
-    on = record_state(new_slot(idle=1000), EnergyState.ON, NOON, startup_joules=round(first * 3.6e6))
-    used = slot_energy(
-        record_state(on, EnergyState.OFF, NOON + HOUR, shutdown_joules=round(last * 3.6e6)), None, NOON + HOUR
+    on = record_state(new_slot(idle=1000), EnergyState.ON, NOON, startup_joules=round(first * JOULES_PER_KWH))
+    usage = slot_energy(
+        record_state(on, EnergyState.OFF, NOON + HOUR, shutdown_joules=round(last * JOULES_PER_KWH)), None, NOON + HOUR
     )
-    assert (used.kwh_total, used.periods[EnergyPeriod.TODAY].source) == (kwh, source)
+    assert (usage.kwh_total, usage.periods[EnergyPeriod.TODAY].source) == (kwh, source)
 
 
 def test_total_does_not_decrease_when_initial_watts_are_corrected():
     on, later = record_state(new_slot(), EnergyState.ON, NOON), NOON + 10 * HOUR
     mistyped, corrected = (on.model_copy(update={"spec": new_slot(idle=idle).spec}) for idle in (1000, 100))
-    seen = [
+    reports = [
         slot_energy(slot, None, later)
         for slot in (mistyped, corrected, record_state(corrected, EnergyState.OFF, later))
     ]
-    assert [(used.periods[EnergyPeriod.TODAY].kwh, used.kwh_total) for used in seen] == [(10, 0), (1, 0), (1, 1)]
+    assert [(usage.periods[EnergyPeriod.TODAY].kwh, usage.kwh_total) for usage in reports] == [(10, 0), (1, 0), (1, 1)]
 
 
 def test_unknown_values_are_not_zero_and_currencies_are_not_mixed():
@@ -126,12 +130,15 @@ def test_unknown_values_are_not_zero_and_currencies_are_not_mixed():
         )
 
     assert slot_energy(new_slot(idle=5), None, NOON).periods[EnergyPeriod.TODAY] == Figures()
-    held = record_state(new_slot(idle=5), EnergyState.UNKNOWN, NOON)
-    assert slot_energy(held, None, NOON + HOUR).periods[EnergyPeriod.TODAY] == Figures(on_hours=0, unknown_hours=1)
-    silent, euros = after_an_hour(new_slot(), "EUR"), after_an_hour(new_slot(idle=1000), "EUR")
-    assert silent.periods[EnergyPeriod.TODAY] == Figures(on_hours=1, unknown_hours=0, currency="EUR")
-    both = sum_energy([silent, euros]).periods[EnergyPeriod.TODAY]
-    assert (both.on_hours, both.kwh, both.cost, both.partial) == (2, 1, 2, True)
+    unknown = record_state(new_slot(idle=5), EnergyState.UNKNOWN, NOON)
+    assert slot_energy(unknown, None, NOON + HOUR).periods[EnergyPeriod.TODAY] == Figures(on_hours=0, unknown_hours=1)
+    without_watts, euros = after_an_hour(new_slot(), "EUR"), after_an_hour(new_slot(idle=1000), "EUR")
+    assert without_watts.periods[EnergyPeriod.TODAY] == Figures(on_hours=1, unknown_hours=0, currency="EUR")
+    both = sum_energy([without_watts, euros]).periods[EnergyPeriod.TODAY]
+    assert both.on_hours == 2
+    assert both.kwh == 1
+    assert both.cost == 2
+    assert both.partial is True
     assert sum_energy([euros, after_an_hour(new_slot(idle=1000), "CHF")]).periods[EnergyPeriod.TODAY].cost is None
 
 
@@ -140,11 +147,11 @@ def test_invalid_energy_record_does_not_break_slot_status():
 
 
 def test_full_record_survives_a_json_round_trip():
-    chance, slot = random.Random(1), new_slot(idle=137, standby=7)
+    rng, slot = random.Random(1), new_slot(idle=137, standby=7)
     for number in range(33 * 3):
-        at = NOON + (number + chance.random()) * 8 * HOUR
+        at = NOON + (number + rng.random()) * 8 * HOUR
         slot = record_state(
-            slot, list(EnergyState)[number % 3], at, startup_joules=0, shutdown_joules=chance.randrange(10**7)
+            slot, list(EnergyState)[number % 3], at, startup_joules=0, shutdown_joules=rng.randrange(10**7)
         )
     body = slot.status.to_json()
     assert len(body["energy"]["days"]) == 31
@@ -152,13 +159,19 @@ def test_full_record_survives_a_json_round_trip():
     assert kept.to_json() == body
 
 
-@pytest.mark.parametrize("doubt", ["PowerUnknown", "PowerMismatch"])
-def test_no_savings_are_counted_while_power_state_is_uncertain(doubt):
+@pytest.mark.parametrize("condition_type", ["PowerUnknown", "PowerMismatch"])
+def test_no_savings_are_counted_while_power_state_is_uncertain(condition_type):
     body = record_state(new_slot(idle=1000), EnergyState.OFF, NOON).to_json()
-    condition = {"type": doubt, "status": "True", "reason": "Said", "lastTransitionTime": (NOON + HOUR).isoformat()}
+    condition = {
+        "type": condition_type,
+        "status": "True",
+        "reason": "Test",
+        "lastTransitionTime": (NOON + HOUR).isoformat(),
+    }
     body["status"]["conditions"] = [condition]
-    used = slot_energy(Node.from_json(body), None, NOON + 4 * HOUR)
-    assert (used.periods[EnergyPeriod.TODAY].saved_kwh, used.watts_now) == (1, None)
+    usage = slot_energy(Node.from_json(body), None, NOON + 4 * HOUR)
+    assert usage.periods[EnergyPeriod.TODAY].saved_kwh == 1
+    assert usage.watts_now is None
 
 
 def at(seconds):
@@ -176,13 +189,14 @@ def at(seconds):
     ],
 )
 def test_estimated_watts_give_consumption_and_saving_per_state(watts, on, off):
+    """Each pair is the consumption and the saving in watts, or None where it is unknown."""
     assert [
         estimated_watts(new_slot(**watts), state) for state in (EnergyState.ON, EnergyState.OFF, EnergyState.UNKNOWN)
     ] == [on, off, (None, None)]
 
 
 @pytest.mark.parametrize(
-    ("stretch", "expected"),
+    ("interval", "expected"),
     [
         (EnergyInterval(100, 200, EnergyState.ON, 10), EnergyTotals(80, 800)),
         (EnergyInterval(100, 200, EnergyState.ON), EnergyTotals(80, unrated_seconds=80)),
@@ -202,8 +216,8 @@ def test_estimated_watts_give_consumption_and_saving_per_state(watts, on, off):
         (EnergyInterval(120, 120, EnergyState.ON, measured_joules=300), EnergyTotals()),
     ],
 )
-def test_tally_counts_only_the_time_inside_the_requested_interval(stretch, expected):
-    assert stretch.tally(120, 300) == expected
+def test_tally_counts_only_the_time_inside_the_requested_interval(interval, expected):
+    assert interval.tally(120, 300) == expected
 
 
 @pytest.mark.parametrize(
@@ -238,24 +252,24 @@ def test_meter_readings_are_rejected_after_a_small_drop_or_above_25_kw(first, la
     ],
 )
 def test_energy_of_a_claim_is_the_same_before_and_after_power_off(make, watts, status, meter, expected):
-    claim, on = (
-        make.claim(phase="ready", **status),
-        record_state(new_slot(**watts), EnergyState.ON, NOON, startup_joules=0),
-    )
+    """The machine runs from 0 to 100. `expected` is the seconds, the joules and the source."""
+    claim = make.claim(phase="ready", **status)
+    on = record_state(new_slot(**watts), EnergyState.ON, NOON, startup_joules=0)
     off = record_state(on, EnergyState.OFF, at(100), shutdown_joules=meter)
-    for used in (claim_energy(claim, on, [], at(100), meter), claim_energy(claim, off, [], at(150))):
-        assert (used and (used.on_seconds, used.joules, used.source)) == expected
+    for usage in (claim_energy(claim, on, [], at(100), meter), claim_energy(claim, off, [], at(150))):
+        assert (usage and (usage.on_seconds, usage.joules, usage.source)) == expected
     assert claim_energy(claim, new_slot(**watts), [], at(100)) is None
 
 
 def test_counters_add_up_at_the_opening_price_and_restart_with_a_new_leader():
     def counters(slot):
+        """Return (seconds on, measured joules, estimated joules, saved joules, cost in millionths)."""
         found = slot.status.energy.without_days().counters
         return found.on_seconds, found.measured_joules, found.declared_joules, found.saved_joules, found.cost_micros
 
-    cheap, dear = (Tariff(price_per_kwh=price, currency="EUR") for price in ("0.36", "3.6"))
+    cheap, expensive = (Tariff(price_per_kwh=price, currency="EUR") for price in ("0.36", "3.6"))
     slot = record_state(new_slot(idle=100, standby=10), EnergyState.OFF, NOON, tariff=cheap)
-    slot = record_state(slot, EnergyState.ON, at(100), tariff=dear, startup_joules=0)
+    slot = record_state(slot, EnergyState.ON, at(100), tariff=expensive, startup_joules=0)
     assert counters(slot) == (0, 0, 1000, 9000, 100)
     slot = record_state(slot, EnergyState.OFF, at(200), shutdown_joules=30_000)
     assert counters(slot) == (100, 30_000, 1000, 9000, 30_100)
@@ -280,7 +294,7 @@ def test_session_starts_at_job_unsuspend_unless_job_belongs_to_earlier_boot(unsu
 
 
 @pytest.mark.parametrize(
-    ("seen", "source"),
+    ("observed", "source"),
     [
         ({"running": False}, None),
         ({"running": False, "unsuspended_at": NOON}, "declared"),
@@ -288,9 +302,10 @@ def test_session_starts_at_job_unsuspend_unless_job_belongs_to_earlier_boot(unsu
         ({"startup_joules": 0}, "measured"),
     ],
 )
-def test_energy_source_stays_unset_until_the_boot_starts_and_the_meter_is_read(seen, source):
+def test_energy_source_stays_unset_until_the_boot_starts_and_the_meter_is_read(observed, source):
     assert (
-        record_state(new_slot(idle=10), EnergyState.ON, NOON, **seen).status.energy.without_days().open.source == source
+        record_state(new_slot(idle=10), EnergyState.ON, NOON, **observed).status.energy.without_days().open.source
+        == source
     )
 
 

@@ -13,7 +13,6 @@ from homelab_autoscaler.settings import Settings
 NOON = datetime(2026, 3, 4, 12, 0, tzinfo=UTC)
 SETTINGS = Settings()
 CLAIM = ClaimInput(ClaimPhase.PENDING, uid="u", name="w1-7f4b9c00")
-P = SlotPhase
 
 
 def patched(status, fields):
@@ -29,8 +28,8 @@ def record_phases(status, *phases, at=NOON, step=1, claim=None):
 
 
 def test_phase_change_is_recorded_with_previous_phase():
-    status = record_phases(SlotStatus(), P.OFF)
-    fields = record(status, P.PENDING, NOON + timedelta(minutes=1), CLAIM, "StartupJobCreated", SETTINGS)
+    status = record_phases(SlotStatus(), SlotPhase.OFF)
+    fields = record(status, SlotPhase.PENDING, NOON + timedelta(minutes=1), CLAIM, "StartupJobCreated", SETTINGS)
     assert fields == {
         "claim": "w1-7f4b9c00",
         "phase": "pending",
@@ -51,16 +50,16 @@ def test_phase_change_is_recorded_with_previous_phase():
 
 @pytest.mark.requirement("CLAIM-190")
 def test_unchanged_phase_writes_nothing():
-    status = record_phases(SlotStatus(), P.OFF, P.PENDING, claim=CLAIM)
-    assert record(status, P.PENDING, NOON + timedelta(hours=1), CLAIM, "", SETTINGS) == {}
+    status = record_phases(SlotStatus(), SlotPhase.OFF, SlotPhase.PENDING, claim=CLAIM)
+    assert record(status, SlotPhase.PENDING, NOON + timedelta(hours=1), CLAIM, "", SETTINGS) == {}
 
 
 def test_status_shows_active_claim_and_clears_ended_claim():
-    status = record_phases(SlotStatus(), P.PENDING, claim=CLAIM)
+    status = record_phases(SlotStatus(), SlotPhase.PENDING, claim=CLAIM)
     other = ClaimInput(ClaimPhase.PENDING, uid="v", name="w1-00000001")
-    assert record(status, P.PENDING, NOON, other, "", SETTINGS) == {"claim": "w1-00000001"}
+    assert record(status, SlotPhase.PENDING, NOON, other, "", SETTINGS) == {"claim": "w1-00000001"}
     ended = ClaimInput(ClaimPhase.FAILED, uid="u", name=CLAIM.name)
-    fields = record(status, P.OFF, NOON, ended, "DeadlineExceeded", SETTINGS)
+    fields = record(status, SlotPhase.OFF, NOON, ended, "DeadlineExceeded", SETTINGS)
     assert fields["claim"] is None
     assert fields["recentTransitions"][-1]["claim"] == CLAIM.name
 
@@ -68,10 +67,16 @@ def test_status_shows_active_claim_and_clears_ended_claim():
 @pytest.mark.requirement("STATE-21")
 @pytest.mark.parametrize(
     ("before", "boots"),
-    [(P.OFF, 1), (P.PENDING, 1), (P.READY, 0), (P.DRAINING, 0), (P.RECLAIMED, 0)],
+    [
+        (SlotPhase.OFF, 1),
+        (SlotPhase.PENDING, 1),
+        (SlotPhase.READY, 0),
+        (SlotPhase.DRAINING, 0),
+        (SlotPhase.RECLAIMED, 0),
+    ],
 )
 def test_boot_is_counted_only_from_off_or_pending(before, boots):
-    status = record_phases(SlotStatus(), before, P.BOOTING)
+    status = record_phases(SlotStatus(), before, SlotPhase.BOOTING)
     assert status.activations_total == boots
     assert status.activations_last24_h == boots
     assert len(status.recent_activations) == boots
@@ -79,24 +84,26 @@ def test_boot_is_counted_only_from_off_or_pending(before, boots):
 
 @pytest.mark.requirement("STATE-21")
 def test_cordon_of_ready_machine_is_not_counted_as_boot():
-    status = record_phases(SlotStatus(), P.OFF, P.BOOTING, P.READY, P.BOOTING, P.READY)
+    status = record_phases(
+        SlotStatus(), SlotPhase.OFF, SlotPhase.BOOTING, SlotPhase.READY, SlotPhase.BOOTING, SlotPhase.READY
+    )
     assert status.activations_total == 1
 
 
 def test_boot_is_counted_when_booting_phase_was_skipped():
-    assert record_phases(SlotStatus(), P.OFF, P.READY).activations_total == 1
-    assert record_phases(SlotStatus(), P.PENDING, P.READY).activations_total == 1
+    assert record_phases(SlotStatus(), SlotPhase.OFF, SlotPhase.READY).activations_total == 1
+    assert record_phases(SlotStatus(), SlotPhase.PENDING, SlotPhase.READY).activations_total == 1
 
 
 def test_first_recorded_phase_is_not_counted_as_boot():
-    assert record_phases(SlotStatus(), P.BOOTING).activations_total == 0
+    assert record_phases(SlotStatus(), SlotPhase.BOOTING).activations_total == 0
 
 
 @pytest.mark.requirement("STATE-20")
 def test_boot_count_is_not_limited_by_transition_list():
     status = SlotStatus()
     for hour in range(40):
-        status = record_phases(status, P.BOOTING, P.OFF, at=NOON + timedelta(minutes=30 * hour))
+        status = record_phases(status, SlotPhase.BOOTING, SlotPhase.OFF, at=NOON + timedelta(minutes=30 * hour))
     assert len(status.recent_transitions) == 32
     assert status.activations_last24_h == 39  # The first recorded phase of a slot does not count as a boot.
     assert status.activations_total == 39
@@ -104,9 +111,9 @@ def test_boot_count_is_not_limited_by_transition_list():
 
 def test_activation_list_keeps_newest_entries_and_sets_daily_count():
     limits = Settings(history_ledger=5)
-    status = SlotStatus(phase=P.OFF)
+    status = SlotStatus(phase=SlotPhase.OFF)
     for minute in range(9):
-        for phase in (P.BOOTING, P.OFF):
+        for phase in (SlotPhase.BOOTING, SlotPhase.OFF):
             status = patched(status, record(status, phase, NOON + timedelta(minutes=minute), None, "", limits))
     assert status.recent_activations == [NOON + timedelta(minutes=minute) for minute in range(4, 9)]
     assert status.activations_last24_h == 5
@@ -116,11 +123,15 @@ def test_activation_list_keeps_newest_entries_and_sets_daily_count():
 @pytest.mark.requirement("STATE-18")
 def test_history_keeps_at_most_512_boots_and_32_transitions():
     boots = [NOON + timedelta(minutes=2 * number) for number in range(530)]
-    status = SlotStatus(phase=P.OFF, recent_activations=boots[:500], activations_last24_h=500, activations_total=500)
+    status = SlotStatus(
+        phase=SlotPhase.OFF, recent_activations=boots[:500], activations_last24_h=500, activations_total=500
+    )
     for at in boots[500:]:
-        status = record_phases(status, P.BOOTING, P.OFF, at=at)
-    assert (len(status.recent_transitions), status.recent_activations) == (32, boots[-512:])
-    assert (status.activations_last24_h, status.activations_total) == (512, 530)
+        status = record_phases(status, SlotPhase.BOOTING, SlotPhase.OFF, at=at)
+    assert len(status.recent_transitions) == 32
+    assert status.recent_activations == boots[-512:]
+    assert status.activations_last24_h == 512
+    assert status.activations_total == 530
     day_after = boots[-512] + timedelta(hours=24)
     assert "activationsLast24H" not in expire_history(status, day_after - timedelta(seconds=1), SETTINGS)
     assert expire_history(status, day_after, SETTINGS)["activationsLast24H"] == 511
@@ -128,14 +139,14 @@ def test_history_keeps_at_most_512_boots_and_32_transitions():
 
 @pytest.mark.requirement("STATE-19")
 def test_transitions_keep_write_order_when_clock_steps_back():
-    status = record_phases(SlotStatus(), P.OFF, at=NOON)
-    status = record_phases(status, P.PENDING, at=NOON - timedelta(minutes=5))
-    assert [entry.to for entry in status.recent_transitions] == [P.OFF, P.PENDING]
+    status = record_phases(SlotStatus(), SlotPhase.OFF, at=NOON)
+    status = record_phases(status, SlotPhase.PENDING, at=NOON - timedelta(minutes=5))
+    assert [entry.to for entry in status.recent_transitions] == [SlotPhase.OFF, SlotPhase.PENDING]
 
 
 @pytest.mark.requirement("STATE-18")
 def test_expired_entries_are_dropped_and_total_is_kept():
-    status = record_phases(SlotStatus(), P.OFF, P.BOOTING, P.READY)
+    status = record_phases(SlotStatus(), SlotPhase.OFF, SlotPhase.BOOTING, SlotPhase.READY)
     day = timedelta(seconds=SETTINGS.history_window)
     assert next_history_expiry(status, SETTINGS) == NOON + day
     assert expire_history(status, NOON + day - timedelta(seconds=1), SETTINGS) == {}
@@ -147,7 +158,7 @@ def test_expired_entries_are_dropped_and_total_is_kept():
 
 
 def test_next_expiry_is_exactly_when_an_entry_expires():
-    status = record_phases(SlotStatus(), P.OFF, P.BOOTING, P.READY)
+    status = record_phases(SlotStatus(), SlotPhase.OFF, SlotPhase.BOOTING, SlotPhase.READY)
     seen = 0
     while (due := next_history_expiry(status, SETTINGS)) is not None:
         fields = expire_history(status, due, SETTINGS)
@@ -173,7 +184,7 @@ def test_bounds_and_counts_hold_after_any_series_of_writes(series):
     status, at, boots = SlotStatus(), NOON, 0
     for phase, seconds in series:
         at += timedelta(seconds=seconds)
-        boots += phase in (P.BOOTING, P.READY) and status.phase in (P.OFF, P.PENDING)
+        boots += phase in (SlotPhase.BOOTING, SlotPhase.READY) and status.phase in (SlotPhase.OFF, SlotPhase.PENDING)
         status = patched(status, record(status, phase, at, None, "", SETTINGS))
         assert len(status.recent_transitions) <= 32
         assert len(status.recent_activations) == status.activations_last24_h
@@ -184,17 +195,24 @@ def test_bounds_and_counts_hold_after_any_series_of_writes(series):
 
 @pytest.mark.parametrize(("age", "kept"), [(86399, 1), (86400, 0), (86401, 0)])
 def test_entries_are_dropped_at_24_hours_by_expiry_and_by_the_next_phase_change(age, kept):
-    status, now = record_phases(SlotStatus(phase=P.OFF), P.BOOTING), NOON + timedelta(seconds=age)
-    expired, changed = patched(status, expire_history(status, now, SETTINGS)), record_phases(status, P.READY, at=now)
-    assert [entry.to for entry in expired.recent_transitions] == [P.BOOTING] * kept
-    assert [entry.to for entry in changed.recent_transitions] == [P.BOOTING] * kept + [P.READY]
+    status, now = record_phases(SlotStatus(phase=SlotPhase.OFF), SlotPhase.BOOTING), NOON + timedelta(seconds=age)
+    expired, changed = (
+        patched(status, expire_history(status, now, SETTINGS)),
+        record_phases(status, SlotPhase.READY, at=now),
+    )
+    assert [entry.to for entry in expired.recent_transitions] == [SlotPhase.BOOTING] * kept
+    assert [entry.to for entry in changed.recent_transitions] == [SlotPhase.BOOTING] * kept + [SlotPhase.READY]
     for found in (expired, changed):
         assert (found.recent_activations, found.activations_last24_h) == ([NOON] * kept, kept)
 
 
 @pytest.mark.parametrize(
     ("before", "power", "boots"),
-    [(P.RECLAIMED, PowerState.OFF, 1), (P.RECLAIMED, PowerState.ON, 0), (P.DRAINING, PowerState.OFF, 0)],
+    [
+        (SlotPhase.RECLAIMED, PowerState.OFF, 1),
+        (SlotPhase.RECLAIMED, PowerState.ON, 0),
+        (SlotPhase.DRAINING, PowerState.OFF, 0),
+    ],
 )
 def test_reclaimed_machine_counts_a_boot_only_if_it_was_returned_powered_off(before, power, boots):
-    assert record_phases(SlotStatus(phase=before, power_state=power), P.BOOTING).activations_total == boots
+    assert record_phases(SlotStatus(phase=before, power_state=power), SlotPhase.BOOTING).activations_total == boots

@@ -19,7 +19,7 @@ from homelab_autoscaler.phase import (
 START = datetime(2026, 3, 4, 9, 0, tzinfo=UTC)
 
 
-def claim(uid, phase="pending", *, age=0, marked=False, committed=False):
+def claim(uid, phase="pending", *, age=0, deleting=False, committed=False):
     created = START - timedelta(seconds=age)
     return NodeClaim.from_json(
         {
@@ -27,7 +27,7 @@ def claim(uid, phase="pending", *, age=0, marked=False, committed=False):
                 "name": f"claim-{uid}",
                 "uid": uid,
                 "creationTimestamp": created.isoformat(),
-                "deletionTimestamp": START.isoformat() if marked else None,
+                "deletionTimestamp": START.isoformat() if deleting else None,
                 "finalizers": [names.FINALIZER_MACHINE] if committed else [],
             },
             "spec": {"slotRef": {"name": "s"}, "call": "Manual", "group": "g"},
@@ -46,10 +46,10 @@ def claim(uid, phase="pending", *, age=0, marked=False, committed=False):
         ([claim("a", committed=True), claim("b")], "a"),
         ([claim("a"), claim("b")], "b"),
         ([claim("a", committed=True, age=60), claim("b")], "b"),
-        ([claim("a", "ready", age=60), claim("b", marked=True)], "a"),
-        ([claim("a", marked=True, age=60), claim("b", marked=True)], "b"),
-        ([claim("a", "booting", marked=True, age=60), claim("b", "failed")], "a"),
-        ([claim("a", "booting", marked=True, age=60), claim("b", "failed", marked=True)], "a"),
+        ([claim("a", "ready", age=60), claim("b", deleting=True)], "a"),
+        ([claim("a", deleting=True, age=60), claim("b", deleting=True)], "b"),
+        ([claim("a", "booting", deleting=True, age=60), claim("b", "failed")], "a"),
+        ([claim("a", "booting", deleting=True, age=60), claim("b", "failed", deleting=True)], "a"),
         ([claim("a", "failed", age=60), claim("b", "completed", age=10)], "b"),
         ([claim("a", "failed", age=60, committed=True), claim("b", "completed", age=10)], "a"),
     ],
@@ -61,7 +61,12 @@ def test_owning_claim_is_newest_active_then_deleting_then_ended(claims, owner):
 
 
 def test_other_active_claims_are_extra_but_ended_claims_are_not():
-    claims = [claim("a", age=60), claim("b", "booting", age=30), claim("c", "failed"), claim("d", age=10, marked=True)]
+    claims = [
+        claim("a", age=60),
+        claim("b", "booting", age=30),
+        claim("c", "failed"),
+        claim("d", age=10, deleting=True),
+    ]
     assert find_owning_claim(claims).uid == "b"
     assert [extra.uid for extra in superseded_claims(claims)] == ["a", "d"]
     assert has_duplicate_claims(claims)
@@ -74,7 +79,7 @@ def test_single_active_claim_is_not_a_conflict():
 
 
 def test_deleting_ended_claim_counts_as_ended():
-    assert ClaimInput.from_claim(claim("a", "completed", marked=True)).kind == "terminal"
+    assert ClaimInput.from_claim(claim("a", "completed", deleting=True)).kind == "terminal"
 
 
 some_claims = st.lists(
@@ -83,7 +88,7 @@ some_claims = st.lists(
         st.uuids().map(str),
         st.sampled_from(["pending", "booting", "ready", "failed", "completed", None]),
         age=st.integers(0, 2),
-        marked=st.booleans(),
+        deleting=st.booleans(),
         committed=st.booleans(),
     ),
     max_size=5,

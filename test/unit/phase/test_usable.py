@@ -31,7 +31,7 @@ def node(ready="True", *, taints=(), cordoned=False, cordoned_by_operator=False,
 
 @pytest.mark.requirement("CLAIM-66")
 @pytest.mark.parametrize(
-    ("value", "expected"),
+    ("core_node", "expected"),
     [
         (None, PowerState.OFF),
         (node(None), PowerState.OFF),
@@ -41,8 +41,8 @@ def node(ready="True", *, taints=(), cordoned=False, cordoned_by_operator=False,
         (node("True", cordoned=True), PowerState.ON),
     ],
 )
-def test_machine_is_on_only_if_node_is_ready(value, expected):
-    assert observed_power(value) is expected
+def test_machine_is_on_only_if_node_is_ready(core_node, expected):
+    assert observed_power(core_node) is expected
 
 
 @pytest.mark.requirement("STATE-50")
@@ -53,7 +53,7 @@ def test_ready_node_without_taints_or_cordon_is_usable():
 
 @pytest.mark.requirement("CLAIM-18", "STATE-50")
 @pytest.mark.parametrize(
-    ("value", "says"),
+    ("core_node", "message"),
     [
         (None, "not registered"),
         (node(None), "no Ready condition"),
@@ -69,9 +69,9 @@ def test_ready_node_without_taints_or_cordon_is_usable():
         (node(cordoned=True, cordoned_by_operator=True), "cordoned by this operator"),
     ],
 )
-def test_unusable_node_message_gives_cause(value, says):
-    assert says in unusable_reason(value, [CILIUM])
-    assert not is_usable(value, [CILIUM])
+def test_unusable_node_message_gives_cause(core_node, message):
+    assert message in unusable_reason(core_node, [CILIUM])
+    assert not is_usable(core_node, [CILIUM])
 
 
 @pytest.mark.requirement("STATE-47")
@@ -85,16 +85,16 @@ def test_unusable_node_message_gives_cause(value, says):
         "node.cloudprovider.kubernetes.io/uninitialized",
     ],
 )
-@pytest.mark.parametrize("declared", [[], [CILIUM]])
-def test_node_with_builtin_blocking_taint_is_unusable(key, effect, declared):
+@pytest.mark.parametrize("readiness_taints", [[], [CILIUM]])
+def test_node_with_builtin_blocking_taint_is_unusable(key, effect, readiness_taints):
     assert f"{key}:{effect}" in unusable_reason(
-        node(taints=[{"key": key, "effect": effect, "value": "true"}]), declared
+        node(taints=[{"key": key, "effect": effect, "value": "true"}]), readiness_taints
     )
 
 
-@pytest.mark.parametrize("what", ["memory-pressure", "disk-pressure", "pid-pressure", "out-of-service"])
-def test_pressure_taints_do_not_make_node_unusable(what):
-    assert is_usable(node(taints=[{"key": f"node.kubernetes.io/{what}", "effect": "NoSchedule"}]), [CILIUM])
+@pytest.mark.parametrize("taint_name", ["memory-pressure", "disk-pressure", "pid-pressure", "out-of-service"])
+def test_pressure_taints_do_not_make_node_unusable(taint_name):
+    assert is_usable(node(taints=[{"key": f"node.kubernetes.io/{taint_name}", "effect": "NoSchedule"}]), [CILIUM])
 
 
 def test_gate_ignores_builtin_taint_it_will_remove_but_not_readiness_taint():

@@ -2,7 +2,7 @@
 
 import pytest
 
-from homelab_autoscaler.power.driver import ConnectError, Driver, DriverContext, PowerState, StoppedError
+from homelab_autoscaler.power.driver import ConnectError, DeviceState, Driver, DriverContext, StoppedError
 
 
 class VirtualClock:
@@ -25,23 +25,24 @@ class FakeDriver(Driver):
     """A fake driver that records each command with its time.
 
     Attributes:
-        follows: Seconds until each command takes effect. None means never.
+        command_log: The accepted commands as (command, time) pairs.
+        delays: Seconds until each command takes effect. None means never.
         errors: The error that each command or read raises. A list is consumed one entry per call.
-        told: States that `read` returns before it returns the real state.
+        scripted_reads: States that `read` returns before it returns the real state.
         draws: Watts while the machine runs, or None for no meter. Standby draws 2, an open relay 0.
-        runs: For a relay, whether the machine is running. None follows the relay.
+        is_running: For a relay, whether the machine is running. None follows the relay.
     """
 
-    def __init__(self, power=PowerState.OFF):
+    def __init__(self, power=DeviceState.OFF):
         super().__init__(None, DriverContext((), VirtualClock()))
         self.power = power
-        self.ledger = []
-        self.follows = {"on": 2.0, "off": 2.0, "cut": 0.0}
+        self.command_log = []
+        self.delays = {"on": 2.0, "off": 2.0, "force_off": 0.0}
         self.errors = {}
-        self.told = []
+        self.scripted_reads = []
         self.draws = None
-        self.runs = None
-        self._next = None
+        self.is_running = None
+        self._next_change = None
 
     @property
     def time(self):
@@ -49,18 +50,21 @@ class FakeDriver(Driver):
 
     def read(self):
         self._fail("read")
-        if self._next is not None and self.time.now >= self._next[0]:
-            self.power, self._next = self._next[1], None
-        return self.told.pop(0) if self.told else self.power
+        if self._next_change is not None:
+            due_at, power = self._next_change
+            if self.time.now >= due_at:
+                self.power = power
+                self._next_change = None
+        return self.scripted_reads.pop(0) if self.scripted_reads else self.power
 
     def power_on(self):
-        self._take("on", PowerState.ON)
+        self._accept("on", DeviceState.ON)
 
     def power_off(self):
-        self._take("off", PowerState.OFF)
+        self._accept("off", DeviceState.OFF)
 
     def force_off(self):
-        self._take("cut", PowerState.OFF)
+        self._accept("force_off", DeviceState.OFF)
 
     def watts(self):
         self._fail("watts")
@@ -68,24 +72,25 @@ class FakeDriver(Driver):
             return None
         if callable(self.draws):
             return self.draws(self.time.now)
-        if self.read() is PowerState.OFF:
+        if self.read() is DeviceState.OFF:
             return 0.0
-        return self.draws if self.runs is not False else 2.0
+        return self.draws if self.is_running is not False else 2.0
 
-    def _take(self, command, power):
+    def _accept(self, command, power):
         self._fail(command)
-        self.ledger.append((command, self.time.now))
-        after = self.follows[command]
-        self._next = None if after is None else (self.time.now + after, power)
+        self.command_log.append((command, self.time.now))
+        after = self.delays[command]
+        self._next_change = None if after is None else (self.time.now + after, power)
 
     def _fail(self, operation):
-        errors = self.errors.get(operation)
-        error = (errors.pop(0) if errors else None) if isinstance(errors, list) else errors
+        error = self.errors.get(operation)
+        if isinstance(error, list):
+            error = error.pop(0) if error else None
         if error is not None:
             raise error
 
     def commands(self):
-        return [command for command, _ in self.ledger]
+        return [command for command, _ in self.command_log]
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ from homelab_autoscaler.power.driver import (
     BusyError,
     CommandRejectedError,
     ConnectError,
-    PowerState,
+    DeviceState,
     SettingError,
     UnconfirmedError,
 )
@@ -25,43 +25,48 @@ def power_off(device, **policy):
     return RelaySwitcher(device, DEADLINE).power_off(ForceOffPolicy(**policy))
 
 
+def standby_watts(plug):
+    return 2.0 if plug.read() is DeviceState.ON else 0.0
+
+
 @pytest.fixture
 def plug(device):
-    device.power, device.draws = PowerState.ON, 60.0
+    device.power = DeviceState.ON
+    device.draws = 60.0
     return device
 
 
 def test_relay_stays_on_while_the_machine_draws_power(plug):
     with pytest.raises(CommandRejectedError, match=r"still draws 60 W, and idleBelowWatts is 8"):
         power_off(plug, idle_below_watts=IDLE_WATTS)
-    assert plug.ledger == []
+    assert plug.command_log == []
 
 
 def test_relay_turns_off_after_30_seconds_of_low_readings(plug):
-    plug.draws = lambda now: 60.0 if now < 40 else 2.0 if plug.read() is PowerState.ON else 0.0
+    plug.draws = lambda now: 60.0 if now < 40 else standby_watts(plug)
     assert "went off" in power_off(plug, idle_below_watts=IDLE_WATTS)
-    ((command, when),) = plug.ledger
+    ((command, sent_at),) = plug.command_log
     assert command == "off"
-    assert when >= 40 + IDLE_PERIOD
+    assert sent_at >= 40 + IDLE_PERIOD
 
 
 def test_high_reading_restarts_the_idle_period(plug):
-    plug.draws = lambda now: 20.0 if 15 < now < 20 else 2.0 if plug.read() is PowerState.ON else 0.0
+    plug.draws = lambda now: 20.0 if 15 < now < 20 else standby_watts(plug)
     power_off(plug, idle_below_watts=IDLE_WATTS)
-    assert plug.ledger[0][1] >= 20 + IDLE_PERIOD
+    assert plug.command_log[0][1] >= 20 + IDLE_PERIOD
 
 
 def test_gap_in_readings_restarts_the_idle_period(plug):
-    plug.runs = False
+    plug.is_running = False
     plug.errors["watts"] = [None, None, None, ConnectError("gone"), ConnectError("gone")]
     power_off(plug, idle_below_watts=IDLE_WATTS)
-    assert plug.ledger[0][1] >= 12 + IDLE_PERIOD
+    assert plug.command_log[0][1] >= 12 + IDLE_PERIOD
 
 
-def test_running_machine_loses_power_only_with_cut_running(plug):
+def test_running_machine_loses_power_only_if_explicitly_allowed(plug):
     with pytest.raises(SettingError, match="idleBelowWatts"):
         power_off(plug)
-    assert plug.ledger == []
+    assert plug.command_log == []
     assert "went off" in power_off(plug, while_running=True)
 
 
@@ -69,7 +74,7 @@ def test_idle_threshold_without_a_meter_is_a_setting_error(plug):
     plug.draws = None
     with pytest.raises(SettingError, match="no meter"):
         power_off(plug, idle_below_watts=IDLE_WATTS)
-    assert plug.ledger == []
+    assert plug.command_log == []
 
 
 def test_welded_contacts_are_detected_by_the_meter(plug):
@@ -79,63 +84,68 @@ def test_welded_contacts_are_detected_by_the_meter(plug):
 
 
 def test_power_is_cycled_if_the_relay_is_on_and_the_machine_is_off(plug):
-    plug.runs = False
-    plug.power_on = lambda: (setattr(plug, "runs", True), type(plug).power_on(plug))
+    plug.is_running = False
+    plug.power_on = lambda: (setattr(plug, "is_running", True), type(plug).power_on(plug))
     assert "the machine draws 60 W" in power_on(plug, idle_below_watts=IDLE_WATTS)
-    (first, then), (second, later) = plug.ledger
+    (first, off_at), (second, on_at) = plug.command_log
     assert (first, second) == ("off", "on")
-    assert then >= IDLE_PERIOD
-    assert later - then >= POWER_CYCLE_PAUSE
+    assert off_at >= IDLE_PERIOD
+    assert on_at - off_at >= POWER_CYCLE_PAUSE
 
 
 def test_no_command_is_sent_if_the_machine_already_draws_power(plug):
     assert "on already: it draws 60 W" in power_on(plug, idle_below_watts=IDLE_WATTS)
-    assert plug.ledger == []
+    assert plug.command_log == []
 
 
 def test_machine_state_is_unknown_without_an_idle_threshold(plug):
     assert "only its node shows" in power_on(plug)
-    assert plug.ledger == []
+    assert plug.command_log == []
 
 
 def test_power_on_is_unconfirmed_if_the_machine_does_not_boot(plug):
-    plug.power, plug.runs = PowerState.OFF, False
+    plug.power = DeviceState.OFF
+    plug.is_running = False
     with pytest.raises(UnconfirmedError, match="draws only 2 W: let its firmware start it"):
         power_on(plug, idle_below_watts=IDLE_WATTS)
 
 
 @pytest.mark.parametrize(
-    ("relay", "draws", "below", "says"),
+    ("relay", "draws", "idle_below_watts", "expected"),
     [
-        (PowerState.OFF, 0.0, IDLE_WATTS, PowerState.OFF),
-        (PowerState.ON, 60.0, IDLE_WATTS, PowerState.ON),
-        (PowerState.ON, 2.0, IDLE_WATTS, PowerState.OFF),
-        (PowerState.ON, 60.0, None, PowerState.UNKNOWN),
+        (DeviceState.OFF, 0.0, IDLE_WATTS, DeviceState.OFF),
+        (DeviceState.ON, 60.0, IDLE_WATTS, DeviceState.ON),
+        (DeviceState.ON, 2.0, IDLE_WATTS, DeviceState.OFF),
+        (DeviceState.ON, 60.0, None, DeviceState.UNKNOWN),
     ],
 )
-def test_query_derives_the_machine_state_from_the_meter(plug, relay, draws, below, says):
-    plug.power, plug.draws = relay, draws
-    assert RelaySwitcher(plug, DEADLINE).read_state(ForceOffPolicy(idle_below_watts=below)) is says
-    assert plug.ledger == []
+def test_query_derives_the_machine_state_from_the_meter(plug, relay, draws, idle_below_watts, expected):
+    plug.power = relay
+    plug.draws = draws
+    assert RelaySwitcher(plug, DEADLINE).read_state(ForceOffPolicy(idle_below_watts=idle_below_watts)) is expected
+    assert plug.command_log == []
 
 
 def test_draw_equal_to_the_idle_threshold_counts_as_running(plug):
     plug.draws = 8.0
-    assert RelaySwitcher(plug, DEADLINE).read_state(ForceOffPolicy(idle_below_watts=8)) is PowerState.ON
+    assert RelaySwitcher(plug, DEADLINE).read_state(ForceOffPolicy(idle_below_watts=8)) is DeviceState.ON
     assert power_on(plug, idle_below_watts=8) == "was on already: it draws 8 W"
-    plug.power = PowerState.OFF
+    plug.power = DeviceState.OFF
     assert power_on(plug, idle_below_watts=8) == "the relay is on, and the machine draws 8 W"
 
 
 def test_power_cycle_waits_30_seconds_for_idle_10_without_power_and_60_for_the_boot(plug):
-    plug.time.now, plug.runs, plug.follows = 100, False, {"on": 0, "off": 0}
+    plug.time.now = 100
+    plug.is_running = False
+    plug.delays = {"on": 0, "off": 0}
     with pytest.raises(UnconfirmedError, match="draws only 2 W"):
         power_on(plug, idle_below_watts=IDLE_WATTS)
-    assert (plug.ledger, plug.time.now) == ([("off", 130), ("on", 140)], 200.5)
+    assert plug.command_log == [("off", 130), ("on", 140)]
+    assert plug.time.now == 200.5
 
 
 @pytest.mark.parametrize(
-    ("draws", "failure", "deadline", "message", "end"),
+    ("draws", "failure", "deadline", "message", "gives_up_at"),
     [
         (60.0, None, 51, "still draws 60 W", 21),
         (60.0, None, 50, "still draws 60 W", 21),
@@ -145,35 +155,44 @@ def test_power_cycle_waits_30_seconds_for_idle_10_without_power_and_60_for_the_b
         (2.0, BusyError("busy"), 20, "busy", 21),
     ],
 )
-def test_relay_stays_on_if_idle_cannot_be_confirmed_before_the_deadline(plug, draws, failure, deadline, message, end):
-    plug.draws, plug.errors["watts"] = draws, failure
+def test_relay_stays_on_if_idle_cannot_be_confirmed_before_the_deadline(
+    plug, draws, failure, deadline, message, gives_up_at
+):
+    plug.draws = draws
+    plug.errors["watts"] = failure
     with pytest.raises(CommandRejectedError, match=message):
         RelaySwitcher(plug, deadline).power_off(ForceOffPolicy(idle_below_watts=IDLE_WATTS))
-    assert (plug.ledger, plug.time.now) == ([], end)
+    assert plug.command_log == []
+    assert plug.time.now == gives_up_at
 
 
 def test_open_relay_must_show_less_than_five_watts_before_the_deadline(plug):
-    plug.follows["off"], plug.draws = 0, lambda _: 5.0
+    plug.delays["off"] = 0
+    plug.draws = lambda _: 5.0
     with pytest.raises(UnconfirmedError, match="still shows 5 W"):
         RelaySwitcher(plug, 9.5).power_off(ForceOffPolicy(while_running=True))
     assert plug.time.now == 9.5
-    plug.power, plug.draws, plug.errors["watts"] = PowerState.ON, lambda _: 4.9, [BusyError(), ConnectError()]
+    plug.power = DeviceState.ON
+    plug.draws = lambda _: 4.9
+    plug.errors["watts"] = [BusyError(), ConnectError()]
     assert "went off" in power_off(plug, while_running=True)
     assert plug.time.now == 11
-    plug.power, plug.draws = PowerState.ON, None
+    plug.power = DeviceState.ON
+    plug.draws = None
     assert "went off" in power_off(plug, while_running=True)
 
 
-@pytest.mark.parametrize("relay", [PowerState.ON, PowerState.OFF])
+@pytest.mark.parametrize("relay", [DeviceState.ON, DeviceState.OFF])
 def test_power_on_is_unconfirmed_without_an_idle_threshold(plug, relay):
-    plug.power, switcher = relay, RelaySwitcher(plug, DEADLINE)
+    plug.power = relay
+    switcher = RelaySwitcher(plug, DEADLINE)
     switcher.power_on(ForceOffPolicy())
     assert not switcher.confirmed
 
 
 def test_plug_without_a_meter_cannot_confirm_that_the_machine_runs(plug):
     plug.draws = None
-    assert RelaySwitcher(plug, DEADLINE).read_state(ForceOffPolicy(idle_below_watts=IDLE_WATTS)) is PowerState.UNKNOWN
-    plug.power = PowerState.OFF
+    assert RelaySwitcher(plug, DEADLINE).read_state(ForceOffPolicy(idle_below_watts=IDLE_WATTS)) is DeviceState.UNKNOWN
+    plug.power = DeviceState.OFF
     with pytest.raises(UnconfirmedError, match="draws nothing that its meter would show"):
         power_on(plug, idle_below_watts=IDLE_WATTS)

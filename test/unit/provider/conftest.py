@@ -26,16 +26,16 @@ class ProviderEnvironment:
     pool: PoolState
     scaler: Scaler
     clock: object
-    slot_of: object
-    claim_of: object
-    job_of: object
+    build_slot: object
+    build_claim: object
+    build_job: object
     watch_paused: bool = False
     delayed_events: list = field(default_factory=list)
 
-    def on_event(self, kind, obj):
+    def on_event(self, event_type, obj):
         if self.watch_paused:
-            self.delayed_events.append((kind, obj))
-        elif kind == "DELETED":
+            self.delayed_events.append((event_type, obj))
+        elif event_type == "DELETED":
             self.index.remove(obj)
         else:
             self.index.put(obj)
@@ -43,8 +43,8 @@ class ProviderEnvironment:
     def resume_watch(self):
         """Resume the watch and deliver the delayed events in order."""
         self.watch_paused = False
-        for kind, obj in self.delayed_events:
-            self.on_event(kind, obj)
+        for event_type, obj in self.delayed_events:
+            self.on_event(event_type, obj)
         self.delayed_events.clear()
 
     def group(self, name=GROUP, **spec):
@@ -52,13 +52,13 @@ class ProviderEnvironment:
         return self.store.put(Group.from_json({"metadata": {"name": name, "namespace": "pool"}, "spec": spec}))
 
     def slot(self, name, group=GROUP, **spec):
-        return self.store.put(self.slot_of(name, group, **spec))
+        return self.store.put(self.build_slot(name, group, **spec))
 
     def slots(self, count, group=GROUP):
         return [self.slot(f"{group}-{number}", group) for number in range(count)]
 
     def claim(self, slot, **fields):
-        return self.store.put(self.claim_of(slot, **fields))
+        return self.store.put(self.build_claim(slot, **fields))
 
     def node(self, name, *, ready="True", provider_id="", taints=(), created=None, reason="", labels=None, **status):
         conditions = [{"type": "Ready", "status": ready, "reason": reason}]
@@ -79,8 +79,8 @@ class ProviderEnvironment:
         body = {"metadata": {"name": f"hours-of-{slot.name}", "namespace": "pool"}, "spec": spec}
         return self.store.put(ScheduledMachine.from_json(body))
 
-    def job(self, slot, kind, **fields):
-        return self.store.put(self.job_of(slot, kind, **fields))
+    def job(self, slot, job_type, **fields):
+        return self.store.put(self.build_job(slot, job_type, **fields))
 
     def claims(self):
         return {claim.slot_name: claim for claim in self.store.all(NodeClaim)}

@@ -30,12 +30,12 @@ def test_condition_follows_calls_stopping_and_resuming():
     heartbeat.record_call()
     assert heartbeat.conditions(first) == first
     time.seconds += HEARTBEAT_TIMEOUT
-    silent = heartbeat.conditions(first)
+    timed_out = heartbeat.conditions(first)
     assert status_and_reason(heartbeat, first) == [("False", "Silent")]
     time.seconds += 5000
-    assert heartbeat.conditions(silent) == silent
+    assert heartbeat.conditions(timed_out) == timed_out
     heartbeat.record_call()
-    assert status_and_reason(heartbeat, silent) == [("True", "Calls")]
+    assert status_and_reason(heartbeat, timed_out) == [("True", "Calls")]
 
 
 def test_never_called_is_distinguished_from_called_an_earlier_leader():

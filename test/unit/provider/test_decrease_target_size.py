@@ -8,20 +8,20 @@ from homelab_autoscaler.provider.errors import CallError, ErrorCode
 from homelab_autoscaler.runtime.errors import TransportError
 
 
-def decrease_error(world, delta):
+def decrease_error(env, delta):
     with pytest.raises(CallError) as caught:
-        world.scaler.decrease("lab", delta)
+        env.scaler.decrease("lab", delta)
     return caught.value
 
 
-def populate(world, *phases):
+def populate(env, *phases):
     """Create one slot and claim per phase. Ready claims also get a node."""
-    world.group()
+    env.group()
     claims = {}
-    for number, (slot, phase) in enumerate(zip(world.slots(len(phases)), phases, strict=True)):
-        claims[slot.name] = world.claim(slot, phase=phase, created=world.later(number), node_name=slot.name)
+    for number, (slot, phase) in enumerate(zip(env.slots(len(phases)), phases, strict=True)):
+        claims[slot.name] = env.claim(slot, phase=phase, created=env.later(number), node_name=slot.name)
         if phase == "ready":
-            world.node(slot.name, created=world.later(number + 60))
+            env.node(slot.name, created=env.later(number + 60))
     return claims
 
 
@@ -44,9 +44,9 @@ def test_booting_claim_without_a_node_is_cancelled_after_pending_claims(env):
     populate(env, "ready", "pending", "booting")
     env.scaler.decrease("lab", -2)
     assert env.requested_slots() == ["lab-0"]
-    reversed_boot = env.claims()["lab-2"]
-    assert reversed_boot.deleting
-    assert reversed_boot.metadata.annotations[names.ANNOTATION_END_REASON] == "CancelledByDecreaseTargetSize"
+    cancelled = env.claims()["lab-2"]
+    assert cancelled.deleting
+    assert cancelled.metadata.annotations[names.ANNOTATION_END_REASON] == "CancelledByDecreaseTargetSize"
 
 
 @pytest.mark.requirement("FAULT-88")
@@ -134,7 +134,7 @@ def test_delete_nodes_succeeds_for_an_already_cancelled_claim(env):
 def test_deleting_claim_does_not_count_as_cancelled(env):
     env.group()
     slot, other = env.slots(2)
-    env.claim(slot, phase="booting", marked=True)
+    env.claim(slot, phase="booting", deleting=True)
     env.claim(other)
     env.scaler.decrease("lab", -1)
     assert env.target() == 0

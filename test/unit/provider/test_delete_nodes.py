@@ -4,16 +4,16 @@ import pytest
 from memory_store import Fault
 
 from homelab_api import names
-from homelab_api.v2alpha1 import NodeClaim
+from homelab_api.v2alpha1 import Node, NodeClaim
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.runtime.errors import ConflictError, TransportError
 
 
-def delete_error(world, refs, group="lab"):
+def delete_error(env, refs, group="lab"):
     with pytest.raises(CallError) as caught:
-        world.scaler.delete(group, refs)
+        env.scaler.delete(group, refs)
     return caught.value
 
 
@@ -36,9 +36,9 @@ def node_of(claim):
 @pytest.mark.requirement("CLAIM-200", "STATE-70")
 def test_claim_is_deleted_with_a_reason_and_the_target_decreases(env, three_ready):
     env.scaler.delete("lab", [node_of(three_ready[1])])
-    marked = env.claims()["lab-1"]
-    assert marked.deleting
-    assert marked.metadata.annotations[names.ANNOTATION_END_REASON] == "NodeDeleted"
+    deleting = env.claims()["lab-1"]
+    assert deleting.deleting
+    assert deleting.metadata.annotations[names.ANNOTATION_END_REASON] == "NodeDeleted"
     assert env.target() == 2
 
 
@@ -230,7 +230,7 @@ def test_late_delete_of_a_previously_listed_id_succeeds(env):
 
 @pytest.mark.requirement("CLAIM-201")
 def test_claim_of_a_reclaimed_machine_is_not_deleted(env, three_ready):
-    env.reclaim(env.store.all(type(env.slot_of("x")))[0])
+    env.reclaim(env.store.all(Node)[0])
     env.scaler.delete("lab", [node_of(three_ready[0])])
     assert not env.claims()["lab-0"].deleting
 
@@ -331,9 +331,9 @@ def test_manual_claim_is_deleted_when_the_autoscaler_names_its_node(env):
     assert env.target() == 0
 
 
-def warnings_from_delete(world, *refs):
+def warnings_from_delete(env, *refs):
     warnings = []
-    assert world.scaler.delete("lab", list(refs), warn=warnings.append) == []
+    assert env.scaler.delete("lab", list(refs), warn=warnings.append) == []
     return warnings
 
 

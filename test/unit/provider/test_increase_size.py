@@ -19,9 +19,9 @@ from homelab_autoscaler.runtime.errors import (
 )
 
 
-def increase_error(world, delta, group="lab"):
+def increase_error(env, delta, group="lab"):
     with pytest.raises(CallError) as caught:
-        world.scaler.increase(group, delta)
+        env.scaler.increase(group, delta)
     return caught.value
 
 
@@ -115,60 +115,60 @@ def test_slots_are_claimed_cheapest_first_then_least_recently_used(env):
     env.slot("expensive", pricing={"hourlyRate": "0.50"})
     # The names are chosen so that sorting by name would put the most recently used slot first.
     env.slot("a-used", pricing={"hourlyRate": "0.05"}, status=used)
-    env.slot("b-rested", pricing={"hourlyRate": "0.05"}, status=used_earlier)
+    env.slot("b-used-earlier", pricing={"hourlyRate": "0.05"}, status=used_earlier)
     env.slot("c-fresh", pricing={"hourlyRate": "0.05"})
     order = [env.scaler.increase("lab", 1)[0].slot_name for _ in range(4)]
-    assert order == ["c-fresh", "b-rested", "a-used", "expensive"]
+    assert order == ["c-fresh", "b-used-earlier", "a-used", "expensive"]
 
 
-def make_claimed(world, slot):
-    world.claim(slot, phase="ready")
+def make_claimed(env, slot):
+    env.claim(slot, phase="ready")
 
 
-def make_claim_deleting(world, slot):
-    world.claim(slot, phase="ready", marked=True)
+def make_claim_deleting(env, slot):
+    env.claim(slot, phase="ready", deleting=True)
 
 
-def make_reclaimed(world, slot):
-    world.reclaim(slot)
+def make_reclaimed(env, slot):
+    env.reclaim(slot)
 
 
-def make_paused(world, slot):
-    world.store.change(slot, {"spec": {"paused": True}})
+def make_paused(env, slot):
+    env.store.change(slot, {"spec": {"paused": True}})
 
 
-def make_on(world, slot):
-    world.node(slot.name)
+def make_on(env, slot):
+    env.node(slot.name)
 
 
-def make_unready_but_alive(world, slot):
-    world.node(slot.name, ready="False", reason="KubeletNotReady")
+def make_unready_but_alive(env, slot):
+    env.node(slot.name, ready="False", reason="KubeletNotReady")
 
 
-def make_job_running(world, slot):
-    world.job(slot, "shutdown")
+def make_job_running(env, slot):
+    env.job(slot, "shutdown")
 
 
-def make_shutdown_pending(world, slot):
-    world.claim(slot, phase="failed", reason="StartupJobTimeout")
+def make_shutdown_pending(env, slot):
+    env.claim(slot, phase="failed", reason="StartupJobTimeout")
 
 
-def make_exhausted(world, slot):
+def make_exhausted(env, slot):
     last = {"name": "x", "uid": "x", "phase": "failed", "attempt": 3, "streakAt": "2026-03-04T11:59:00Z"}
-    world.store.change(slot, {"status": {"lastClaim": last}})
+    env.store.change(slot, {"status": {"lastClaim": last}})
 
 
-def make_slot_deleting(world, slot):
-    world.store.change(slot, {"metadata": {"deletionTimestamp": "2026-03-04T12:00:00Z"}})
+def make_slot_deleting(env, slot):
+    env.store.change(slot, {"metadata": {"deletionTimestamp": "2026-03-04T12:00:00Z"}})
 
 
-def make_duplicate_node_name(world, slot):
-    world.slot("twin", "other", kubernetesNodeName=slot.name)
+def make_duplicate_node_name(env, slot):
+    env.slot("twin", "other", kubernetesNodeName=slot.name)
 
 
 @pytest.mark.requirement("CLAIM-196")
 @pytest.mark.parametrize(
-    ("occupy", "why"),
+    ("occupy", "message"),
     [
         (make_claimed, ""),
         (make_claim_deleting, "has it"),
@@ -183,7 +183,7 @@ def make_duplicate_node_name(world, slot):
         (make_duplicate_node_name, "names the same node as slot twin"),
     ],
 )
-def test_unavailable_slot_is_not_claimed_or_counted_in_max_size(env, occupy, why):
+def test_unavailable_slot_is_not_claimed_or_counted_in_max_size(env, occupy, message):
     env.group()
     taken, _free = env.slots(2)
     occupy(env, taken)
@@ -191,7 +191,7 @@ def test_unavailable_slot_is_not_claimed_or_counted_in_max_size(env, occupy, why
     assert env.pool.view("lab").max_size == before + 1
     error = increase_error(env, 2)
     assert error.code is ErrorCode.FAILED_PRECONDITION
-    assert why in error.message
+    assert message in error.message
     assert [claim.slot_name for claim in env.scaler.increase("lab", 1)] == ["lab-1"]
 
 

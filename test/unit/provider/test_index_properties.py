@@ -89,10 +89,10 @@ class IndexModel(RuleBasedStateMachine):
             self.index.put(answer[0], from_watch=False)
             self.written_versions[answer[0].name] = answer[0].metadata.resource_version
         else:
-            asked, found = answer
-            if found is None or found.uid != asked.uid:
-                self.index.remove(asked, from_watch=False)
-                self.deleted_uids.add(asked.uid)
+            requested, found = answer
+            if found is None or found.uid != requested.uid:
+                self.index.remove(requested, from_watch=False)
+                self.deleted_uids.add(requested.uid)
             if found is not None:
                 self.index.put(found, from_watch=False)
 

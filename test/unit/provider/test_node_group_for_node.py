@@ -5,13 +5,13 @@ from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.provider.state.pool import NodeRef
 
 
-def group_of(world, name, provider_id=""):
-    view = world.pool.group_of(NodeRef(name, provider_id))
+def group_of(env, name, provider_id=""):
+    view = env.pool.group_of(NodeRef(name, provider_id))
     return view.id if view else ""
 
 
-def group_of_fake(world, instance_id, reason="unregistered"):
-    view = world.pool.group_of(world.fake_node(instance_id, reason))
+def group_of_fake(env, instance_id, reason="unregistered"):
+    view = env.pool.group_of(env.fake_node(instance_id, reason))
     return view.id if view else ""
 
 
@@ -33,7 +33,7 @@ def test_node_without_a_slot_has_no_group(env, slot):
 
 
 def test_node_being_deleted_keeps_its_group_until_it_is_gone(env, slot):
-    claim = env.claim(slot, phase="ready", marked=True)
+    claim = env.claim(slot, phase="ready", deleting=True)
     env.node("lab-0", taints=[names.TAINT_TO_BE_DELETED])
     assert group_of(env, "lab-0") == "lab"
     env.store.erase(claim)

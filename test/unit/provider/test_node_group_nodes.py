@@ -4,8 +4,8 @@ from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.provider.state.view import InstanceState
 
 
-def only_instance(world):
-    (instance,) = world.pool.view("lab").instances
+def only_instance(env):
+    (instance,) = env.pool.view("lab").instances
     return instance
 
 
@@ -38,7 +38,7 @@ def test_placeholder_id_is_kept_when_the_node_has_no_provider_id(env):
 
 
 @pytest.mark.parametrize(
-    ("phase", "marked", "state"),
+    ("phase", "deleting", "state"),
     [
         ("pending", False, InstanceState.CREATING),
         ("booting", False, InstanceState.CREATING),
@@ -47,10 +47,10 @@ def test_placeholder_id_is_kept_when_the_node_has_no_provider_id(env):
         ("ready", True, InstanceState.DELETING),
     ],
 )
-def test_instance_state_follows_the_claim(env, phase, marked, state):
+def test_instance_state_follows_the_claim(env, phase, deleting, state):
     env.group()
     (slot,) = env.slots(1)
-    env.claim(slot, phase=phase, marked=marked)
+    env.claim(slot, phase=phase, deleting=deleting)
     assert only_instance(env).state is state
 
 
@@ -140,12 +140,12 @@ def test_every_claim_in_the_target_has_an_instance(env):
 
 
 @pytest.mark.requirement("FIELD-20")
-@pytest.mark.parametrize("said", ["True", "False", "Unknown"])
+@pytest.mark.parametrize("old_node_ready", ["True", "False", "Unknown"])
 @pytest.mark.parametrize("provider_id", ["homelab://pool/lab-0/an-earlier-claim", "k3s://lab-0"])
-def test_instance_id_is_stable_until_the_node_of_this_boot_registers(env, said, provider_id):
+def test_instance_id_is_stable_until_the_node_of_this_boot_registers(env, old_node_ready, provider_id):
     env.group()
     (slot,) = env.slots(1)
-    old_node = env.node("lab-0", provider_id=provider_id, ready=said)
+    old_node = env.node("lab-0", provider_id=provider_id, ready=old_node_ready)
     claim = env.claim(slot, created=env.later(60))
     first = claim_provider_id(claim)
     assert only_instance(env).id == first

@@ -5,8 +5,9 @@ from homelab_autoscaler.provider.errors import CallError, ErrorCode
 from homelab_autoscaler.provider.state.pool import PoolState
 
 
-def sizes(world):
-    return {view.id: (view.min_size, view.target, view.max_size) for view in world.pool.views()}
+def sizes(env):
+    """Return (minimum, target, maximum) for each node group."""
+    return {view.id: (view.min_size, view.target, view.max_size) for view in env.pool.views()}
 
 
 @pytest.mark.requirement("CLAIM-233")
@@ -15,8 +16,8 @@ def test_max_size_counts_only_claimed_and_free_slots(env):
     env.group("b")
     first, *_ = env.slots(3, "a")
     env.claim(first, phase="ready")
-    env.slot("held", "b")
-    env.reclaim(env.slot("taken", "b"))
+    env.slot("free", "b")
+    env.reclaim(env.slot("reclaimed", "b"))
     assert sizes(env) == {"a": (1, 1, 3), "b": (0, 0, 1)}
 
 
@@ -90,7 +91,7 @@ def test_finished_and_deleting_claims_are_not_in_the_target(env):
     first, second, third = env.slots(3)
     env.claim(first, phase="completed", committed=False)
     env.claim(second, phase="failed", reason="MachineGone")
-    env.claim(third, phase="ready", marked=True)
+    env.claim(third, phase="ready", deleting=True)
     assert env.target() == 0
 
 
@@ -108,7 +109,7 @@ def test_group_ids_include_the_namespace_when_all_namespaces_are_served(env, clo
     env.group()
     env.slots(1)
     env.store.put(Group.from_json({"metadata": {"name": "lab", "namespace": "attic"}, "spec": {}}))
-    env.store.put(env.slot_of("old", "lab", namespace="attic"))
+    env.store.put(env.build_slot("old", "lab", namespace="attic"))
     pool = PoolState(env.index, clock, settings, None)
     assert [view.id for view in pool.views()] == ["attic/lab", "pool/lab"]
     assert [slot.name for slot in pool.view("attic/lab").slots] == ["old"]

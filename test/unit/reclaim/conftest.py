@@ -66,7 +66,7 @@ class RunningWatcher:
         self.watcher = ProcessWatcher(
             options.pop("process_filter", None) or ProcessFilter(),
             lambda process, pattern: self.matches.append((process.pid, pattern)),
-            on_ignored=lambda process, pattern, why: self.ignored.append((process.pid, pattern, why)),
+            on_ignored=lambda process, pattern, reason: self.ignored.append((process.pid, pattern, reason)),
             on_pattern_dropped=lambda part, daemon: self.dropped_patterns.append((part, daemon)),
             on_healthy=lambda: self.heartbeats.append(self.watcher.source),
             **{"pause_on_match": False, **options},

@@ -15,7 +15,6 @@ import pytest
 from uv import find_uv_bin
 
 from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
-from homelab_autoscaler.runtime.http.tls import load_pair
 
 SCRIPT = Path(__file__).parents[3] / "hack" / "run_uv.py"
 
@@ -35,7 +34,8 @@ def mirror(tmp_path):
     (tmp_path / "ca.pem").write_bytes(ca.certificate)
     pair = issue_server_certificate(ca, ["127.0.0.1"], *validity)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    load_pair(context, pair.certificate, pair.key)
+    (tmp_path / "server.pem").write_bytes(pair.certificate + pair.key)
+    context.load_cert_chain(tmp_path / "server.pem")
     handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=project.parent)
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
         server.socket = context.wrap_socket(server.socket, server_side=True)

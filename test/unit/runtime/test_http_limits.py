@@ -19,7 +19,7 @@ from homelab_autoscaler.runtime.http.server import MAX_CONNECTIONS, MAX_HEADERS
 from homelab_autoscaler.runtime.metrics import Metrics
 from homelab_autoscaler.runtime.testing import eventually
 from homelab_autoscaler.runtime.webhook import WebhookServer, allow
-from homelab_autoscaler.runtime.webhook.limits import BODY_LIMIT, SMALL_BODY, TOKEN_LIMIT
+from homelab_autoscaler.runtime.webhook.server import BODY_LIMIT, SMALL_BODY, TOKEN_LIMIT
 
 
 @pytest.fixture
@@ -123,8 +123,10 @@ def test_incomplete_body_times_out(admission, connect, monkeypatch):
 
 
 @pytest.mark.requirement("FIELD-13")
-@pytest.mark.parametrize(("count", "why"), [(TOKEN_LIMIT, "shorten the object's"), (1000, "1000 unreadable fields")])
-def test_review_that_would_take_too_much_memory_to_decode_is_denied(admission, count, why):
+@pytest.mark.parametrize(
+    ("count", "message"), [(TOKEN_LIMIT, "shorten the object's"), (1000, "1000 unreadable fields")]
+)
+def test_review_that_would_take_too_much_memory_to_decode_is_denied(admission, count, message):
     response = post_review(admission, finalizers=[{}] * count)
     assert (response["uid"], response["allowed"]) == ("r-1", False)
-    assert why in response["status"]["message"]
+    assert message in response["status"]["message"]

@@ -17,7 +17,7 @@ from structlog.testing import LogCapture
 from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import StopSignal
 from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
-from homelab_autoscaler.runtime.certs.model import ValidatingWebhookConfiguration
+from homelab_autoscaler.runtime.certs.serving import ValidatingWebhookConfiguration
 from homelab_autoscaler.runtime.client.patch import JsonPatch, merge
 from homelab_autoscaler.runtime.clock import SystemClock
 from homelab_autoscaler.runtime.errors import AlreadyExistsError, ConflictError, NotFoundError

@@ -8,7 +8,7 @@ import random_schedules
 
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OVERRIDE, ScheduledMachine
 from homelab_api.meta import format_time
-from homelab_autoscaler.schedule import evaluation as readings
+from homelab_autoscaler.schedule import evaluation
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache, evaluate_schedule
 
 NOON = datetime(2026, 3, 4, 12, tzinfo=UTC)
@@ -28,32 +28,32 @@ def machine(schedule, override=None, generation=1, **spec):
 def test_cached_evaluation_equals_fresh_one(number):
     rng = random.Random(f"{random_schedules.SEED}/{number}")
     zone = rng.choice(random_schedules.distinct_zones())
-    near = rng.choice(
+    clock_change = rng.choice(
         [shift.at for kind in random_schedules.transitions_by_kind().values() for shift in kind if shift.zone == zone]
         or [NOON]
     )
-    schedule = random_schedules.random_schedule(rng, zone, near + timedelta(hours=1)).to_schedule(rng).to_json()
-    until = format_time(near + timedelta(minutes=rng.randint(-600, 600)))
+    schedule = random_schedules.random_schedule(rng, zone, clock_change + timedelta(hours=1)).to_schedule(rng).to_json()
+    until = format_time(clock_change + timedelta(minutes=rng.randint(-600, 600)))
     annotation = rng.choice([None, f"{until}/on", f"{until}/off"])
     found = machine(schedule, annotation)
-    cache, instant = ScheduleStateCache(), near - timedelta(days=4)
-    while instant < near + timedelta(days=5):
-        assert cache.get(found, instant) == evaluate_schedule(found, instant), f"{schedule} {annotation} at {instant}"
-        instant += timedelta(seconds=rng.choice([1, 60, 1800, 3600, 7200]) * rng.randint(1, 5))
+    cache, time = ScheduleStateCache(), clock_change - timedelta(days=4)
+    while time < clock_change + timedelta(days=5):
+        assert cache.get(found, time) == evaluate_schedule(found, time), f"{schedule} {annotation} at {time}"
+        time += timedelta(seconds=rng.choice([1, 60, 1800, 3600, 7200]) * rng.randint(1, 5))
 
 
 def test_schedule_is_reevaluated_only_when_result_can_change(monkeypatch):
     evaluated_at = []
     monkeypatch.setattr(
-        readings,
+        evaluation,
         "evaluate_schedule",
         lambda machine, now: evaluated_at.append(f"{now:%d %H:%M}") or evaluate_schedule(machine, now),
     )
     cache, office = ScheduleStateCache(), machine(OFFICE)
-    instant = datetime(2026, 12, 23, 12, tzinfo=UTC)
-    while instant < datetime(2026, 12, 25, 0, 30, tzinfo=UTC):
-        cache.get(office, instant)
-        instant += timedelta(minutes=10)
+    time = datetime(2026, 12, 23, 12, tzinfo=UTC)
+    while time < datetime(2026, 12, 25, 0, 30, tzinfo=UTC):
+        cache.get(office, time)
+        time += timedelta(minutes=10)
     assert evaluated_at == ["23 12:00", "23 18:00", "24 09:00", "24 18:00"]
 
 
@@ -78,7 +78,10 @@ def test_clock_moving_backwards_invalidates_cache():
 
 def test_invalid_schedule_gives_blocking_error_and_no_window():
     found = evaluate_schedule(machine({**OFFICE, "timezone": "Berlin"}), NOON)
-    assert (found.is_open, found.calendar, found.opens_at, found.valid_until) == (False, None, None, None)
+    assert found.is_open is False
+    assert found.calendar is None
+    assert found.opens_at is None
+    assert found.valid_until is None
     assert found.blocking_error == 'spec.schedule.timezone: "Berlin" is no time zone: write "Europe/Berlin"'
 
 
@@ -98,7 +101,7 @@ def test_invalid_override_is_ignored_and_reported():
 
 
 def test_full_cache_evicts_oldest_entry(monkeypatch):
-    monkeypatch.setattr(readings, "_MAX_CACHE_SIZE", 2)
+    monkeypatch.setattr(evaluation, "_MAX_CACHE_SIZE", 2)
     cache = ScheduleStateCache()
     for name in ("a", "b", "c"):
         cache.get(

@@ -15,18 +15,18 @@ def at(time, day=4):
     return datetime.fromisoformat(f"2026-03-{day:02}T{time}+00:00").astimezone(UTC)
 
 
-def machine(schedule=None, generation=2, override=None, observed=2, spec=None, **status):
+def machine(schedule=None, generation=2, override=None, observed_generation=2, spec=None, **status):
     return ScheduledMachine.model_validate(
         {
             "metadata": {"name": "m", "generation": generation, "annotations": override or {}},
             "spec": {"slotRef": {"name": "m"}, "schedule": schedule or HOURS, **(spec or {})},
-            "status": {"observedGeneration": observed, **status},
+            "status": {"observedGeneration": observed_generation, **status},
         }
     )
 
 
-def grace_at(scheduled, now, *, serving=True):
-    return grace_period(scheduled, evaluate_schedule(scheduled, now), now, may_run_pods=serving)
+def grace_at(scheduled, now, *, may_run_pods=True):
+    return grace_period(scheduled, evaluate_schedule(scheduled, now), now, may_run_pods=may_run_pods)
 
 
 def test_grace_period_starts_when_window_end_is_observed_and_uses_spec_timeout():
@@ -35,7 +35,7 @@ def test_grace_period_starts_when_window_end_is_observed_and_uses_spec_timeout()
 
 
 def test_machine_that_is_not_running_gets_no_grace_period():
-    assert grace_at(machine(), at("17:00"), serving=False) == GracePeriod(at("17:00"), at("17:00"))
+    assert grace_at(machine(), at("17:00"), may_run_pods=False) == GracePeriod(at("17:00"), at("17:00"))
 
 
 def test_invalid_timeouts_default_to_five_minutes():
@@ -61,13 +61,13 @@ def test_recorded_start_in_the_future_is_ignored():
 
 
 @pytest.mark.parametrize(
-    ("now", "observed", "begins"),
+    ("now", "observed_generation", "expected_start"),
     [("17:02", 2, "17:00"), ("17:05", 2, "17:05"), ("17:02", 1, "17:02")],
     ids=["within grace period", "grace period over", "spec changed"],
 )
-def test_missed_window_end_starts_grace_period_at_expected_time(now, observed, begins):
-    scheduled = machine(observed=observed, nextCleanup=at("17:00"))
-    assert grace_at(scheduled, at(now)).started_at == at(begins)
+def test_missed_window_end_starts_grace_period_at_expected_time(now, observed_generation, expected_start):
+    scheduled = machine(observed_generation=observed_generation, nextCleanup=at("17:00"))
+    assert grace_at(scheduled, at(now)).started_at == at(expected_start)
 
 
 def test_kill_switch_sets_drain_timeout_to_zero():
@@ -75,8 +75,8 @@ def test_kill_switch_sets_drain_timeout_to_zero():
     assert drain_timeout(machine(spec={"nodeDrainTimeout": "1h"})) == timedelta(hours=1)
 
 
-def skip_end(scheduled, dismissed, now):
-    return skip_until(evaluate_schedule(scheduled, now), dismissed, now)
+def skip_end(scheduled, claim_ended_at, now):
+    return skip_until(evaluate_schedule(scheduled, now), claim_ended_at, now)
 
 
 def test_claim_ended_during_window_skips_rest_of_window():
@@ -105,7 +105,7 @@ def test_skip_is_over_after_the_window_has_closed():
 
 
 @pytest.mark.parametrize(
-    ("zone", "recorded", "now", "begins"),
+    ("zone", "recorded", "now", "expected_start"),
     [
         ("Nowhere", at("17:00"), at("17:02"), at("17:00")),
         ("Nowhere", at("17:00:00.5"), at("17:00:00.5"), at("17:00:00.5")),
@@ -114,8 +114,8 @@ def test_skip_is_over_after_the_window_has_closed():
         ("UTC", at("16:58"), at("17:01"), at("16:58")),
     ],
 )
-def test_recorded_start_counts_until_a_window_opens(zone, recorded, now, begins):
-    assert grace_at(machine({**HOURS, "timezone": zone}, shutdownStartedAt=recorded), now).started_at == begins
+def test_recorded_start_counts_until_a_window_opens(zone, recorded, now, expected_start):
+    assert grace_at(machine({**HOURS, "timezone": zone}, shutdownStartedAt=recorded), now).started_at == expected_start
 
 
 @pytest.mark.parametrize("now", ["16:58", "17:06"])

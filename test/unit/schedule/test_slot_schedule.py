@@ -29,15 +29,9 @@ def slot_schedule():
 
 def test_slot_without_schedule_is_always_available(slot_schedule):
     assert slot_schedule.closed_reason([], NIGHT) is None
-    assert (
-        slot_schedule.describe([], NIGHT),
-        slot_schedule.requires_machine([], NIGHT),
-        slot_schedule.next_change_at([], NIGHT),
-    ) == (
-        "",
-        False,
-        None,
-    )
+    assert slot_schedule.describe([], NIGHT) == ""
+    assert slot_schedule.requires_machine([], NIGHT) is False
+    assert slot_schedule.next_change_at([], NIGHT) is None
 
 
 def test_slot_is_available_only_while_window_is_open(slot_schedule):
@@ -69,7 +63,8 @@ def test_slot_is_available_only_while_window_is_open(slot_schedule):
 )
 def test_slot_unavailable_during_window_reports_reason(slot_schedule, changes, text):
     closed = slot_schedule.closed_reason([office(**changes)], TEN)
-    assert (closed.message, closed.killed) == (text, "killSwitch" in changes)
+    assert closed.message == text
+    assert (closed.killed) == ("killSwitch" in changes)
 
 
 def test_open_window_requests_machine_unless_mode_is_on_demand(slot_schedule):
@@ -94,21 +89,13 @@ def test_oldest_schedule_that_is_not_being_deleted_applies():
 def test_claim_is_due_in_an_open_window_unless_the_window_is_skipped(slot_schedule, skip_seconds, due):
     until = None if skip_seconds is None else TEN + timedelta(seconds=skip_seconds)
     machine = office().model_copy(update={"status": ScheduledMachineStatus(skip_until=until)})
-    assert (
-        slot_schedule.is_claim_due([machine], TEN),
-        slot_schedule.is_claim_due([machine], NIGHT),
-        slot_schedule.is_claim_due([], TEN),
-    ) == (
-        due,
-        False,
-        False,
-    )
+    assert slot_schedule.is_claim_due([machine], TEN) == due
+    assert slot_schedule.is_claim_due([machine], NIGHT) is False
+    assert slot_schedule.is_claim_due([], TEN) is False
 
 
 def test_disabled_schedule_has_no_next_opening(slot_schedule):
     disabled = [office({"enabled": False})]
-    assert (slot_schedule.closed_reason(disabled, NIGHT).until, slot_schedule.next_change_at(disabled, NIGHT)) == (
-        None,
-        None,
-    )
+    assert slot_schedule.closed_reason(disabled, NIGHT).until is None
+    assert slot_schedule.next_change_at(disabled, NIGHT) is None
     assert slot_schedule.describe(disabled, TEN) == 'schedule "office" is switched off'

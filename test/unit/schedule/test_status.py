@@ -31,7 +31,7 @@ def at(time):
     return time and datetime.fromisoformat(f"2026-03-04T{time}+00:00")
 
 
-def decide(time="10:00", seen=ABSENT, schedule=(), spec=(), metadata=(), **status):
+def decide(time="10:00", observed=ABSENT, schedule=(), spec=(), metadata=(), **status):
     """Evaluate a schedule from 09:00 to 17:00 with the default grace period and drain timeout of five minutes."""
     hours = {"windows": [{"from": "09:00", "to": "17:00"}], **dict(schedule)}
     machine = ScheduledMachine.model_validate(
@@ -41,7 +41,7 @@ def decide(time="10:00", seen=ABSENT, schedule=(), spec=(), metadata=(), **statu
             "status": {"observedGeneration": 2, **status},
         }
     )
-    return build_schedule_snapshot(machine, evaluate_schedule(machine, at(time)), seen, at(time))
+    return build_schedule_snapshot(machine, evaluate_schedule(machine, at(time)), observed, at(time))
 
 
 def conditions(reported):
@@ -55,75 +55,77 @@ def claimed(call):
 @pytest.mark.parametrize(
     ("given", "step", "until"),
     [
-        ({"seen": ObservedMachine(released_at=at("09:30"))}, "wait", "17:00"),
-        ({"seen": ObservedMachine(released_at=at("09:30")), "observedGeneration": 1}, "create", None),
+        ({"observed": ObservedMachine(released_at=at("09:30"))}, "wait", "17:00"),
+        ({"observed": ObservedMachine(released_at=at("09:30")), "observedGeneration": 1}, "create", None),
         ({"skipUntil": at("10:00:01")}, "wait", "10:00:01"),
         ({"skipUntil": at("10:00")}, "create", None),
         ({"skipUntil": at("09:59")}, "create", None),
-        ({"skipUntil": at("17:00"), "seen": claimed("Manual")}, "serve", None),
-        ({"skipUntil": at("17:00"), "seen": claimed("IncreaseSize")}, "serve", "17:00"),
+        ({"skipUntil": at("17:00"), "observed": claimed("Manual")}, "serve", None),
+        ({"skipUntil": at("17:00"), "observed": claimed("IncreaseSize")}, "serve", "17:00"),
     ],
 )
 def test_skip_lasts_until_window_end_spec_change_or_manual_claim(given, step, until):
     found = decide(**given)
-    assert (found.rule.action, found.timestamps.skip_until) == (step, at(until))
+    assert found.rule.action == step
+    assert found.timestamps.skip_until == at(until)
 
 
 @pytest.mark.parametrize(
-    ("time", "given", "recorded", "started", "new", "in_grace", "cause", "drain_from"),
+    ("time", "given", "recorded", "started", "is_unrecorded", "in_grace", "cause", "drain_from"),
     [
         ("17:00", {}, None, "17:00", True, True, "window", "17:05"),
         ("17:04:59", {}, "17:00", "17:00", False, True, "window", "17:05"),
         ("17:05", {}, "17:00", "17:00", False, False, "window", "17:05"),
         ("17:06", {}, "17:00", "17:00", False, False, "window", "17:05"),
-        ("17:00", {"seen": STARTING}, None, "17:00", True, False, "window", "17:00"),
-        ("17:06", {"seen": STOPPING}, "17:00", "17:00", False, False, "window", "17:00"),
-        ("10:00", {"seen": STOPPING}, None, None, False, False, "window", "10:00"),
+        ("17:00", {"observed": STARTING}, None, "17:00", True, False, "window", "17:00"),
+        ("17:06", {"observed": STOPPING}, "17:00", "17:00", False, False, "window", "17:00"),
+        ("10:00", {"observed": STOPPING}, None, None, False, False, "window", "10:00"),
         ("10:00", {}, "09:30", None, False, False, "window", "10:00"),
         ("10:00:00.5", {"spec": KILLED}, None, "10:00", True, False, "kill-switch", "10:00"),
-        ("10:00", {"spec": KILLED, "seen": ABSENT}, None, None, False, False, "kill-switch", "10:00"),
+        ("10:00", {"spec": KILLED, "observed": ABSENT}, None, None, False, False, "kill-switch", "10:00"),
         ("10:00", {"metadata": DELETED}, "09:30", "09:30", False, False, "deletion", "09:30"),
     ],
 )
 def test_shutdown_keeps_start_time_and_only_window_end_gives_grace_period(
-    time, given, recorded, started, new, in_grace, cause, drain_from
+    time, given, recorded, started, is_unrecorded, in_grace, cause, drain_from
 ):
-    found = decide(time, **{"seen": RUNNING, **given}, shutdownStartedAt=at(recorded))
-    assert (found.timestamps.shutdown_started_at, found.has_unrecorded_shutdown, found.in_grace_period) == (
-        at(started),
-        new,
-        in_grace,
-    )
-    assert (found.removal.cause, found.removal.drain_start) == (cause, at(drain_from))
+    found = decide(time, **{"observed": RUNNING, **given}, shutdownStartedAt=at(recorded))
+    assert found.timestamps.shutdown_started_at == at(started)
+    assert found.has_unrecorded_shutdown == is_unrecorded
+    assert found.in_grace_period == in_grace
+    assert found.removal.cause == cause
+    assert found.removal.drain_start == at(drain_from)
     assert found.removal.drain_timeout == timedelta(minutes=0 if cause == "kill-switch" else 5)
 
 
+# Each state has the arguments of `decide`, the phase and its reason, the status and reason of the conditions Scheduled
+# and Ready, and the message.
 STATES = {
     "window open": ({}, "Pending ScheduleActive", "True WindowOpen", "False ScheduleActive", CLOSES),
     "slot busy": (
-        {"seen": ObservedMachine(conditions=(BOOTING,))},
+        {"observed": ObservedMachine(conditions=(BOOTING,))},
         *("Pending ScheduleActive", "True WindowOpen", "False MachineNotReady", f"boots; {CLOSES}"),
     ),
     "booting": (
-        {"seen": STARTING},
+        {"observed": STARTING},
         *("Active MachineCreated", "True WindowOpen", "False MachineNotReady", f"boots; {CLOSES}"),
     ),
     "overridden": (
-        {"seen": RUNNING, "metadata": {"annotations": {ANNOTATION_OVERRIDE: "2099-01-01T00:00:00Z/on"}}},
+        {"observed": RUNNING, "metadata": {"annotations": {ANNOTATION_OVERRIDE: "2099-01-01T00:00:00Z/on"}}},
         *("Active MachineCreated", "True Overridden", "True MachineReady", "up; open without an end"),
     ),
     "grace period": (
-        {"time": "17:00", "seen": RUNNING},
+        {"time": "17:00", "observed": RUNNING},
         *("ShuttingDown GracePeriodActive", "False OutsideWindow", "False GracePeriodActive"),
         "the machine leaves: work may end until Wed 4 Mar 17:05 UTC; up",
     ),
     "no grace period": (
-        {"time": "17:00", "seen": STARTING},
+        {"time": "17:00", "observed": STARTING},
         *("ShuttingDown GracePeriodActive", "False OutsideWindow", "False GracePeriodActive"),
         "the machine leaves: boots",
     ),
     "deleted": (
-        {"seen": RUNNING, "metadata": DELETED},
+        {"observed": RUNNING, "metadata": DELETED},
         *("ShuttingDown Deleted", "True WindowOpen", "False Deleted", "the machine leaves: up"),
     ),
     "skipped": (
@@ -132,24 +134,24 @@ STATES = {
         "no machine is asked for: again Wed 4 Mar 17:00 UTC: its claim was ended",
     ),
     "reclaim requested": (
-        {"seen": ObservedMachine(exists=True, reclaim_request=ReclaimRequest("n", "u", "", ""))},
+        {"observed": ObservedMachine(exists=True, reclaim_request=ReclaimRequest("n", "u", "", ""))},
         *("EmergencyRemove EmergencyReclaim", "True WindowOpen", "False EmergencyReclaim", CLOSES),
     ),
     "reclaimed": (
-        {"seen": RECLAIMED, "skipUntil": at("17:00")},
+        {"observed": RECLAIMED, "skipUntil": at("17:00")},
         *("EmergencyRemove EmergencyReclaim", "False HeldByHand", "False EmergencyReclaim"),
         f"{CLOSES}; its owner has the machine",
     ),
     "reclaimed outside the window": (
         {
             "time": "18:00",
-            "seen": ObservedMachine(exists=True, terminating=True, reclaimed=True, conditions=(RETURN_DELAYED,)),
+            "observed": ObservedMachine(exists=True, terminating=True, reclaimed=True, conditions=(RETURN_DELAYED,)),
         },
         *("Inactive ScheduleInactive", "False OutsideWindow", "False ScheduleInactive"),
         f"no machine is asked for: {OPENS}",
     ),
     "return delayed": (
-        {"seen": ObservedMachine(reclaimed=True, conditions=(RETURN_DELAYED,))},
+        {"observed": ObservedMachine(reclaimed=True, conditions=(RETURN_DELAYED,))},
         *("EmergencyRemove EmergencyReclaim", "False ReturnSpaced", "False EmergencyReclaim", "later"),
     ),
     "disabled": (
@@ -206,7 +208,7 @@ def test_status_reports_phase_conditions_and_message(state):
         ({}, None, "MachineCreationFailed"),
         ({}, "KindNotServed", "KindNotServed"),
         ({"schedule": {"daysOfWeek": ["mon"]}}, None, "InvalidSpec"),
-        ({"seen": RUNNING, "time": "18:00"}, None, "MachineDeletionFailed"),
+        ({"observed": RUNNING, "time": "18:00"}, None, "MachineDeletionFailed"),
     ],
 )
 def test_failed_step_is_reported_as_an_error_with_its_cause(given, reason, expected):
@@ -219,7 +221,7 @@ def test_failed_step_is_reported_as_an_error_with_its_cause(given, reason, expec
     [
         ({"time": "08:00"}, "2026-03-04T09:00:00Z", None),
         ({}, "2026-03-05T09:00:00Z", "2026-03-04T17:00:00Z"),
-        ({"time": "17:00", "seen": RUNNING}, "2026-03-05T09:00:00Z", "2026-03-04T17:05:00Z"),
+        ({"time": "17:00", "observed": RUNNING}, "2026-03-05T09:00:00Z", "2026-03-04T17:05:00Z"),
         ({"schedule": DISABLED}, None, None),
         ({"spec": KILLED}, None, None),
     ],

@@ -14,21 +14,23 @@ ALL_INPUTS = [
     for values in product((False, True), repeat=len(INPUT_NAMES))
 ]
 POSSIBLE_INPUTS = [
-    facts for facts in ALL_INPUTS if (facts.child or not facts.going) and (facts.held or not facts.returning)
+    inputs
+    for inputs in ALL_INPUTS
+    if (inputs.exists or not inputs.terminating) and (inputs.reclaimed or not inputs.returning)
 ]
 """Only an existing machine can be shutting down, and only a reclaimed machine can be returning."""
-WITHOUT_RECLAIM_REQUEST = [facts for facts in POSSIBLE_INPUTS if not facts.reclaim]
+WITHOUT_RECLAIM_REQUEST = [inputs for inputs in POSSIBLE_INPUTS if not inputs.reclaim_requested]
 """Inputs without a reclaim request, which would take precedence over everything else."""
-REMOVAL_STEPS = {ScheduleAction.REMOVE, ScheduleAction.KILL, ScheduleAction.END, ScheduleAction.FINISH_REMOVAL}
+REMOVAL_ACTIONS = {ScheduleAction.REMOVE, ScheduleAction.KILL, ScheduleAction.END, ScheduleAction.FINISH_REMOVAL}
 
 
-def steps_where(predicate):
+def actions_where(predicate):
     return {match_schedule_rule(inputs).action for inputs in WITHOUT_RECLAIM_REQUEST if predicate(inputs)}
 
 
 @pytest.mark.requirement("RECLAIM-22")
 def test_reclaim_request_takes_precedence_over_all_other_inputs():
-    assert {match_schedule_rule(inputs).action for inputs in POSSIBLE_INPUTS if inputs.reclaim} == {
+    assert {match_schedule_rule(inputs).action for inputs in POSSIBLE_INPUTS if inputs.reclaim_requested} == {
         ScheduleAction.RECLAIM
     }
 
@@ -62,29 +64,29 @@ def test_machine_is_created_only_in_open_window_without_blockers():
     for inputs in creating:
         assert inputs.enabled
         assert inputs.in_window
-        assert not inputs.held or inputs.returning
-        blockers = ("kill_switch", "deleting", "unreadable", "child", "on_demand", "skipped")
+        assert not inputs.reclaimed or inputs.returning
+        blockers = ("kill_switch", "deleting", "unreadable", "exists", "on_demand", "skipped")
         assert [name for name in blockers if getattr(inputs, name)] == []
 
 
 def test_running_machine_is_kept_during_open_window():
-    assert steps_where(lambda inputs: inputs.open and inputs.child and not inputs.going and not inputs.held) == {
-        ScheduleAction.MAINTAIN
-    }
+    assert actions_where(
+        lambda inputs: inputs.open and inputs.exists and not inputs.terminating and not inputs.reclaimed
+    ) == {ScheduleAction.MAINTAIN}
 
 
 @pytest.mark.requirement("SCHEDULE-12")
 def test_invalid_schedule_changes_nothing_unless_user_intervenes():
-    unreadable = steps_where(
+    unreadable = actions_where(
         lambda inputs: inputs.unreadable and inputs.enabled and not inputs.deleting and not inputs.kill_switch
     )
     assert unreadable == {ScheduleAction.REPORT_INVALID}
-    assert ScheduleAction.END in steps_where(lambda inputs: inputs.unreadable and not inputs.enabled)
+    assert ScheduleAction.END in actions_where(lambda inputs: inputs.unreadable and not inputs.enabled)
 
 
 def test_reclaimed_machine_is_neither_created_nor_maintained():
-    held = steps_where(lambda inputs: inputs.held and not inputs.returning and not inputs.deleting)
-    assert not held & {ScheduleAction.CREATE, ScheduleAction.MAINTAIN, ScheduleAction.WAIT}
+    actions = actions_where(lambda inputs: inputs.reclaimed and not inputs.returning and not inputs.deleting)
+    assert not actions & {ScheduleAction.CREATE, ScheduleAction.MAINTAIN, ScheduleAction.WAIT}
 
 
 def test_machine_is_removed_when_schedule_is_closed():
@@ -92,8 +94,10 @@ def test_machine_is_removed_when_schedule_is_closed():
 
     Reclaimed machines are the exception.
     """
-    closed = steps_where(lambda inputs: inputs.child and not inputs.open and not inputs.unreadable and not inputs.held)
-    assert closed <= REMOVAL_STEPS
+    closed = actions_where(
+        lambda inputs: inputs.exists and not inputs.open and not inputs.unreadable and not inputs.reclaimed
+    )
+    assert closed <= REMOVAL_ACTIONS
 
 
 def test_every_rule_has_title_action_and_known_phases_and_inputs():
@@ -107,5 +111,5 @@ def test_every_rule_has_title_action_and_known_phases_and_inputs():
 def test_inputs_default_to_enabled_schedule_without_blockers():
     assert match_schedule_rule(ScheduleInput()).action is ScheduleAction.IDLE
     assert match_schedule_rule(ScheduleInput(in_window=True)).action is ScheduleAction.CREATE
-    assert match_schedule_rule(ScheduleInput(in_window=True, held=True)).action is ScheduleAction.STAY_RECLAIMED
-    assert match_schedule_rule(ScheduleInput(in_window=True, child=True)).action is ScheduleAction.MAINTAIN
+    assert match_schedule_rule(ScheduleInput(in_window=True, reclaimed=True)).action is ScheduleAction.STAY_RECLAIMED
+    assert match_schedule_rule(ScheduleInput(in_window=True, exists=True)).action is ScheduleAction.MAINTAIN

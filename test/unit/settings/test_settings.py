@@ -86,7 +86,7 @@ def test_environment_variable_accepts_seconds_or_duration(monkeypatch, text, sec
 
 
 @pytest.mark.parametrize(
-    ("field", "value", "says"),
+    ("field", "value", "expected_error"),
     [
         ("job_timeout", "ten minutes", '"90s" or "12m10s"'),
         ("job_timeout", "0", "greater than 0"),
@@ -96,11 +96,11 @@ def test_environment_variable_accepts_seconds_or_duration(monkeypatch, text, sec
         ("mass_failure_fraction", 1.5, "less than or equal to 1"),
     ],
 )
-def test_invalid_value_error_names_field(field, value, says):
+def test_invalid_value_error_names_field(field, value, expected_error):
     with pytest.raises(ValidationError) as raised:
         Settings(**{field: value})
     assert field in str(raised.value)
-    assert says in str(raised.value)
+    assert expected_error in str(raised.value)
 
 
 def test_exhausted_after_accepts_zero():

@@ -46,13 +46,15 @@ def test_valid_values_are_parsed():
 @pytest.mark.requirement("FAULT-101")
 @pytest.mark.parametrize("text", CORRUPT_SHUTDOWN_RECORDS, ids=lambda text: text[:24])
 def test_corrupt_shutdown_record_reads_as_empty_and_stays_usable(make, settings, text):
-    slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_LEDGER: text}})
+    slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_RECORD: text}})
     found = ShutdownRecord.read(slot)
-    assert (found.start_times, found.attempts, found.last_attempt_at) == ((), 0, None)
+    assert found.start_times == ()
+    assert found.attempts == 0
+    assert found.last_attempt_at is None
     now = make.at(0)
     assert found.flapping_until(now, settings) is None
     text = found.started(now, timedelta(hours=1), "j", "").serialize()
-    again = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_LEDGER: text}})
+    again = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_RECORD: text}})
     assert ShutdownRecord.read(again).start_times == (now,)
 
 

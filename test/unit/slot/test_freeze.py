@@ -23,13 +23,13 @@ from homelab_autoscaler.slot.freeze import (
 
 @pytest.fixture
 def make_pool():
-    def made(value=None):
+    def build(value=None):
         annotations = {} if value is None else {names.ANNOTATION_FREEZE: value}
         return Group.from_json(
             {"metadata": {"name": "rack", "namespace": "lab", "annotations": annotations}, "spec": {}}
         )
 
-    return made
+    return build
 
 
 @pytest.fixture
@@ -38,10 +38,10 @@ def make_frozen_pool(make_pool, make):
     return lambda since, until: make_pool(FreezeAnnotation(make.at(until), make.at(since), "router").serialize())
 
 
-def pending_claim(make, deadline=600, pause=None, **how):
-    annotations = {names.ANNOTATION_STOOD_STILL: pause.serialize()} if pause else {}
+def pending_claim(make, deadline=600, pause=None, **fields):
+    annotations = {names.ANNOTATION_PAUSED_TIMERS: pause.serialize()} if pause else {}
     at = format_time(make.at(deadline)) if deadline is not None else None
-    return make.claim(spec={"deadlineAt": at}, annotations=annotations, **how)
+    return make.claim(spec={"deadlineAt": at}, annotations=annotations, **fields)
 
 
 def test_freeze_round_trips_through_annotation(make, make_pool):
@@ -85,19 +85,21 @@ def test_dry_run_freezes_every_pool(make, make_pool):
 @pytest.mark.requirement("FREEZE-1")
 @pytest.mark.parametrize("operation", [Operation.START_NODE, Operation.SHUTDOWN_NODE])
 def test_uncached_check_rejects_every_job_in_frozen_pool(make, make_frozen_pool, operation):
-    boots = operation is Operation.START_NODE
-    claim = make.claim(phase="booting" if boots else "ready", committed=True, marked=not boots, attempt=1)
-    job = make.job("startup" if boots else "shutdown", suspended=True)
-    node = None if boots else make.node()
+    is_startup = operation is Operation.START_NODE
+    claim = make.claim(phase="booting" if is_startup else "ready", committed=True, deleting=not is_startup, attempt=1)
+    job = make.job("startup" if is_startup else "shutdown", suspended=True)
+    node = None if is_startup else make.node()
 
-    def asked(group, at=10):
+    def rejection_reason(group, at=10):
         snapshot = make.snapshot(claim, jobs=[job], node=node, group=group, at=at)
         blocked = first_blocker(GuardInput(operation, snapshot, Settings(), OperatorState(), claim.uid, job))
         return blocked.message if blocked else ""
 
-    assert asked(None) == ""
-    assert asked(make_frozen_pool(0, 60)).startswith("pool rack is frozen until 2026-03-04T09:39:15Z: router")
-    assert asked(make_frozen_pool(0, 60), at=60) == ""
+    assert rejection_reason(None) == ""
+    assert rejection_reason(make_frozen_pool(0, 60)).startswith(
+        "pool rack is frozen until 2026-03-04T09:39:15Z: router"
+    )
+    assert rejection_reason(make_frozen_pool(0, 60), at=60) == ""
 
 
 def deadline_pause(claim, group, now):
@@ -106,6 +108,7 @@ def deadline_pause(claim, group, now):
 
 @pytest.mark.requirement("FREEZE-4")
 def test_deadline_resumes_with_remaining_time_after_freeze(make, make_frozen_pool):
+    """A deadline at 600 has 500 s left when the freeze starts at 100, so it moves to 1000 + 500."""
     found = deadline_pause(pending_claim(make, 600), make_frozen_pool(100, 1000), make.at(130))
     assert found == ClaimPause(make.at(1000), timedelta(seconds=500))
     assert found.deadline == make.at(1500)
@@ -170,7 +173,7 @@ def test_open_ended_freeze_is_recorded_once_and_ends_with_annotation(make, make_
 
 @pytest.mark.parametrize("value", ["", "x", "[]", "{}", '{"until": 3}', '{"until": "2026-03-04T18:00:00"}'])
 def test_invalid_pause_annotation_on_claim_is_ignored(make, make_frozen_pool, value):
-    claim = make.claim(annotations={names.ANNOTATION_STOOD_STILL: value})
+    claim = make.claim(annotations={names.ANNOTATION_PAUSED_TIMERS: value})
     assert ClaimPause.read(claim) is None
     assert deadline_pause(claim, make_frozen_pool(100, 1000), make.at(130)).until == make.at(1000)
 
@@ -189,5 +192,5 @@ def test_timeout_counts_from_end_of_latest_freeze(make, make_pool, make_frozen_p
 def test_unreadable_freeze_after_an_earlier_freeze_pauses_the_deadline_for_seven_days(make, make_pool):
     claim = pending_claim(make, 1500, ClaimPause(make.at(1000), timedelta(seconds=500)))
     assert deadline_pause(claim, make_pool("?"), make.at(1200)) == ClaimPause(
-        make.at(1200 + 604_800), timedelta(seconds=300)
+        make.at(1200 + 7 * 86400), timedelta(seconds=300)
     )

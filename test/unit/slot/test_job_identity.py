@@ -11,9 +11,11 @@ from homelab_autoscaler.slot.job_identity import JobIdentity, identify_job, is_r
 OWNERS = [{"apiVersion": "v1", "kind": "NodeClaim", "name": "x", "uid": "u", "controller": True}]
 
 
-def job_body(make, kind="shutdown", claim=None):
+def job_body(make, operation="shutdown", claim=None):
     slot = make.slot(spec={"shutdownPodSpec": {"image": "i", "env": [{"name": "HOMELAB_SLOT", "value": "other"}]}})
-    body = build_job(f"job-{kind}", kind, slot, claim, PowerCommand(slot.spec.shutdown_pod_spec), JobOptions())
+    body = build_job(
+        f"job-{operation}", operation, slot, claim, PowerCommand(slot.spec.shutdown_pod_spec), JobOptions()
+    )
     return body | {"metadata": body["metadata"] | {"uid": "uid-job"}}
 
 
@@ -37,7 +39,9 @@ def test_identity_ignores_changed_labels_and_owners(make, rewritten, with_claim)
 
 def test_job_of_earlier_version_is_identified_by_labels_and_owners(make):
     job = make.job("startup", owner="uid-c")
-    assert (job_type(job), job_slot_name(job), is_requested_by(job, "uid-c")) == ("startup", "worker-01", True)
+    assert job_type(job) == "startup"
+    assert job_slot_name(job) == "worker-01"
+    assert is_requested_by(job, "uid-c") is True
     assert not identify_job(job).from_env
 
 
@@ -47,7 +51,9 @@ def test_job_of_earlier_version_is_identified_by_labels_and_owners(make):
 )
 def test_foreign_job_of_any_shape_has_no_identity(template):
     job = Job.from_json({"metadata": {"name": "j", "namespace": "lab"}, "spec": {"template": template}})
-    assert (job_type(job), job_slot_name(job), is_requested_by(job, "")) == ("", "", False)
+    assert job_type(job) == ""
+    assert job_slot_name(job) == ""
+    assert is_requested_by(job, "") is False
 
 
 @pytest.mark.parametrize("env", [None, {}, [1], [{"name": 1}], [{"name": "HOMELAB_OPERATION", "value": "dance"}]])

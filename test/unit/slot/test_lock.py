@@ -13,6 +13,7 @@ from homelab_autoscaler.slot.lock import read_lock
 
 OUR_LEASE_UID = "uid-of-our-lease"
 WINDOW = 300
+"""The default lock timeout in seconds."""
 DAY = 86400
 
 
@@ -52,7 +53,10 @@ class FakeSlotClient:
             if metadata["resourceVersion"] != str(self.version):
                 raise ConflictError("it changed")
             for key, value in metadata["annotations"].items():
-                updated.pop(key, None) if value is None else updated.update({key: value})
+                if value is None:
+                    updated.pop(key, None)
+                else:
+                    updated[key] = value
         else:
             for step in patch.body:
                 key = step["path"].removeprefix("/metadata/annotations/").replace("~1", "/")
@@ -71,6 +75,7 @@ class FakeSlotClient:
 
 
 def lock_annotations(make, taken=0.0, owner="firmware-flow/0", timeout="300", kind="scale-down", lease=None, **others):
+    """Return the annotations of a lock acquired at `taken` (seconds or literal text). None omits an annotation."""
     found = {
         names.ANNOTATION_LOCK: kind,
         names.ANNOTATION_LOCK_OWNER: owner,
@@ -144,9 +149,9 @@ def test_only_lock_of_earlier_leader_of_same_lease_is_taken_over_at_once(make, o
 
 
 def test_lock_is_not_taken_over_without_leader_election(make):
-    alone = Lease(lease_uid="", transitions=7)
-    assert seconds_until_free(make, lock_annotations(make, owner="you/0", lease="/you/0"), alone) == 300
-    assert seconds_until_free(make, lock_annotations(make, owner="you/0"), alone) == 300
+    no_lease = Lease(lease_uid="", transitions=7)
+    assert seconds_until_free(make, lock_annotations(make, owner="you/0", lease="/you/0"), no_lease) == 300
+    assert seconds_until_free(make, lock_annotations(make, owner="you/0"), no_lease) == 300
 
 
 @pytest.mark.requirement("CLAIM-170")
@@ -206,12 +211,12 @@ def test_restart_does_not_extend_malformed_lock(make, broken):
     assert slots.writes == 1
     for minute in range(1, 5):
         clock.advance(60)
-        again = SlotLocks(slots, clock, Lease(transitions=5 + minute), WINDOW, DAY)
-        again.record_first_seen(slots.slot())
-        blocker = again.conflict(slots.slot())
+        restarted = SlotLocks(slots, clock, Lease(transitions=5 + minute), WINDOW, DAY)
+        restarted.record_first_seen(slots.slot())
+        blocker = restarted.conflict(slots.slot())
         assert (blocker.until - clock.now()).total_seconds() == WINDOW - 60 * minute
     clock.advance(60)
-    assert again.conflict(slots.slot()) is None
+    assert restarted.conflict(slots.slot()) is None
     assert slots.writes == 1, "one write per lock"
 
 
@@ -259,10 +264,10 @@ def test_first_seen_time_of_removed_lock_does_not_apply_to_next_lock(make):
     assert (locks.conflict(slots.slot()).until - clock.now()).total_seconds() == WINDOW
 
 
-@pytest.mark.parametrize("sight", ["", "soon", "2999-01-01T00:00:00Z", "x y", "2031-01-01T00:00:00Z 00000000"])
-def test_invalid_first_seen_annotation_is_rewritten(make, sight):
+@pytest.mark.parametrize("first_seen", ["", "soon", "2999-01-01T00:00:00Z", "x y", "2031-01-01T00:00:00Z 00000000"])
+def test_invalid_first_seen_annotation_is_rewritten(make, first_seen):
     slots, locks, clock = set_up_locks(
-        make, lock_annotations(make, timeout="5m", **{names.ANNOTATION_LOCK_SEEN: sight})
+        make, lock_annotations(make, timeout="5m", **{names.ANNOTATION_LOCK_SEEN: first_seen})
     )
     locks.record_first_seen(slots.slot())
     assert (locks.conflict(slots.slot()).until - clock.now()).total_seconds() == WINDOW
@@ -332,9 +337,9 @@ class TestLockFormat:
     def test_owner_keeps_lock_when_its_lease_is_recreated(self, make):
         slots, locks, clock = set_up_locks(make, {})
         locks.acquire(slots.slot(), LockKind.SCALE_DOWN)
-        again = SlotLocks(slots, clock, Lease("uid-of-the-new-one"), WINDOW, DAY)
+        restarted = SlotLocks(slots, clock, Lease("uid-of-the-new-one"), WINDOW, DAY)
         clock.advance(200)
-        again.renew(slots.slot(), LockKind.SCALE_DOWN)
+        restarted.renew(slots.slot(), LockKind.SCALE_DOWN)
         assert slots.annotations[names.ANNOTATION_LOCK_LEASE] == "uid-of-the-new-one/me/5"
 
 
@@ -369,11 +374,11 @@ class TestUnlock:
         assert slots.annotations == lock_annotations(make)
 
 
-@pytest.mark.parametrize(("ahead", "unclear"), [(-10, False), (2, False), (3, True)])
-def test_lock_timestamp_is_trusted_up_to_two_seconds_in_the_future(make, ahead, unclear):
+@pytest.mark.parametrize(("seconds_ahead", "needs_first_seen"), [(-10, False), (2, False), (3, True)])
+def test_lock_timestamp_is_trusted_up_to_two_seconds_in_the_future(make, seconds_ahead, needs_first_seen):
     assert (
-        read_lock(make.slot(metadata={"annotations": lock_annotations(make, ahead)})).needs_first_seen(make.now)
-        is unclear
+        read_lock(make.slot(metadata={"annotations": lock_annotations(make, seconds_ahead)})).needs_first_seen(make.now)
+        is needs_first_seen
     )
 
 

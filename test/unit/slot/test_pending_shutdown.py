@@ -1,3 +1,6 @@
+"""When a machine still needs a shutdown, and the annotation and finalizer that record this on its slot."""
+
+import json
 from datetime import UTC, datetime
 
 import pytest
@@ -5,9 +8,16 @@ import pytest
 from homelab_api import names
 from homelab_autoscaler.slot.pending_shutdown import (
     PendingShutdown,
+    cancelled_annotation,
+    completed_annotation,
     find_orphaned_shutdown,
+    is_completed_by,
     needs_shutdown,
+    pending_annotation,
     record_for_commit,
+    removed_annotation,
+    with_finalizer,
+    without_finalizer,
 )
 
 
@@ -36,17 +46,18 @@ def test_failed_or_running_shutdown_job_keeps_pending_shutdown(make):
 
 @pytest.mark.requirement("CLAIM-58")
 def test_shutdown_job_of_other_owner_counts_only_if_created_after_startup(make):
+    """Only a Job created after the startup counts. A Job from the same second does not."""
     claim = make.claim(phase="failed", reason="DeadlineExceeded", committed=True, startedAt=make.at(0).isoformat())
-    before = make.job("shutdown", "Complete", owner="uid-slot", created=0)
+    same_second = make.job("shutdown", "Complete", owner="uid-slot", created=0)
     after = make.job("shutdown", "Complete", owner="uid-slot", created=1)
     earlier = make.job("shutdown", "Complete", owner="uid-slot", created=-1)
-    assert needs_shutdown(claim, [earlier, before], heartbeat_lost=False)
+    assert needs_shutdown(claim, [earlier, same_second], heartbeat_lost=False)
     assert not needs_shutdown(claim, [after], heartbeat_lost=False)
 
 
 @pytest.mark.requirement("CLAIM-59")
 def test_ready_claim_needs_no_shutdown_after_heartbeat_stops(make):
-    ready = make.claim(phase="ready", committed=True, marked=True)
+    ready = make.claim(phase="ready", committed=True, deleting=True)
     assert not needs_shutdown(ready, [], heartbeat_lost=True)
     assert needs_shutdown(ready, [], heartbeat_lost=False)
 
@@ -72,7 +83,7 @@ NINE, TEN = (datetime(2026, 3, 4, hour, tzinfo=UTC) for hour in (9, 10))
 
 
 def slot_with(make, text):
-    return make.slot(metadata={"annotations": {names.ANNOTATION_POWER_DEBT: text}})
+    return make.slot(metadata={"annotations": {names.ANNOTATION_PENDING_SHUTDOWN: text}})
 
 
 @pytest.mark.parametrize(
@@ -91,7 +102,8 @@ def slot_with(make, text):
 )
 def test_pending_shutdown_annotation_is_read_and_written_in_a_fixed_format(make, text, record, pending):
     assert PendingShutdown.read(slot_with(make, text)) == record
-    assert (record.serialize(), record.is_pending) == (text, pending)
+    assert record.serialize() == text
+    assert record.is_pending == pending
 
 
 @pytest.mark.parametrize(
@@ -147,3 +159,75 @@ def test_slot_requires_a_shutdown_until_its_claim_or_a_later_shutdown_job_covers
     assert find_orphaned_shutdown(slot, [], [make.job("shutdown", "Complete", created=1)]) is None
     assert find_orphaned_shutdown(slot, [make.claim("c", committed=True)], []) is None
     assert find_orphaned_shutdown(slot, [make.claim("c", "failed", reason="EmergencyReclaim")], []) is None
+
+
+# In the annotation, "paidAt" is when a shutdown succeeded, and "void" means that the startup was cancelled.
+PENDING_SHUTDOWN = {"claim": "uid-c", "since": "2026-03-04T09:38:00Z"}
+
+
+def slot_with_record(make, record):
+    return make.slot(
+        metadata={"annotations": {names.ANNOTATION_PENDING_SHUTDOWN: json.dumps(record)} if record else {}}
+    )
+
+
+def parse_written(annotations):
+    """Return the record that the annotation changes write, or {} if there are no changes."""
+    return annotations and json.loads(annotations[names.ANNOTATION_PENDING_SHUTDOWN])
+
+
+@pytest.mark.parametrize(
+    ("stored", "expected"),
+    [
+        (PENDING_SHUTDOWN, {**PENDING_SHUTDOWN, "void": True}),
+        (None, {}),
+        ({**PENDING_SHUTDOWN, "claim": "other"}, {}),
+        ({**PENDING_SHUTDOWN, "paidAt": "2026-03-04T09:38:10Z"}, {}),
+    ],
+)
+def test_unused_startup_job_cancels_only_pending_shutdown_of_its_claim(make, stored, expected):
+    assert parse_written(cancelled_annotation(slot_with_record(make, stored), "uid-c")) == expected
+
+
+@pytest.mark.parametrize(
+    ("stored", "expected"), [(None, {**PENDING_SHUTDOWN, "since": "2026-03-04T09:38:15Z"}), (PENDING_SHUTDOWN, {})]
+)
+def test_pending_shutdown_is_written_once_per_claim(make, stored, expected):
+    assert parse_written(pending_annotation(slot_with_record(make, stored), "uid-c", make.now)) == expected
+
+
+def test_successful_shutdown_is_added_to_existing_annotation(make):
+    assert parse_written(completed_annotation(slot_with_record(make, PENDING_SHUTDOWN), make.now)) == {
+        **PENDING_SHUTDOWN,
+        "paidAt": "2026-03-04T09:38:15Z",
+    }
+
+
+@pytest.mark.parametrize(
+    ("stored", "created", "completes"), [(PENDING_SHUTDOWN, 0, True), (PENDING_SHUTDOWN, -60, False), (None, 0, False)]
+)
+def test_only_shutdown_after_startup_clears_pending_shutdown(make, stored, created, completes):
+    assert (
+        is_completed_by(slot_with_record(make, stored), make.job("shutdown", "Complete", created=created)) is completes
+    )
+
+
+@pytest.mark.parametrize(
+    ("stored", "expected"), [(PENDING_SHUTDOWN, {names.ANNOTATION_PENDING_SHUTDOWN: None}), (None, {})]
+)
+def test_annotation_is_removed_only_if_present(make, stored, expected):
+    assert removed_annotation(slot_with_record(make, stored)) == expected
+
+
+@pytest.mark.parametrize(
+    ("metadata", "expected"),
+    [
+        ({"finalizers": ["other"]}, ["other", names.FINALIZER_SLOT]),
+        ({"finalizers": ["other", names.FINALIZER_SLOT]}, None),
+        ({"finalizers": ["other"], "deletionTimestamp": "2026-03-04T09:38:00Z"}, None),
+    ],
+)
+def test_finalizer_is_added_once_and_never_to_a_slot_in_deletion(make, metadata, expected):
+    slot = make.slot(metadata=metadata)
+    assert with_finalizer(slot) == expected
+    assert without_finalizer(slot) == ["other"]

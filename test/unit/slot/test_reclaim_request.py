@@ -19,11 +19,12 @@ def node_with_request(make, **annotations):
 
 def test_request_requires_the_literal_true_and_has_a_default_reason(make):
     assert read_reclaim_request(None) is read_reclaim_request(node_with_request(make, requested="True")) is None
-    plain, manual = (
-        read_reclaim_request(node_with_request(make)),
-        read_reclaim_request(node_with_request(make, reason=" game ", **{"by-hand": "true"})),
-    )
-    assert (plain.reason, plain.manual, manual.reason, manual.manual) == ("no reason given", False, "game", True)
+    plain = read_reclaim_request(node_with_request(make))
+    manual = read_reclaim_request(node_with_request(make, reason=" game ", **{"by-hand": "true"}))
+    assert plain.reason == "no reason given"
+    assert plain.manual is False
+    assert manual.reason == "game"
+    assert manual.manual is True
 
 
 @pytest.mark.parametrize(
@@ -42,7 +43,7 @@ def test_request_time_needs_a_time_zone_and_at_most_64_characters(make, text, va
 
 
 @pytest.mark.parametrize(
-    ("commands", "handled", "waits"),
+    ("commands", "handled", "is_pending"),
     [
         (["steam"], HandledReclaimRequest("uid-node", "2026-03-04T09:00:00Z", "r"), False),
         (["steam"], HandledReclaimRequest("uid-node", "2026-03-04T08:00:00Z", "r", taken_by_schedule=True), True),
@@ -50,11 +51,11 @@ def test_request_time_needs_a_time_zone_and_at_most_64_characters(make, text, va
         ([], HandledReclaimRequest("uid-node", "2026-03-04T08:00:00Z", "r"), False),
     ],
 )
-def test_request_is_pending_if_it_is_new_and_the_machine_has_an_owner(make, commands, handled, waits):
+def test_request_is_pending_if_it_is_new_and_the_machine_has_an_owner(make, commands, handled, is_pending):
     annotations = {names.ANNOTATION_LAST_RECLAIM: handled.serialize()}
     slot = make.slot(spec={"killIfCommands": commands}, metadata={"annotations": annotations})
     assert last_handled_request(slot) == handled
-    assert (pending_reclaim_request(node_with_request(make), slot, []) is not None) is waits
+    assert (pending_reclaim_request(node_with_request(make), slot, []) is not None) is is_pending
 
 
 def test_claim_follows_a_return_if_it_was_created_by_the_end_of_the_return_period(make):

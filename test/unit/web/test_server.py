@@ -25,7 +25,7 @@ async def broken(_):
 @pytest.fixture
 def site():
     changes = []
-    streams = EventStreams(lambda: changes.append(streams.listening))
+    streams = EventStreams(lambda: changes.append(streams.has_clients))
     routes = [
         text_route("/", BODY.decode()),
         text_route("/other", "other"),

@@ -82,13 +82,13 @@ def test_only_operator_may_create_adopt_and_schedule_claims(make, call):
 @pytest.mark.requirement("CLAIM-120")
 def test_claim_without_deadline_is_allowed_with_warning(make):
     assert list(claim_admission(make)(review(make.claim())).warnings) == [NO_DEADLINE_WARNING]
-    dated = make.claim(spec={"deadlineAt": "2026-03-04T09:50:25Z"})
-    assert not claim_admission(make)(review(dated)).warnings
+    with_deadline = make.claim(spec={"deadlineAt": "2026-03-04T09:50:25Z"})
+    assert not claim_admission(make)(review(with_deadline)).warnings
 
 
-@pytest.mark.parametrize(("ahead", "allowed"), [(-60, False), (0, False), (60, True)])
-def test_already_expired_claim_is_denied_with_current_time(make, ahead, allowed):
-    until = format_time(make.at(ahead))
+@pytest.mark.parametrize(("seconds_ahead", "allowed"), [(-60, False), (0, False), (60, True)])
+def test_already_expired_claim_is_denied_with_current_time(make, seconds_ahead, allowed):
+    until = format_time(make.at(seconds_ahead))
     claim = make.claim(call="Manual", spec={"expiresAt": until, "deadlineAt": "2026-03-04T19:00:00Z"})
     decision = claim_admission(make)(review(claim))
     assert decision.allowed is allowed
@@ -191,8 +191,8 @@ def test_slot_that_predates_policy_stays_editable(make):
 
 def test_update_of_deleting_slot_is_always_allowed(make):
     other = make.slot("worker-02", spec={"kubernetesNodeName": "node-worker-01"})
-    leaving = make.slot(metadata={"deletionTimestamp": "2026-03-04T09:00:00Z"})
-    assert slot_admission(make, slots=[other])(review(leaving, "UPDATE", make.slot())).allowed
+    deleting = make.slot(metadata={"deletionTimestamp": "2026-03-04T09:00:00Z"})
+    assert slot_admission(make, slots=[other])(review(deleting, "UPDATE", make.slot())).allowed
 
 
 def test_min_size_above_slot_count_gives_warning(make):
@@ -205,15 +205,15 @@ STARTING = {"key": "example.com/starting", "effect": "NoSchedule"}
 
 
 def test_slot_cannot_add_readiness_taint_of_its_pool(make):
-    waiting = make.group(nodeReadinessTaints=[STARTING])
+    gated_pool = make.group(nodeReadinessTaints=[STARTING])
     slot = make.slot(spec={"nodeTaints": [STARTING | {"value": "x"}]})
-    result = causes(slot_admission(make, group=waiting)(review(slot)))["spec.nodeTaints[0]"]
+    result = causes(slot_admission(make, group=gated_pool)(review(slot)))["spec.nodeTaints[0]"]
     assert '"example.com/starting:NoSchedule" is in nodeReadinessTaints of Group "pool"' in result
     assert "take it out of one of the two" in result
     other_effect = make.slot(spec={"nodeTaints": [STARTING | {"effect": "NoExecute"}]})
-    assert slot_admission(make, group=waiting)(review(other_effect)).allowed
+    assert slot_admission(make, group=gated_pool)(review(other_effect)).allowed
     # A slot that already had the taint must stay editable.
-    assert slot_admission(make, group=waiting)(review(slot, "UPDATE", slot)).allowed
+    assert slot_admission(make, group=gated_pool)(review(slot, "UPDATE", slot)).allowed
 
 
 def test_slot_cannot_add_builtin_blocking_taint(make):
@@ -225,10 +225,10 @@ def test_slot_cannot_add_builtin_blocking_taint(make):
 def test_pool_cannot_add_readiness_taint_that_slot_applies(make):
     slot = make.slot(spec={"nodeTaints": [STARTING]})
     admission = GroupValidator(lambda ns, n: [slot])
-    waiting = make.group(nodeReadinessTaints=[STARTING])
-    result = causes(admission(review(waiting, "UPDATE", make.group())))["spec.nodeReadinessTaints"]
+    gated_pool = make.group(nodeReadinessTaints=[STARTING])
+    result = causes(admission(review(gated_pool, "UPDATE", make.group())))["spec.nodeReadinessTaints"]
     assert 'slot "worker-01" spec.nodeTaints[0]' in result
-    assert admission(review(waiting, "UPDATE", waiting)).allowed
+    assert admission(review(gated_pool, "UPDATE", gated_pool)).allowed
 
 
 def test_pool_without_capacity_gives_warning(make):

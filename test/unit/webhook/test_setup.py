@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.runtime import NotFoundError
 from homelab_autoscaler.runtime.client.client import ObjectList
@@ -52,7 +53,7 @@ class EmptyCacheManager:
 
 
 def judges(manager, namespace=None):
-    return build_handlers(manager, PodPolicy(), "manager", namespace, by_slot="s", by_node="n", by_group="g")
+    return build_handlers(manager, PodPolicy(), "manager", namespace)
 
 
 @pytest.mark.requirement("CHANGE-13")
@@ -96,7 +97,7 @@ def test_claim_present_only_in_stale_cache_does_not_cause_denial(make):
             return slot
 
         def by_index(self, index, value):
-            return [make.claim("yesterday")] if index == "s" else []
+            return [make.claim("yesterday")] if index == INDEX_SLOT else []
 
     fresh = make.claim("today").to_json()
     assert judges(Late(held=[slot]))[PATH_CLAIMS](create_request(fresh)).allowed

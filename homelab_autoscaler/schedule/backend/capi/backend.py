@@ -135,18 +135,16 @@ class CapiBackend:
     def create(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Create the machine. After a reclaim, first wait for the return delay and record the return."""
         if ANNOTATION_RETURN_NOW in machine.metadata.annotations:
-            self._disabler.clear_annotations(
-                machine
-            )  # Without the annotations, the next reconcile treats this as a manual return.
+            # Without the annotations, the next reconcile treats this as a manual return.
+            self._disabler.clear_annotations(machine)
             return BackendResult(done=False, requeue_at=now)
         return_at = capi_return_time(machine)
         if return_at is not None and now < return_at:
             return BackendResult(done=False, requeue_at=return_at, conditions=(return_delayed_condition(return_at),))
         if return_at is not None and machine.status.reclaim is not None:
             counted_record = count_return(machine.status.reclaim, now)
-            if (
-                counted_record is None
-            ):  # The return is already counted, so the annotation that triggered it can be removed.
+            if counted_record is None:
+                # The return is already counted, so the annotation that triggered it can be removed.
                 self._disabler.clear_annotations(machine)
             return BackendResult(done=False, requeue_at=now, reclaim=counted_record)
         reset_record = reset_return_count(machine)
@@ -165,17 +163,16 @@ class CapiBackend:
             # The machine rejoined under another node name. The status tracks only one node, so clean up the old one.
             self._node_patcher.try_apply(objects.leftover_node, schedule_cleanup_patch(objects.leftover_node, machine))
         if objects.node is None:
-            return BackendResult(
-                requeue_at=now + (_RUNNING_POLL_INTERVAL if objects.in_other_cluster else POLL_INTERVAL),
-                conditions=no_node_conditions(machine),
-            )
+            interval = _RUNNING_POLL_INTERVAL if objects.in_other_cluster else POLL_INTERVAL
+            return BackendResult(requeue_at=now + interval, conditions=no_node_conditions(machine))
         self._reclaimer.clear_handled_request(machine, objects.node)
         node, taint_condition = self._node_syncer.sync(
             machine, objects.node, managed_by_slot=self._managed_by_slot(objects.node)
         )
         taints = applied_taints(node)
+        interval = _RUNNING_POLL_INTERVAL if observed_power(node) is PowerState.ON else POLL_INTERVAL
         return BackendResult(
-            requeue_at=now + (_RUNNING_POLL_INTERVAL if observed_power(node) is PowerState.ON else POLL_INTERVAL),
+            requeue_at=now + interval,
             conditions=(taint_condition,) if taint_condition is not None else (),
             refs=replace(observed.refs, taints=taints) if taints != observed.refs.taints else None,
         )
@@ -221,8 +218,9 @@ def _is_terminating(machine: ScheduledMachine, objects: CapiObjects) -> bool:
     if objects.machine is not None:
         return objects.machine.deleting
     had_machine = machine.status.machine_ref is not None and bool(machine.status.machine_ref.uid)
-    owned = any(part.deleting or part.metadata.controller_owner() is not None for _, part in objects.owned)
-    return bool(objects.owned) and (had_machine or owned)
+    # Cluster API makes the Machine the owner of the other parts, so an owner also shows that there was a Machine.
+    parts_left_over = any(part.deleting or part.metadata.controller_owner() is not None for _, part in objects.owned)
+    return bool(objects.owned) and (had_machine or parts_left_over)
 
 
 def _objects_of(observed: ObservedMachine) -> CapiObjects:

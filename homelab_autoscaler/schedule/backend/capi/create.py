@@ -14,13 +14,12 @@ from __future__ import annotations
 
 import threading
 from dataclasses import dataclass, replace
-from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1alpha1 import MachineCondition, MachineReason, ObjectRef
 from homelab_autoscaler.runtime import AlreadyExistsError, ApiError, ForbiddenError
-from homelab_autoscaler.schedule.backend.base import BackendResult
+from homelab_autoscaler.schedule.backend.base import MAX_BACKOFF, BackendResult, creation_backoff
 from homelab_autoscaler.schedule.backend.capi.discovery import CORE_GROUP, MACHINE_VERSIONS
 from homelab_autoscaler.schedule.backend.capi.lookup import ALLOWED_GROUPS, POLL_INTERVAL, adopt_objects
 from homelab_autoscaler.schedule.backend.capi.objects import (
@@ -29,7 +28,6 @@ from homelab_autoscaler.schedule.backend.capi.objects import (
     is_allowed_group,
     machine_manifest,
     machine_spec,
-    object_name,
     object_ref,
     part_manifest,
     split_api_version,
@@ -37,7 +35,7 @@ from homelab_autoscaler.schedule.backend.capi.objects import (
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
-    from datetime import datetime
+    from datetime import datetime, timedelta
 
     from homelab_api.fivespot.v1alpha1 import EmbeddedObject, ScheduledMachine
     from homelab_api.meta import JsonObject
@@ -116,11 +114,12 @@ def plan_creation(discovery: KindDiscovery, machine: ScheduledMachine, objects: 
         if existing is not None:
             chosen[part], refs[part] = type(existing), object_ref(existing)
             continue
-        kind = chosen[part] = (
-            _machine_kind(discovery, machine) if part is MachinePart.MACHINE else _part_kind(discovery, machine, part)
-        )
-        resource = kind.resource
-        refs[part] = ObjectRef(api_version=resource.api_version, kind=resource.kind, name=object_name(machine))
+        if part is MachinePart.MACHINE:
+            chosen[part] = _machine_kind(discovery, machine)
+        else:
+            chosen[part] = _part_kind(discovery, machine, part)
+        resource = chosen[part].resource
+        refs[part] = ObjectRef(api_version=resource.api_version, kind=resource.kind, name=machine.name)
     return CreationPlan(chosen, refs)
 
 
@@ -141,7 +140,8 @@ def _cluster_problem(discovery: KindDiscovery, machine: ScheduledMachine, versio
     Cluster API cannot delete a Machine whose Cluster is gone, and cannot finish deleting a Cluster while new Machines
     keep appearing.
     """
-    kind, name = discovery.find(CORE_GROUP, "Cluster", version), machine.spec.cluster_name or ""
+    name = machine.spec.cluster_name or ""
+    kind = discovery.find(CORE_GROUP, "Cluster", version)
     if kind is None:
         return ""
     try:
@@ -166,10 +166,6 @@ def _part_kind(discovery: KindDiscovery, machine: ScheduledMachine, part: Machin
         text = f"{_SPEC_FIELDS[part]}: {template.kind} is not served in {template.api_version}: {hint}"
         raise CreationBlockedError(MachineReason.KIND_NOT_SERVED, text)
     return served
-
-
-_MIN_BACKOFF: Final = timedelta(seconds=10)
-_MAX_BACKOFF: Final = timedelta(minutes=5)
 
 
 @dataclass(frozen=True, slots=True)
@@ -199,7 +195,7 @@ class CreationBackoff:
         if last is None or last.generation != machine.metadata.generation:
             return None
         # A retry time beyond the maximum backoff means that the clock has been set back.
-        return last if now < last.retry_at <= now + _MAX_BACKOFF else None
+        return last if now < last.retry_at <= now + MAX_BACKOFF else None
 
     def record_failure(
         self, machine: ScheduledMachine, reason: MachineReason, text: str, now: datetime
@@ -209,7 +205,7 @@ class CreationBackoff:
         with self._lock:
             last = self._failures.get(machine.uid)
             count = last.count + 1 if last is not None and last.generation == generation else 1
-            delay = min(_MIN_BACKOFF * 2 ** min(count - 1, 8), _MAX_BACKOFF)
+            delay = creation_backoff(count)
             failure = self._failures[machine.uid] = CreationFailure(reason, text, now + delay, generation, count)
         return failure
 
@@ -285,9 +281,9 @@ class MachineCreator:
                     raise
                 text = f"{kind.resource.kind} is refused: {error.message}"
                 failure = self._backoff.record_failure(machine, MachineReason.MACHINE_CREATION_FAILED, text, now)
-                return replace(
-                    _failure_result(failure), refs=updated_plan.apply_to(refs) if updated_plan is not plan else None
-                )
+                if updated_plan is plan:  # No part was created, so the references are unchanged.
+                    return _failure_result(failure)
+                return replace(_failure_result(failure), refs=updated_plan.apply_to(refs))
             updated_plan = updated_plan.with_created(part, created)
         self._backoff.forget(machine)
         return BackendResult(refs=updated_plan.apply_to(refs))

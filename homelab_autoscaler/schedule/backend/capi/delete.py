@@ -13,7 +13,7 @@ with another ScheduledMachine's UID are never deleted. Removal can resume after 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 import structlog
@@ -42,6 +42,11 @@ if TYPE_CHECKING:
     from homelab_autoscaler.schedule.backend.capi.discovery import Unstructured
     from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
 
+log = structlog.get_logger(__name__)
+
+STUCK_AFTER: Final = timedelta(minutes=10)
+"""A deletion that takes longer than this is reported as stuck."""
+_DENIED_RETRY_DELAY: Final = timedelta(minutes=1)
 _DRAIN_POLL_INTERVAL: Final = timedelta(seconds=1)
 _BLOCKED_RETRY_DELAY: Final = timedelta(seconds=15)
 _MAX_LISTED_PODS: Final = 3
@@ -78,11 +83,12 @@ class CapiNodeDrainer:
         if now >= deadline and is_unschedulable(node):
             return None
         start = removal.drain_start
+        # Cordon even if there is no time left to drain, because the node may outlive its Machine and would accept pods.
         node, denial = self._node_patcher.try_apply(node, with_uid_annotation(node, machine, drain_patch(node, start)))
         if now >= deadline:
-            return None  # Cordon even without a drain, because the node may outlive its Machine and would accept pods.
+            return None
         if not is_unschedulable(node):
-            # Evicted pods could be rescheduled to the same node.
+            # Do not evict pods yet, because they could be rescheduled to the same node.
             reason = denial.message if denial else "its cordon did not hold"
             return PendingDrain(
                 min(deadline, now + _BLOCKED_RETRY_DELAY),
@@ -91,8 +97,10 @@ class CapiNodeDrainer:
         progress = self._drainer.step(node, start, Drain(timeout=removal.drain_timeout, force=False))
         if progress.done:
             return None
-        more = len(progress.blocking_pods) - _MAX_LISTED_PODS
-        pods = "; ".join(progress.blocking_pods[:_MAX_LISTED_PODS]) + (f" and {more} more" if more > 0 else "")
+        pods = "; ".join(progress.blocking_pods[:_MAX_LISTED_PODS])
+        unlisted = len(progress.blocking_pods) - _MAX_LISTED_PODS
+        if unlisted > 0:
+            pods += f" and {unlisted} more"
         delay = _BLOCKED_RETRY_DELAY if progress.all_denied else _DRAIN_POLL_INTERVAL
         return PendingDrain(min(deadline, now + delay), _drain_message(node, pods or "its pods leave", deadline))
 
@@ -101,13 +109,6 @@ def _drain_message(node: CoreNode, detail: str, deadline: datetime) -> str:
     return (
         f"node {node.name} is drained: {detail}; at {format_time(deadline)} the machine leaves with what is left there"
     )
-
-
-log = structlog.get_logger(__name__)
-
-STUCK_AFTER: Final = timedelta(minutes=10)
-"""A deletion that takes longer than this is reported as stuck."""
-_DENIED_RETRY_DELAY: Final = timedelta(minutes=1)
 
 
 def stuck_objects(objects: CapiObjects, now: datetime) -> tuple[Unstructured, ...]:
@@ -177,8 +178,8 @@ class MachineDeleter:
                 not_ready = new_condition(MachineCondition.MACHINE_READY, False, MachineReason.MACHINE_NOT_READY, text)
                 return BackendResult(done=False, requeue_at=pending_drain.requeue_at, conditions=(not_ready,))
         # The operator cannot reach a node in another cluster. Cluster API drains it, using the timeout set here.
-        skip_drain = not objects.in_other_cluster or not removal.drain_timeout
-        self._prepare_for_deletion(capi_machine, DeletionTimeouts(removal.drain_timeout), skip_drain=skip_drain)
+        capi_drains = objects.in_other_cluster and bool(removal.drain_timeout)
+        self._prepare_for_deletion(capi_machine, DeletionTimeouts(removal.drain_timeout), skip_drain=not capi_drains)
         self._delete(capi_machine)
         return BackendResult(done=False, requeue_at=now + POLL_INTERVAL)
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import threading
 from dataclasses import dataclass
 from functools import cache
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, cast
 
 import orjson
@@ -116,10 +117,11 @@ class KindDiscovery:
 
     def _resources(self, group: str, kind: str) -> list[ResourceInfo]:
         cached = self._groups.get(group)
-        age = self._clock.monotonic() - cached.fetched_at if cached else _CACHE_TTL
-        resources = [resource for resource in cached.resources if resource.kind == kind] if cached else []
-        if age < (_CACHE_TTL if resources else _MISSING_KIND_TTL):
-            return resources
+        if cached is not None:
+            resources = [resource for resource in cached.resources if resource.kind == kind]
+            ttl = _CACHE_TTL if resources else _MISSING_KIND_TTL
+            if self._clock.monotonic() - cached.fetched_at < ttl:
+                return resources
         fresh = _CachedGroup(tuple(self._fetch_group(group)), self._clock.monotonic())
         with self._lock:
             self._groups[group] = fresh
@@ -133,16 +135,16 @@ class KindDiscovery:
             resources += [
                 ResourceInfo(group, version, entry["kind"], entry["name"], namespaced=entry["namespaced"])
                 for entry in listed
-                if "/" not in entry["name"]
+                if "/" not in entry["name"]  # Skip subresources, such as `machines/status`.
             ]
         return resources
 
     def _get_document(self, path: str) -> JsonObject:
         """Get a discovery document. Return {} if it does not exist."""
         reply = self._client.transport.request("GET", path)
-        if reply.status == 404:
+        if reply.status == HTTPStatus.NOT_FOUND:
             return {}
-        if reply.status >= 400:
+        if reply.status >= HTTPStatus.BAD_REQUEST:
             raise from_reply(reply.status, reply.body, reply.headers, self._clock.now())
         document: JsonObject = orjson.loads(reply.body)
         return document

@@ -1,6 +1,6 @@
 """Finds the Cluster API objects of a ScheduledMachine, and adopts those that finos/5-spot created.
 
-The objects are read from the API server on every reconcile. Their name is derived from the ScheduledMachine, but the
+The objects are read from the API server on every reconcile. They have the same name as the ScheduledMachine, but the
 kinds in its spec may have changed since they were created. Each part is therefore looked up under the kinds in the
 Machine, in the status and in the current spec.
 """
@@ -17,13 +17,13 @@ from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID
 from homelab_autoscaler.runtime import ApiError, MergePatch
 from homelab_autoscaler.schedule.backend.capi.discovery import BOOTSTRAP_GROUPS, INFRASTRUCTURE_GROUPS
 from homelab_autoscaler.schedule.backend.capi.objects import (
+    GroupKindVersion,
     MachinePart,
     belongs_to,
     has_uid_annotation,
     is_allowed_group,
     is_node_of_machine,
     machine_node_name,
-    object_name,
     owners_without_schedule,
     referenced_kinds,
     split_api_version,
@@ -37,6 +37,8 @@ if TYPE_CHECKING:
     from homelab_api.fivespot.v1alpha1 import ScheduledMachine
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.schedule.backend.capi.discovery import KindDiscovery, Unstructured
+
+log = structlog.get_logger(__name__)
 
 ALLOWED_GROUPS: Final = {MachinePart.BOOTSTRAP: BOOTSTRAP_GROUPS, MachinePart.INFRASTRUCTURE: INFRASTRUCTURE_GROUPS}
 """The API groups that are allowed for each part."""
@@ -96,7 +98,7 @@ class CapiObjectFinder:
         Raises:
             ApiError: A request failed.
         """
-        name, namespace = object_name(machine), machine.namespace
+        name, namespace = machine.name, machine.namespace
         owned: list[tuple[MachinePart, Unstructured]] = []
         foreign: list[Unstructured] = []
         kind = self._discovery.machine_kind()
@@ -114,31 +116,35 @@ class CapiObjectFinder:
                 else:
                     foreign.append(obj)
         if capi_machine is None:
-            return CapiObjects(tuple(owned), tuple(foreign), leftover_node=self._find_leftover_node(machine, ""))
+            return CapiObjects(
+                tuple(owned), tuple(foreign), leftover_node=self._find_leftover_node(machine, current_node_name="")
+            )
         current_node_name = machine_node_name(capi_machine)
         node = self._get_node(current_node_name) if current_node_name else None
         local_node = node if node is not None and is_node_of_machine(capi_machine, node) else None
         return CapiObjects(
-            (*owned, (MachinePart.MACHINE, capi_machine)),
-            tuple(foreign),
-            local_node,
-            current_node_name,
-            self._find_leftover_node(machine, current_node_name),
+            owned=(*owned, (MachinePart.MACHINE, capi_machine)),
+            foreign=tuple(foreign),
+            node=local_node,
+            node_name=current_node_name,
+            leftover_node=self._find_leftover_node(machine, current_node_name),
         )
 
     def _candidate_kinds(
         self, machine: ScheduledMachine, part: MachinePart, capi_machine: Unstructured | None
     ) -> Iterator[type[Unstructured]]:
         """Yield each kind that the part could have, without duplicates."""
-        spec, is_bootstrap = machine.spec, part is MachinePart.BOOTSTRAP
-        status = machine.status
-        recorded = status.bootstrap_ref if is_bootstrap else status.infrastructure_ref
-        template = spec.bootstrap_spec if is_bootstrap else spec.infrastructure_spec
-        candidates = [referenced_kinds(capi_machine)[0 if is_bootstrap else 1]] if capi_machine is not None else []
+        is_bootstrap = part is MachinePart.BOOTSTRAP
+        recorded = machine.status.bootstrap_ref if is_bootstrap else machine.status.infrastructure_ref
+        template = machine.spec.bootstrap_spec if is_bootstrap else machine.spec.infrastructure_spec
+        candidates: list[GroupKindVersion] = []
+        if capi_machine is not None:
+            bootstrap_kind, infrastructure_kind = referenced_kinds(capi_machine)
+            candidates.append(bootstrap_kind if is_bootstrap else infrastructure_kind)
         for entry in (recorded, template):
             if entry is not None and is_allowed_group(entry, ALLOWED_GROUPS[part]):
                 group, version = split_api_version(entry.api_version)
-                candidates.append((group, entry.kind, version))
+                candidates.append(GroupKindVersion(group, entry.kind, version))
         seen = set()
         for group, kind, version in candidates:
             if group in ALLOWED_GROUPS[part] and (group, kind) not in seen:
@@ -153,13 +159,12 @@ class CapiObjectFinder:
         The annotation on the node is authoritative, because the status can be edited.
         """
         node_ref = machine.status.node_ref
-        node = self._get_node(node_ref.name) if node_ref is not None and node_ref.name != current_node_name else None
+        if node_ref is None or node_ref.name == current_node_name:
+            return None
+        node = self._get_node(node_ref.name)
         if node is None or node.metadata.annotations.get(ANNOTATION_MACHINE_UID) != machine.uid:
             return None
         return node
-
-
-log = structlog.get_logger(__name__)
 
 
 def adopt_objects(client: Client, machine: ScheduledMachine, objects: CapiObjects) -> None:

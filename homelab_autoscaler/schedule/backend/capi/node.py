@@ -64,11 +64,8 @@ class TaintPlan:
         """Return the merge patch that applies the plan, or {} if the node already matches."""
         patch: JsonObject = {}
         if self.managed != applied_taints(node):
-            text = (
-                json.dumps([_taint_json(taint) for taint in self.managed], separators=(",", ":"))
-                if self.managed
-                else None
-            )
+            entries = [_taint_json(taint) for taint in self.managed]
+            text = json.dumps(entries, separators=(",", ":")) if entries else None
             patch["metadata"] = {"annotations": {ANNOTATION_APPLIED_TAINTS: text}}
         if list(self.taints) != node.spec.taints:
             patch["spec"] = {"taints": [taint.to_json() for taint in self.taints]}
@@ -85,21 +82,21 @@ class _TaintDecision:
 
 
 def _decide_taint(taint: Taint, applied: NodeTaint | None, desired: NodeTaint | None) -> _TaintDecision:
-    """Apply the rules in the module docstring to a taint that is on the node."""
-    unchanged = applied is not None and _taint_value(applied) == _taint_value(taint)
+    """Apply the rules in the module docstring to a taint on the node. `applied` is its entry in the record, if any."""
+    is_managed = applied is not None and _taint_value(applied) == _taint_value(taint)
     if desired is None:
         if applied is None:
-            return _TaintDecision(taint, None)
-        if unchanged:
-            return _TaintDecision(None, None)
-        return _TaintDecision(taint, applied, f"{_describe_taint(taint)} was changed by somebody else and stays")
+            return _TaintDecision(on_node=taint, managed=None)
+        if is_managed:
+            return _TaintDecision(on_node=None, managed=None)
+        conflict = f"{_describe_taint(taint)} was changed by somebody else and stays"
+        return _TaintDecision(on_node=taint, managed=applied, conflict=conflict)
     if _taint_value(desired) == _taint_value(taint):
-        return _TaintDecision(taint, desired if unchanged else None)
-    if unchanged:
-        return _TaintDecision(_to_core_taint(desired), desired)
-    return _TaintDecision(
-        taint, applied, f"{_describe_taint(taint)} is somebody else's: wanted is {_describe_taint(desired)}"
-    )
+        return _TaintDecision(on_node=taint, managed=desired if is_managed else None)
+    if is_managed:
+        return _TaintDecision(on_node=_to_core_taint(desired), managed=desired)
+    conflict = f"{_describe_taint(taint)} is somebody else's: wanted is {_describe_taint(desired)}"
+    return _TaintDecision(on_node=taint, managed=applied, conflict=conflict)
 
 
 def applied_taints(node: CoreNode) -> tuple[NodeTaint, ...]:
@@ -156,7 +153,8 @@ def _taint_json(taint: NodeTaint) -> JsonObject:
 
 
 def _describe_taint(taint: Taint | NodeTaint) -> str:
-    return f"taint {taint.key}{f'={taint.value}' if taint.value else ''}:{taint.effect}"
+    value = f"={taint.value}" if taint.value else ""
+    return f"taint {taint.key}{value}:{taint.effect}"
 
 
 def with_uid_annotation(node: CoreNode, machine: ScheduledMachine, patch: JsonObject) -> JsonObject:
@@ -181,11 +179,10 @@ def schedule_cleanup_patch(node: CoreNode, machine: ScheduledMachine) -> JsonObj
         return {}
     patch = undrain_patch(node)
     spec = dict(patch.get("spec", {}))
+    keys_to_remove: set[str] = {names.TAINT_DRAINING}
     # On a slot's node, the reclaimed taint belongs to the NodeReclaim and must stay.
-    keys_to_remove = {
-        names.TAINT_DRAINING,
-        *(() if names.LABEL_NODE in node.metadata.labels else (names.TAINT_RECLAIMED,)),
-    }
+    if names.LABEL_NODE not in node.metadata.labels:
+        keys_to_remove.add(names.TAINT_RECLAIMED)
     remaining = [taint for taint in unmanaged_taints(node) if taint.key not in keys_to_remove]
     if remaining != node.spec.taints:
         spec["taints"] = [taint.to_json() for taint in remaining]
@@ -214,7 +211,8 @@ class NodeSyncer:
         # If a slot uses the same node, the slot controls the cordon, because it may be draining or reclaimed. The label
         # alone is not enough to detect that, because it is only set by the slot's first claim.
         managed_by_slot = managed_by_slot or names.LABEL_NODE in node.metadata.labels
-        node, denial = self._node_patcher.try_apply(node, {} if managed_by_slot else cleanup_patch(node))
+        uncordon = {} if managed_by_slot else cleanup_patch(node)
+        node, denial = self._node_patcher.try_apply(node, uncordon)
         if machine.spec.kill_if_commands:  # The agent controller trusts the annotation on the node, not the status.
             node, _ = self._node_patcher.try_apply(node, uid_annotation_patch(node, machine))
         if not machine.spec.node_taints and not applied_taints(node):

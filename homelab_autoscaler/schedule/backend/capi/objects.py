@@ -16,7 +16,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import timedelta
 from enum import StrEnum
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, LABEL_SCHEDULED_MACHINE, ObjectRef
@@ -42,11 +42,6 @@ class MachinePart(StrEnum):
     BOOTSTRAP = "bootstrap"
     INFRASTRUCTURE = "infrastructure"
     MACHINE = "machine"
-
-
-def object_name(machine: ScheduledMachine) -> str:
-    """Return the name shared by all objects of the ScheduledMachine."""
-    return machine.name
 
 
 def part_manifest(machine: ScheduledMachine, template: EmbeddedObject) -> JsonObject:
@@ -85,7 +80,7 @@ def belongs_to(obj: KubeObject, machine: ScheduledMachine, machine_uid: str | No
     if owner is not None:
         return owner.uid in {machine.uid, machine_uid}
     has_label = obj.metadata.labels.get(LABEL_SCHEDULED_MACHINE) == machine.name
-    return has_label and not obj.metadata.owner_references and obj.name == object_name(machine)
+    return has_label and not obj.metadata.owner_references and obj.name == machine.name
 
 
 def owners_without_schedule(obj: KubeObject, machine: ScheduledMachine) -> list[JsonObject] | None:
@@ -136,7 +131,7 @@ def _common_metadata(machine: ScheduledMachine) -> JsonObject:
         LABEL_CLUSTER: machine.spec.cluster_name or "",
         LABEL_MANAGED_BY: names.FIELD_MANAGER,
     }
-    return {"name": object_name(machine), "namespace": machine.namespace, "labels": labels, **uid_metadata(machine)}
+    return {"name": machine.name, "namespace": machine.namespace, "labels": labels, **uid_metadata(machine)}
 
 
 SKIP_DRAIN: Final = "machine.cluster.x-k8s.io/exclude-node-draining"
@@ -174,7 +169,9 @@ class DeletionTimeouts:
             return {
                 name: text for name, text in desired.items() if not _is_same_duration(capi_machine.spec.get(name), text)
             }
-        return {} if desired["deletion"].items() <= _as_dict(capi_machine.spec.get("deletion")).items() else desired
+        current = _as_dict(capi_machine.spec.get("deletion"))
+        already_set = all(current.get(name) == seconds for name, seconds in desired["deletion"].items())
+        return {} if already_set else desired
 
 
 def machine_spec(
@@ -196,12 +193,20 @@ def machine_spec(
     }
 
 
-def referenced_kinds(capi_machine: Unstructured) -> tuple[tuple[str, str, str], tuple[str, str, str]]:
-    """Return (group, kind, version) of the Machine's bootstrap and infrastructure references. "" where unset."""
+class GroupKindVersion(NamedTuple):
+    """The type of a referenced object. A field is "" if the reference does not set it."""
 
-    def parse(reference: JsonObject) -> tuple[str, str, str]:
+    group: str
+    kind: str
+    version: str
+
+
+def referenced_kinds(capi_machine: Unstructured) -> tuple[GroupKindVersion, GroupKindVersion]:
+    """Return the types of the Machine's bootstrap and infrastructure references, in that order."""
+
+    def parse(reference: JsonObject) -> GroupKindVersion:
         group, version = split_api_version(str(reference.get("apiVersion") or ""))
-        return str(reference.get("apiGroup") or group), str(reference.get("kind") or ""), version
+        return GroupKindVersion(str(reference.get("apiGroup") or group), str(reference.get("kind") or ""), version)
 
     bootstrap = _as_dict(_as_dict(capi_machine.spec.get("bootstrap")).get("configRef"))
     return parse(bootstrap), parse(_as_dict(capi_machine.spec.get("infrastructureRef")))
@@ -220,9 +225,10 @@ def machine_provider_id(capi_machine: Unstructured) -> str:
 def is_node_of_machine(capi_machine: Unstructured, node: CoreNode) -> bool:
     """Return whether the node belongs to the Machine. The name is not enough, as another cluster may reuse it."""
     uid = _as_dict(capi_machine.status.get("nodeRef")).get("uid")
-    return bool(uid and uid == node.uid) or bool(
-        machine_provider_id(capi_machine) and machine_provider_id(capi_machine) == node.spec.provider_id
-    )
+    if uid and uid == node.uid:
+        return True
+    provider_id = machine_provider_id(capi_machine)
+    return bool(provider_id) and provider_id == node.spec.provider_id
 
 
 def status_summary(obj: Unstructured) -> str:
@@ -236,7 +242,8 @@ def status_summary(obj: Unstructured) -> str:
         conditions.get("Ready", {}).get("message"),
     ]
     phase = str(status.get("phase") or "")
-    return ": ".join(part for part in (phase, next((_one_line(str(text)) for text in texts if text), "")) if part)
+    message = next((_one_line(str(text)) for text in texts if text), "")
+    return ": ".join(part for part in (phase, message) if part)
 
 
 def _one_line(text: str) -> str:

@@ -1,8 +1,8 @@
 """Reclaims a Cluster API machine for its owner.
 
-The request is first copied to the ScheduledMachine's status, because the node and its annotations are deleted along the
-way. Then the pods are deleted, the schedule is disabled, and the Machine is deleted without a Cluster API drain. A node
-that outlives its Machine stays cordoned until the machine returns, because its kubelet could still accept pods.
+The request is first copied to the ScheduledMachine's status, because the node and its annotations may be deleted later.
+Then the pods are deleted, the schedule is disabled, and the Machine is deleted without a Cluster API drain. A node that
+outlives its Machine stays cordoned until the machine returns, because its kubelet could still accept pods.
 
 See docs/design/reclaim.md and finos/5-spot, emergency reclaim, "Sequence of operations".
 """
@@ -85,14 +85,8 @@ class CapiReclaimer:
         self, machine: ScheduledMachine, objects: CapiObjects, request: ReclaimRequest, now: datetime
     ) -> BackendResult:
         """Advance the reclaim by one step. The result is `done` when the reclaim is complete."""
-        node = next(
-            (
-                candidate
-                for candidate in (objects.node, objects.leftover_node)
-                if candidate is not None and candidate.uid == request.node_uid
-            ),
-            None,
-        )
+        known_nodes = [known for known in (objects.node, objects.leftover_node) if known is not None]
+        node = next((known for known in known_nodes if known.uid == request.node_uid), None)
         if not request.has_timestamp and node is not None:
             set_request_time(self._client, node, now)
             return BackendResult(done=False, requeue_at=now)
@@ -110,7 +104,8 @@ class CapiReclaimer:
         # Disable only once. After that, a missing annotation means that a user has returned the machine.
         if record.disabled_generation is None:
             self._disabler.disable(machine, request.identity, request.reason)
-        result = self._deleter.remove(machine, objects, RemovalRequest(RemovalCause.KILL_SWITCH, now, timedelta()), now)
+        without_drain = RemovalRequest(RemovalCause.KILL_SWITCH, drain_start=now, drain_timeout=timedelta())
+        result = self._deleter.remove(machine, objects, without_drain, now)
         if node is not None and node.name == self._protection.own_node:
             # Delete the manager's own pod now that all urgent writes are sent. The next leader finishes the reclaim.
             self._drainer.eject(node, lambda _: False, self._force_after)

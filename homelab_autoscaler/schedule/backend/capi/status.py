@@ -36,11 +36,14 @@ def status_refs(machine: ScheduledMachine, objects: CapiObjects) -> MachineRefs:
     and whether a Machine ever existed.
     """
     status = machine.status
-    capi_machine, node = objects.machine, objects.node or objects.leftover_node
+    capi_machine = objects.machine
+    node = objects.node or objects.leftover_node
 
     def ref(part: MachinePart, previous: ObjectRef | None) -> ObjectRef | None:
         existing = objects.part(part)
-        return object_ref(existing) if existing is not None else previous if objects.owned else None
+        if existing is not None:
+            return object_ref(existing)
+        return previous if objects.owned else None
 
     return MachineRefs(
         node=_node_ref(objects),
@@ -82,11 +85,13 @@ def machine_ready_condition(machine: ScheduledMachine, objects: CapiObjects, now
 
 
 def _stuck_message(machine: ScheduledMachine, obj: Unstructured) -> str:
-    since = obj.metadata.deletion_timestamp
+    deleted_at = obj.metadata.deletion_timestamp
+    since = format_time(deleted_at) if deleted_at else "long"
     finalizers = f", held by finalizers {', '.join(obj.metadata.finalizers)}" if obj.metadata.finalizers else ""
-    details = f" ({text})" if (text := status_summary(obj)) else ""
+    summary = status_summary(obj)
+    details = f" ({summary})" if summary else ""
     return (
-        f'{obj.resource.kind} "{obj.name}" is being deleted since {format_time(since) if since else "long"}{finalizers}'
+        f'{obj.resource.kind} "{obj.name}" is being deleted since {since}{finalizers}'
         f"{details}: look at its provider{abandon_hint(machine)}"
     )
 

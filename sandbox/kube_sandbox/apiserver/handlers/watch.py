@@ -17,7 +17,7 @@ from kube_sandbox.apiserver.request import ApiResponse
 from kube_sandbox.apiserver.store import Change, ExpiredRevisionError, StoredObject, Watcher
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable
+    from collections.abc import AsyncGenerator, Callable, Iterable
 
     from kube_sandbox.apimachinery.types import JsonObject
     from kube_sandbox.apiserver.handlers.context import ApiCall, ServerState
@@ -81,7 +81,7 @@ class WatchHandler:
         else:
             try:
                 missed = store.changes_since(call.resource.collection, start)
-                initial_events = [line for change in missed if (line := encoder.encode_change(change, selection))]
+                initial_events = encoder.encode_changes(missed, selection)
             except ExpiredRevisionError as error:
                 initial_events = [_encode_event("ERROR", expired_error(error).status)]
                 failed = True
@@ -126,7 +126,7 @@ class WatchHandler:
                     next_bookmark = self._next_bookmark_time(deadline)
                 continue
             changes = watcher.take()
-            lines = [line for change in changes if (line := encoder.encode_change(change, selection))]
+            lines = encoder.encode_changes(changes, selection)
             if lines:
                 yield b"".join(lines)
             if watcher.overflowed:
@@ -190,6 +190,11 @@ class _EventEncoder:
             return b'{"type":"ADDED","object":' + stored.raw + b"}\n"
         return self._encode("ADDED", self._state.load(self._resource, stored))
 
+    def encode_changes(self, changes: Iterable[Change], selection: SelectionPredicate) -> list[bytes]:
+        """Encode the events for the changes that the selection includes."""
+        lines = (self.encode_change(change, selection) for change in changes)
+        return [line for line in lines if line]
+
     def encode_change(self, change: Change, selection: SelectionPredicate) -> bytes | None:
         """Encode the event for a change, or return None if the selection excludes it."""
         if selection.namespace is not None and change.stored.key.namespace != selection.namespace:
@@ -202,8 +207,10 @@ class _EventEncoder:
             if not matched_before and not matches_now:
                 return None
             if change.type == "MODIFIED":
-                event_type = "MODIFIED" if matched_before and matches_now else "ADDED" if matches_now else "DELETED"
-                if event_type == "DELETED" and change.previous is not None:
+                # An object that enters the selection is reported as ADDED, and one that leaves it as DELETED.
+                if not matched_before:
+                    event_type = "ADDED"
+                elif not matches_now and change.previous is not None:
                     return self._encode_no_longer_matching(change.previous, change.revision)
         if self._form == "Table":
             return self._encode(event_type, self._state.load(self._resource, stored))

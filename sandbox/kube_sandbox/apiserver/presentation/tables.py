@@ -55,13 +55,9 @@ def convert_cell(values: list[Any], kind: str, now: datetime) -> Any:
             return str(value).lower()
         return value if isinstance(value, str) else str(value)
     if kind == "date":
-        return (
-            format_age(value, now)
-            if isinstance(value, str) and value
-            else "<unknown>"
-            if value is None
-            else "<invalid>"
-        )
+        if isinstance(value, str) and value:
+            return format_age(value, now)
+        return "<unknown>" if value is None else "<invalid>"
     if kind == "integer":
         return int(value) if isinstance(value, int | float) and not isinstance(value, bool) else None
     if kind == "number":

@@ -150,7 +150,9 @@ def to_json_schema(schema: JsonObject) -> JsonObject:
     """Translate a CRD schema to standard JSON Schema."""
     translated: JsonObject = {key: schema[key] for key in _STANDARD_KEYWORDS if key in schema}
     kind = schema.get("type")
-    kinds: list[str] = ["integer", "string"] if schema.get("x-kubernetes-int-or-string") else [kind] if kind else []
+    kinds: list[str] = [kind] if kind else []
+    if schema.get("x-kubernetes-int-or-string"):
+        kinds = ["integer", "string"]
     if schema.get("nullable") and kinds:
         kinds.append("null")
         if "enum" in translated and None not in translated["enum"]:
@@ -278,7 +280,10 @@ def format_path(path: Path) -> str:
     """Format a path for error messages, for example `spec.parts[0].name`."""
     text = ""
     for part in path:
-        text += f"[{part}]" if isinstance(part, int) else f".{part}" if text else str(part)
+        if isinstance(part, int):
+            text += f"[{part}]"
+        else:
+            text += f".{part}" if text else str(part)
     return text
 
 

@@ -115,7 +115,9 @@ def _check_aliases(root: Any) -> None:
     stack: list[tuple[Any, bool]] = [(root, False)]
     while stack:
         value, children_visited = stack.pop()
-        children = list(value.values()) if isinstance(value, dict) else value if isinstance(value, list) else []
+        children = value if isinstance(value, list) else []
+        if isinstance(value, dict):
+            children = list(value.values())
         if children_visited:
             sizes[id(value)] = size = 1 + sum(sizes.get(id(child), 1) for child in children)
             if size > MAX_VALUES:

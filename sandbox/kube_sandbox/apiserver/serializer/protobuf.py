@@ -129,7 +129,9 @@ def _decode_value(value: int | bytes, entry: JsonObject) -> Any:
     if kind in {"integer", "long", "boolean"}:
         if not isinstance(value, int):
             raise _wrong_wire_type()
-        return bool(value) if kind == "boolean" else value - 2 * _INT64_SIGN_BIT if value >= _INT64_SIGN_BIT else value
+        if kind == "boolean":
+            return bool(value)
+        return value - 2 * _INT64_SIGN_BIT if value >= _INT64_SIGN_BIT else value  # Two's complement.
     data = _as_bytes(value)
     if kind == "bytes":
         return base64.b64encode(data).decode()

@@ -3,6 +3,9 @@
 Each commit is appended to the journal before the response is sent, so killing the process loses no acknowledged write.
 A power failure can lose writes because the journal is not fsynced. At startup the server loads both files, ignores a
 partially written last line and writes a new snapshot.
+
+Lines are JSON objects with short keys: `t` is the type of change, `r` the revision, `c` the collection and `k` the
+object's key.
 """
 
 from __future__ import annotations
@@ -20,6 +23,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from kube_sandbox.apimachinery.types import JsonObject
+    from kube_sandbox.apiserver.store.objects import ChangeType
     from kube_sandbox.apiserver.store.store import Store
 
 _FORMAT_VERSION = 1
@@ -77,8 +81,10 @@ class Journal:
             if line["r"] <= store.revision:
                 continue
             previous = store.collection(line["c"]).get(Key(*line["k"]))
-            kind = "DELETED" if line["t"] == "D" else "MODIFIED" if previous else "ADDED"
-            store.replay(Change(line["r"], kind, line["c"], _decode_object(line), previous))  # type: ignore[arg-type]
+            change_type: ChangeType = "MODIFIED" if previous else "ADDED"
+            if line["t"] == "D":
+                change_type = "DELETED"
+            store.replay(Change(line["r"], change_type, line["c"], _decode_object(line), previous))
         # Watches can resume from any revision in the replayed journal, but not from earlier ones.
         oldest = next(
             (change.revision - 1 for change in sorted(_logged_changes(store), key=lambda item: item.revision)),

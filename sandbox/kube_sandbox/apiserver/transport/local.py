@@ -34,7 +34,9 @@ class LocalClient(ApiClient):
     def _build_request(
         self, method: str, path: str, query: Query | None, body: Any, content_type: str, accept: str
     ) -> ApiRequest:
-        data = b"" if body is None else body if isinstance(body, bytes) else orjson.dumps(body)
+        data = b""
+        if body is not None:
+            data = body if isinstance(body, bytes) else orjson.dumps(body)
         agent = self._user.name.rpartition(":")[2] or "local"
         headers = {"content-type": content_type, "accept": accept, "user-agent": f"{agent}/local"}
         quoted = quote(path, safe="/:%")

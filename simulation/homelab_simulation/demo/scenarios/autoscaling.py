@@ -37,6 +37,8 @@ if TYPE_CHECKING:
     from homelab_simulation.demo.screen import Screen
 
 CLIENT_SECRET: Final = "homelab-autoscaler-grpc-client"  # noqa: S105 - an object name, not a password
+_SCALE_DOWN_SECONDS: Final = 1500
+"""How long to wait for a scale-down, before applying the time factor. It exceeds the autoscaler's delays."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -80,12 +82,12 @@ class AutoscalingScenario(Scenario):
         with self._manager_killer(client) as killer:
             self._scale_up(client)
             self._scale_down(client)
-            if self._autoscaling_options.kills:
+            if self._options.kills:
                 self._finish_kills(client, killer, self._autoscaling_options.pods)
 
     def report(self, outcome: ScenarioResult) -> RenderableType:
         """Return the timeline, power commands, energy use and manager statistics."""
-        return autoscaling_report(outcome, self._autoscaling_options.time_factor)
+        return autoscaling_report(outcome, self._options.time_factor)
 
     def commands(self, outcome: ScenarioResult) -> Sequence[str]:
         """Return commands for exploring the pool."""
@@ -101,7 +103,7 @@ class AutoscalingScenario(Scenario):
         count = self._autoscaling_options.machines
         self._screen.step(f"Declare a pool of {count} machines; all are off")
         client.create_json(Secret, pool.credentials(), pool.NAMESPACE)
-        client.create_json(Group, pool.group(count, self._autoscaling_options.time_factor), pool.NAMESPACE)
+        client.create_json(Group, pool.group(count, self._options.time_factor), pool.NAMESPACE)
         for number in range(1, count + 1):
             client.create_json(Node, pool.slot(number, endpoints.bmc), pool.NAMESPACE)
         self._wait_for_snapshot(
@@ -123,7 +125,7 @@ class AutoscalingScenario(Scenario):
             [
                 f"--kubeconfig={endpoints.kubeconfig}",
                 f"--cloud-config={self._write_cloud_config(secret)}",
-                f"--speed={self._autoscaling_options.time_factor:g}",
+                f"--speed={self._options.time_factor:g}",
                 # Set these as flags, not on the Group. With per-group options, current autoscalers treat starting nodes
                 # as unready and request an extra machine.
                 "--scale-down-unneeded-time=1m",
@@ -167,7 +169,7 @@ class AutoscalingScenario(Scenario):
         self._wait_for_snapshot(
             client, lambda snapshot: _running_pod_count(snapshot) == count, "the pods did not run", timeout
         )
-        self._display_for(client, self._autoscaling_options.work_seconds / self._autoscaling_options.time_factor)
+        self._display_for(client, self._autoscaling_options.work_seconds / self._options.time_factor)
 
     def _scale_down(self, client: Client) -> None:
         self._screen.step("The work is done: the pods go, and nobody needs the machines")
@@ -175,9 +177,7 @@ class AutoscalingScenario(Scenario):
             client.delete(Pod, f"work-{number}", pool.NAMESPACE)
         settings = self._settings
         timeout = settings.job_timeout + settings.off_settle + settings.lease_silence + settings.finalizer_poll
-        scale_down_delay = (
-            1500 / self._autoscaling_options.time_factor
-        )  # Longer than the autoscaler's scale-down delays.
+        scale_down_delay = _SCALE_DOWN_SECONDS / self._options.time_factor
         self._wait_for_snapshot(
             client,
             lambda snapshot: any(claim.deleting for claim in snapshot.claims),

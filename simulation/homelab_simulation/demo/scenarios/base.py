@@ -13,11 +13,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api import names
-from homelab_api.core import Lease
+from homelab_api.core import Lease, Namespace
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotPhase
-from homelab_autoscaler.cli.builtin_kinds import CustomResourceDefinition, Namespace
 from homelab_autoscaler.cli.connection import cluster_config
 from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.manager.preflight import CustomResourceDefinition
 from homelab_autoscaler.runtime import ApiError, Client, NotFoundError, ServerClock
 from homelab_autoscaler.runtime.client.transport import Transport
 from homelab_autoscaler.settings import Settings
@@ -169,12 +169,16 @@ class Scenario(ABC):
         return ManagerKiller(
             self._children,
             self._screen,
-            lambda: client.get(Lease, LEASE_NAME, OPERATOR_NAMESPACE).spec.holder_identity or "",
-            lambda: self._steps_done or any(slot.status.phase in _TRANSITIONAL_PHASES for slot in self._snapshot.slots),
+            holder=lambda: client.get(Lease, LEASE_NAME, OPERATOR_NAMESPACE).spec.holder_identity or "",
+            busy=self._is_busy,
             kills=self._options.kills,
             length=_POWER_OPERATION_SECONDS / self._options.time_factor,
             seed=self._options.seed,
         )
+
+    def _is_busy(self) -> bool:
+        """Return whether now is a good time for a kill: during a power operation, or after the last step."""
+        return self._steps_done or any(slot.status.phase in _TRANSITIONAL_PHASES for slot in self._snapshot.slots)
 
     def _start_control_plane(self) -> SandboxEndpoints:
         self._screen.step("Start the embedded control plane")
@@ -229,7 +233,7 @@ class Scenario(ABC):
                 *self._manager_flags,
                 *(LEASE_FLAGS if self._options.kills else ()),
             ],
-            revive=self._options.kills > 0,
+            restart_on_exit=self._options.kills > 0,
         )
         lease = self._wait_for_object(client, Lease, LEASE_NAME, OPERATOR_NAMESPACE, "no manager took the lead")
         leading_after = lease.spec.acquire_time.timestamp() - child.started_at if lease.spec.acquire_time else 0.0
@@ -299,17 +303,17 @@ def is_scaled_to_zero(snapshot: PoolSnapshot, claims: int) -> bool:
 
     A released claim is deleted when it ends, so completed claims are counted from each slot's `lastClaim`.
     """
-    machines = {slot.spec.kubernetes_node_name for slot in snapshot.slots}
+    if snapshot.claims:
+        return False
     last_claims = [slot.status.last_claim for slot in snapshot.slots if slot.status.last_claim]
-    return (
-        not snapshot.claims
-        and len(last_claims) >= claims  # On a busy computer the autoscaler may request an extra machine.
-        and all(last_claim.phase is ClaimPhase.COMPLETED for last_claim in last_claims)
-        and all(
-            slot.status.phase is SlotPhase.OFF and slot.status.power_state is PowerState.OFF for slot in snapshot.slots
-        )
-        and not any(node.name in machines for node in snapshot.nodes)
+    enough_claims = len(last_claims) >= claims  # On a busy computer the autoscaler may request an extra machine.
+    all_completed = all(last_claim.phase is ClaimPhase.COMPLETED for last_claim in last_claims)
+    all_off = all(
+        slot.status.phase is SlotPhase.OFF and slot.status.power_state is PowerState.OFF for slot in snapshot.slots
     )
+    node_names = {slot.spec.kubernetes_node_name for slot in snapshot.slots}
+    nodes_gone = not any(node.name in node_names for node in snapshot.nodes)
+    return enough_claims and all_completed and all_off and nodes_gone
 
 
 def peak_memory(pid: int) -> float:

@@ -17,10 +17,9 @@ from rich.table import Table
 from rich.text import Text
 
 from homelab_api import names
-from homelab_api.core import ConfigMap, Secret
+from homelab_api.core import ConfigMap, Namespace, Secret
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, ReclaimPhase, SlotPhase
-from homelab_autoscaler.cli.builtin_kinds import Namespace
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.reclaim.config_map import POLL_INTERVAL_MS, config_map_name
 from homelab_simulation.demo import pool, workstation
@@ -213,10 +212,10 @@ def _detection_source(port: int) -> str | None:
         lines = fetch(f"http://127.0.0.1:{port}/metrics").splitlines()
     except OSError:  # The agent is still starting.
         return None
-    return next(
-        (source for source in ("events", "polling") if f'homelab_agent_source{{source="{source}"}} 1' in lines),
-        None,
-    )
+    for source in ("events", "polling"):
+        if f'homelab_agent_source{{source="{source}"}} 1' in lines:
+            return source
+    return None
 
 
 def _steps_table(delays: Mapping[ReclaimStep, float]) -> Table:

@@ -73,7 +73,7 @@ class ScheduleScenario(Scenario):
             self._open_window(client, opens)
             self._close_window(client, opens + workstation.WINDOW_LENGTH)
             if self._options.kills:
-                self._finish_kills(client, killer, 1)
+                self._finish_kills(client, killer, claims=1)
 
     def report(self, outcome: ScenarioResult) -> RenderableType:
         """Return the power ledger and a chart of the weekly schedule."""
@@ -175,7 +175,7 @@ class ScheduleScenario(Scenario):
         )
         self._wait_for_snapshot(
             client,
-            lambda snapshot: is_scaled_to_zero(snapshot, 1) and _is_workload_pending(snapshot),
+            lambda snapshot: is_scaled_to_zero(snapshot, claims=1) and _is_workload_pending(snapshot),
             "the workstation did not go off",
             timeout + TIMEOUT_MARGIN,
         )

@@ -88,25 +88,17 @@ def _record_baseline(scenario: str) -> Baseline:
     return record_baseline(_runner, _scenario_by_name(scenario))
 
 
-def _run_chunk(
-    scenario: str, baseline: Baseline, selected: Sequence[FaultPlan], concurrency: int
-) -> list[CampaignResult]:
+def _run_chunk(name: str, baseline: Baseline, selected: Sequence[FaultPlan], concurrency: int) -> list[CampaignResult]:
     assert _runner is not None
+    scenario = _scenario_by_name(name)
     if isinstance(_runner, VirtualRunner):
-        runs = ForkingRunner(selected).run(_runner, _scenario_by_name(scenario))
-        results = [
-            compare_with_baseline(_scenario_by_name(scenario), baseline, plan, faulted)
-            for plan, faulted in runs.items()
-        ]
+        runs = ForkingRunner(selected).run(_runner, scenario)
+        results = [compare_with_baseline(scenario, baseline, plan, faulted) for plan, faulted in runs.items()]
     else:
-        results = run_plans(_runner, _scenario_by_name(scenario), baseline, selected, concurrency)
+        results = run_plans(_runner, scenario, baseline, selected, concurrency)
     failing = [result.plan for result in results if result.problems]
-    retries = (
-        {result.plan: result for result in run_plans(_runner, _scenario_by_name(scenario), baseline, failing, 1)}
-        if failing
-        else {}
-    )
-    return [CampaignResult(scenario, result, retries.get(result.plan)) for result in results]
+    retries = {result.plan: result for result in run_plans(_runner, scenario, baseline, failing, concurrency=1)}
+    return [CampaignResult(name, result, retries.get(result.plan)) for result in results]
 
 
 def _scenario_by_name(name: str):
@@ -116,9 +108,9 @@ def _scenario_by_name(name: str):
 def run_campaign(arguments: argparse.Namespace) -> list[CampaignResult]:
     """Record a baseline for each scenario and run its plans. Progress goes to stderr."""
     runnable = [scenario for scenario in ALL_SCENARIOS if arguments.virtual or not scenario.virtual_only]
-    names = [scenario.name for scenario in runnable if not arguments.story or scenario.name in arguments.story]
+    names = [scenario.name for scenario in runnable if not arguments.scenario or scenario.name in arguments.scenario]
     faults = [fault for fault in Fault if not arguments.fault or fault.name in arguments.fault]
-    concurrency = 1 if arguments.virtual else arguments.at_once
+    concurrency = 1 if arguments.virtual else arguments.concurrency
     results: list[CampaignResult] = []
     context = multiprocessing.get_context("spawn")
     # Objects left by earlier scenarios slow a control plane down, so every chunk gets a new process.
@@ -129,8 +121,10 @@ def run_campaign(arguments: argparse.Namespace) -> list[CampaignResult]:
         baselines = dict(zip(names, pool.map(_record_baseline, names), strict=True))
         tasks = []
         for name, baseline in baselines.items():
-            selected = generate_plans(baseline, faults, reports=arguments.reports, uncertain=arguments.reports)
-            if arguments.kinds:
+            selected = generate_plans(
+                baseline, faults, status_writes=arguments.status_writes, uncertain=arguments.status_writes
+            )
+            if arguments.deduplicate:
                 selected = deduplicate_plans(selected, arguments.seed)
             selected = [plan for plan in selected if plan.sample_rank(arguments.seed) < arguments.sample]
             tasks += [
@@ -138,9 +132,9 @@ def run_campaign(arguments: argparse.Namespace) -> list[CampaignResult]:
                 for start in range(0, len(selected), PLANS_PER_TASK)
             ]
         for number, task in enumerate(as_completed(tasks), start=1):
-            item = task.result()
-            results += item
-            sys.stderr.writelines(f"\r{entry.scenario}: {entry.result}\n" for entry in item if entry.failed)
+            chunk = task.result()
+            results += chunk
+            sys.stderr.writelines(f"\r{entry.scenario}: {entry.result}\n" for entry in chunk if entry.failed)
             failed = sum(item.failed for item in results)
             sys.stderr.write(f"\r{number}/{len(tasks)} chunks, {len(results)} plans, {failed} failed")
     sys.stderr.write("\n")
@@ -188,15 +182,17 @@ def _write_line(text: str) -> None:
 def main() -> int:
     """Run the campaign and return the exit code."""
     parser = argparse.ArgumentParser(prog="harness.faults.campaign", description=__doc__.splitlines()[0])
-    parser.add_argument("--story", action="append", choices=[scenario.name for scenario in ALL_SCENARIOS])
+    parser.add_argument("--scenario", action="append", choices=[scenario.name for scenario in ALL_SCENARIOS])
     parser.add_argument("--fault", action="append", choices=[fault.name for fault in Fault])
     parser.add_argument("--virtual", action="store_true", help="on virtual time, without threads")
     parser.add_argument("--processes", type=int, default=2, help="number of parallel control planes (default: 2)")
-    parser.add_argument("--at-once", type=int, default=4, help="concurrent scenarios per control plane (default: 4)")
     parser.add_argument(
-        "--no-reports", dest="reports", action="store_false", help="skip status writes of slots and Groups"
+        "--concurrency", type=int, default=4, help="concurrent scenarios per control plane (default: 4)"
     )
-    parser.add_argument("--kinds", action="store_true", help="inject only once into a write that repeats")
+    parser.add_argument(
+        "--no-status-writes", dest="status_writes", action="store_false", help="skip status writes of slots and Groups"
+    )
+    parser.add_argument("--deduplicate", action="store_true", help="inject only once into a write that repeats")
     parser.add_argument("--sample", type=float, default=1.0, help="fraction of the plans to run, 0 to 1 (default: 1)")
     parser.add_argument("--seed", default="0", help="seed that selects the sample")
     started = time.monotonic()

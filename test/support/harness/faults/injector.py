@@ -84,7 +84,9 @@ class WriteRequest:
 
 
 _CLAIM_SUFFIX = re.compile(r"(?<=lab-m)-[0-9a-f]{8}\b")
+"""The generated part of a claim's name."""
 _API_PREFIX = re.compile(r"^/apis?/(?:[a-z0-9.]+/)?v[0-9a-z]+/(?:namespaces/lab/)?")
+"""The API group, version and namespace at the start of a path."""
 _SIGNIFICANT_FIELDS = ("phase", "unschedulable", "suspend")
 
 
@@ -105,14 +107,14 @@ class NameNormalizer:
     def signature(self, method: str, path: str, body: bytes) -> str:
         """Describe a write in a way that is stable across runs: method, object, fields and significant values."""
         target = self.normalize(path.partition("?")[0])
-        kind = "core" if target.startswith("/api/") else ""
-        target = f"{kind}{_API_PREFIX.sub('', target)}" if not kind else f"core/{_API_PREFIX.sub('', target)}"
+        group_prefix = "core/" if target.startswith("/api/") else ""
+        target = group_prefix + _API_PREFIX.sub("", target)
         content = orjson.loads(body) if body and method == "PATCH" else {}
         if isinstance(content, list):
             fields = sorted({_abbreviate(f"{step['op']} {step['path']}") for step in content if step["op"] != "test"})
         else:
             fields = sorted(set(_patched_fields(content, "")))
-        return f"{method} {target}{' ' + ' '.join(fields) if fields else ''}"
+        return " ".join([method, target, *fields])
 
 
 def _abbreviate(path: str) -> str:
@@ -161,11 +163,13 @@ class FaultInjector:
         names: The name normalizer of this run.
         author: Returns the manager's identity.
         now: Returns the current time.
-        death: Returns the exception that requests of a killed manager raise.
+        killed_error: Returns the exception that requests of a killed manager raise.
         armed: Whether the scenario has begun. Earlier writes are not numbered and get no fault.
 
-    Two callbacks can be set as attributes. One is called with every write that reached the server, before the manager
-    sees the response. The other, `choose`, is called at every write point and may return a fault to inject there.
+    Attributes:
+        dead: Whether the manager was killed.
+        observe: Called with every write that reached the server, before the manager sees the response.
+        choose: Called at every write point. It may return a fault to inject there.
     """
 
     def __init__(
@@ -178,7 +182,7 @@ class FaultInjector:
         *,
         author: Callable[[], str] = str,
         now: Callable[[], datetime] = utc_now,
-        death: Callable[[], BaseException] = _killed_error,
+        killed_error: Callable[[], BaseException] = _killed_error,
         armed: bool = True,
     ) -> None:
         self.inner = inner
@@ -196,14 +200,14 @@ class FaultInjector:
         self._names = names or NameNormalizer("")
         self._author = author
         self._now = now
-        self._death = death
+        self._killed_error = killed_error
         self._occurrences: dict[str, int] = {}
         self._write_count = 0
         self._lock = threading.Lock()
 
     def request(self, method: str, target: str, **kwargs: Any) -> Any:
         if self.dead:
-            raise self._death()
+            raise self._killed_error()
         if "/leases" in target or "/events" in target:
             return self.inner.request(method, target, **kwargs)
         self.active_at = time.monotonic()
@@ -212,7 +216,7 @@ class FaultInjector:
         body = kwargs.get("body") or b""
         with self._lock:
             if self.dead:
-                raise self._death()
+                raise self._killed_error()
             point = self._next_point(method, target, body) if self.armed else None
             if not self.armed:
                 self._names.normalize(target)  # Number the claims from the setup first.
@@ -245,11 +249,11 @@ class FaultInjector:
             match self._fault:
                 case Fault.KILL_BEFORE:
                     self._on_kill()
-                    raise self._death()
+                    raise self._killed_error()
                 case Fault.KILL_AFTER:
                     self._forward(write, kwargs)
                     self._on_kill()
-                    raise self._death()
+                    raise self._killed_error()
                 case Fault.REPLY_LOST:
                     self._forward(write, kwargs)
                     raise TransportError("the connection was reset")

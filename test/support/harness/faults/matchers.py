@@ -47,35 +47,22 @@ def sets_phase(phase: str) -> Callable[[ProxyRequest], bool]:
     return _match_patch("nodeclaims", "status", lambda body: body["status"].get("phase") == phase)
 
 
-def creates_job(kind: str) -> Callable[[ProxyRequest], bool]:
+def creates_job(job_type: str) -> Callable[[ProxyRequest], bool]:
     """Match the creation of a `startup` or `shutdown` Job."""
     return lambda request: (
         (request.method, request.plural) == ("POST", "jobs")
-        and request.json()["metadata"]["labels"][names.LABEL_JOB_TYPE] == kind
+        and request.json()["metadata"]["labels"][names.LABEL_JOB_TYPE] == job_type
     )
 
 
-def unsuspends_job(kind: str) -> Callable[[ProxyRequest], bool]:
+def unsuspends_job(job_type: str) -> Callable[[ProxyRequest], bool]:
     """Match the patch that unsuspends a `startup` or `shutdown` Job."""
-    return lambda request: (request.method, request.plural) == ("PATCH", "jobs") and f"-{kind}" in request.name
-
-
-def unlocks(request: ProxyRequest) -> bool:
-    """Match the patch that removes a slot's lock."""
-    if (request.method, request.kind, request.subresource) != ("PATCH", "slots", ""):
-        return False
-    body = request.json()
-    return isinstance(body, list) and any(part["op"] == "remove" for part in body)
+    return lambda request: (request.method, request.plural) == ("PATCH", "jobs") and f"-{job_type}" in request.name
 
 
 def deletes(kind: str) -> Callable[[ProxyRequest], bool]:
     """Match the deletion of an object. See `ProxyRequest.kind` for the values of `kind`."""
     return lambda request: (request.method, request.kind) == ("DELETE", kind)
-
-
-def evicts(request: ProxyRequest) -> bool:
-    """Match a pod eviction."""
-    return request.method == "POST" and request.subresource == "eviction"
 
 
 def reads(kind: str) -> Callable[[ProxyRequest], bool]:

@@ -20,8 +20,7 @@ if TYPE_CHECKING:
     from harness.record import RunRecord
 
 _COMPARED_KINDS = ("slot", "claim", "reclaim", "group", "schedule", "node", "job")
-"""Kinds whose end state is compared. Pods follow from their Jobs, and extra Leases and Events are harmless."""
-_COUNTED_KINDS = ("slot", "claim", "reclaim", "group", "schedule", "node", "job")
+"""Kinds that are compared. Pods follow from their Jobs, and extra Leases and Events are harmless."""
 
 _IGNORED_PATHS = tuple(
     re.compile(pattern)
@@ -115,7 +114,7 @@ def compute_outcome(record: RunRecord, names: NameNormalizer) -> RunOutcome:
     deleted: Counter[str] = Counter()
     ledger = []
     for entry in record.entries():
-        if isinstance(entry, ObjectChange) and entry.kind in _COUNTED_KINDS:
+        if isinstance(entry, ObjectChange) and entry.kind in _COMPARED_KINDS:
             label = f"{entry.kind} {names.normalize(entry.name)}"
             created[label] += entry.created
             deleted[label] += entry.deleted
@@ -146,7 +145,7 @@ def find_volatile_paths(runs: Sequence[RunOutcome]) -> frozenset[str]:
 
 
 def _is_recreated_job(name: str, actual: tuple[int, int], expected: tuple[int, int]) -> bool:
-    """Allow one extra create and delete of a Job: it was withdrawn while suspended and created again."""
+    """Allow one extra create and delete of a Job: it was deleted while suspended and created again."""
     extra = (actual[0] - expected[0], actual[1] - expected[1])
     return name.startswith("job ") and extra == (1, 1)
 
@@ -157,8 +156,9 @@ def _is_ignored(path: str) -> bool:
 
 def _flatten(value: Any, path: str, names: NameNormalizer) -> Iterator[tuple[str, object]]:
     if isinstance(value, dict):
+        prefix = path if path.endswith(" ") else f"{path}."
         for key, entry in value.items():
-            yield from _flatten(entry, f"{path}{'' if path.endswith(' ') else '.'}{key}", names)
+            yield from _flatten(entry, f"{prefix}{key}", names)
     elif isinstance(value, list):
         for index, entry in enumerate(value):
             key = entry.get("type", entry.get("name", index)) if isinstance(entry, dict) else index

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from harness.scenarios.result import ScenarioRun, ScenarioRunner
 
 _ROUND_NUMBER = re.compile(r"(?<=claim)\d+|(?<=shutdown-)\d+")
+"""The number in `claim2` or `shutdown-2`, which differs between repetitions of a write."""
 
 
 @dataclass(frozen=True)
@@ -51,7 +52,7 @@ class FaultPlan:
         return "reclaim" in self.point.write or "return-until" in self.point.write
 
     @property
-    def kind(self) -> tuple[Fault, str]:
+    def repetition_key(self) -> tuple[Fault, str]:
         """A key that is equal for repetitions of a write, for example in each of three startups."""
         return self.fault, _ROUND_NUMBER.sub("", self.point.write)
 
@@ -114,34 +115,34 @@ def record_baseline(runner: ScenarioRunner, scenario: Scenario, times: int = 3) 
 
 
 def generate_plans(
-    baseline: Baseline, faults: Iterable[Fault], *, reports: bool, uncertain: bool = False
+    baseline: Baseline, faults: Iterable[Fault], *, status_writes: bool, uncertain: bool = False
 ) -> list[FaultPlan]:
     """Return a plan for every combination of fault and write point.
 
     Args:
         baseline: The clean runs.
         faults: The faults to inject.
-        reports: Include status writes of slots and Groups.
+        status_writes: Include status writes of slots and Groups.
         uncertain: Include writes that occur in only some clean runs. Such a plan may never trigger.
     """
     points = baseline.all_points if uncertain else baseline.common_points
     candidates = [FaultPlan(fault, point) for point in points for fault in faults]
-    return [plan for plan in candidates if reports or not plan.is_status_write]
+    return [plan for plan in candidates if status_writes or not plan.is_status_write]
 
 
 def deduplicate_plans(selected: Iterable[FaultPlan], seed: str) -> list[FaultPlan]:
     """Keep one plan for each write that repeats. The seed selects which one."""
-    kinds: dict[object, FaultPlan] = {}
+    by_key: dict[object, FaultPlan] = {}
     for plan in sorted(selected, key=lambda plan: plan.sample_rank(seed)):
-        kinds.setdefault(plan.kind, plan)
-    return list(kinds.values())
+        by_key.setdefault(plan.repetition_key, plan)
+    return list(by_key.values())
 
 
 def run_plans(
-    runner: ScenarioRunner, scenario: Scenario, baseline: Baseline, selected: Sequence[FaultPlan], at_once: int
+    runner: ScenarioRunner, scenario: Scenario, baseline: Baseline, selected: Sequence[FaultPlan], concurrency: int
 ) -> list[PlanResult]:
     """Run plans, concurrently if the runner supports it."""
-    with ThreadPoolExecutor(at_once if runner.supports_concurrency else 1) as pool:
+    with ThreadPoolExecutor(concurrency if runner.supports_concurrency else 1) as pool:
         return list(pool.map(lambda plan: run_plan(runner, scenario, baseline, plan), selected))
 
 

@@ -18,7 +18,7 @@ from urllib.parse import parse_qs, urlsplit
 
 from homelab_autoscaler.runtime import SystemClock, load_config
 from homelab_autoscaler.runtime.client import Reply, Transport
-from homelab_autoscaler.runtime.client.paths import collection_path
+from homelab_autoscaler.runtime.client.request import collection_path
 from homelab_autoscaler.runtime.errors import TransportError
 
 if TYPE_CHECKING:
@@ -40,6 +40,7 @@ class ProxyRequest:
 
     @property
     def _parts(self) -> list[str]:
+        """[plural, name, subresource], as far as the path has them."""
         parts = urlsplit(self.target).path.strip("/").split("/")
         segments = parts[2:] if parts[0] == "api" else parts[3:]
         return segments[2:] if segments[:1] == ["namespaces"] and len(segments) > 2 else segments
@@ -88,20 +89,20 @@ class Hold:
     """A rule that blocks matching requests until it is released."""
 
     def __init__(
-        self, matches: Callable[[ProxyRequest], bool], *, answered: bool, count: int | None, refused: bool
+        self, matches: Callable[[ProxyRequest], bool], *, after_response: bool, count: int | None, drop: bool
     ) -> None:
         self._matches = matches
-        self._answered = answered
+        self._after_response = after_response
         self._remaining = count
-        self._drops = refused
+        self._drops = drop
         self._lock = threading.Lock()
         self._released = threading.Event()
         self._reached = threading.Event()
         self.on_reach: Callable[[], None] | None = None
 
-    def should_hold(self, request: ProxyRequest, *, answered: bool) -> bool:
+    def should_hold(self, request: ProxyRequest, *, after_response: bool) -> bool:
         """Return whether to hold this request at this stage, and count it if so."""
-        if answered is not self._answered or self._released.is_set() or not self._matches(request):
+        if after_response is not self._after_response or self._released.is_set() or not self._matches(request):
             return False
         with self._lock:
             if self._remaining == 0:
@@ -168,7 +169,7 @@ class StaleSnapshot:
         return _json_reply(404, {**missing, "message": f"{request.name} not found", "details": details, "code": 404})
 
     @contextlib.contextmanager
-    def observe(self, matches: Callable[[ProxyRequest], bool] = lambda _: True) -> Iterator[Self]:
+    def serving(self, matches: Callable[[ProxyRequest], bool] = lambda _: True) -> Iterator[Self]:
         """Serve matching reads from this snapshot for the duration of the block."""
         self._matches = matches
         try:
@@ -224,19 +225,19 @@ class ApiProxy:
         self,
         matches: Callable[[ProxyRequest], bool],
         *,
-        answered: bool = False,
+        after_response: bool = False,
         count: int | None = 1,
-        refused: bool = False,
+        drop: bool = False,
     ) -> Hold:
         """Block matching requests until the returned hold is released.
 
         Args:
             matches: Selects the requests.
-            answered: Forward the request and hold its response instead.
+            after_response: Forward the request and hold its response instead.
             count: The maximum number of requests to hold, or None for no limit.
-            refused: Close the connection on release, so that the request or its response is lost.
+            drop: Close the connection on release, so that the request or its response is lost.
         """
-        hold = Hold(matches, answered=answered, count=count, refused=refused)
+        hold = Hold(matches, after_response=after_response, count=count, drop=drop)
         self._holds.append(hold)
         return hold
 
@@ -278,18 +279,25 @@ class ApiProxy:
             TransportError: The API server did not respond.
         """
         self.requests.append(request)
-        self._apply_holds(request, answered=False)
-        reply = next((stale for snapshot in self._snapshots if (stale := snapshot.respond(request)) is not None), None)
+        self._apply_holds(request, after_response=False)
+        reply = self._stale_response(request)
         if reply is None:
             reply = self._upstream.request(
                 request.method, request.target, body=request.body or None, content_type=content_type, timeout=60
             )
-        self._apply_holds(request, answered=True)
+        self._apply_holds(request, after_response=True)
         return reply
 
-    def _apply_holds(self, request: ProxyRequest, *, answered: bool) -> None:
+    def _stale_response(self, request: ProxyRequest) -> Reply | None:
+        for snapshot in self._snapshots:
+            reply = snapshot.respond(request)
+            if reply is not None:
+                return reply
+        return None
+
+    def _apply_holds(self, request: ProxyRequest, *, after_response: bool) -> None:
         for hold in self._holds:
-            if hold.should_hold(request, answered=answered):
+            if hold.should_hold(request, after_response=after_response):
                 hold.block()
 
     def stream(self, request: ProxyRequest) -> Any:

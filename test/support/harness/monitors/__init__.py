@@ -67,7 +67,7 @@ def check(history: RunHistory, monitor_types: Sequence[type[Monitor]] = MONITORS
     state = ReplayState(history)
     violations = []
     for entry in history.entries:
-        state.take(entry)
+        state.apply(entry)
         violations += [
             f"{monitor.guarantee}: {line}" for monitor in active_monitors for line in monitor.observe(entry, state)
         ]

@@ -86,7 +86,7 @@ class ReplayState:
     def __post_init__(self) -> None:
         self.authors = {write.version: write.author for write in self.history.requests if write.version}
 
-    def take(self, entry: RecordEntry) -> None:
+    def apply(self, entry: RecordEntry) -> None:
         """Apply an entry to the state."""
         if isinstance(entry, PowerChange):
             self.power[entry.machine] = entry.power
@@ -144,6 +144,7 @@ def requests_machine(claim: JsonObject) -> bool:
 
 
 def is_committed(claim: JsonObject | None) -> bool:
+    """Return whether the claim has the operator's finalizer, which means that its machine may be on."""
     return names.FINALIZER_MACHINE in ((claim or {}).get("metadata", {}).get("finalizers") or [])
 
 

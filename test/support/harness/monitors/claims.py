@@ -88,9 +88,9 @@ class CompletedWhenOff(Monitor):
         down = state.power.get(slot) != "up"
         acknowledged_at = self._acknowledged.get(slot)
         recently_acknowledged = acknowledged_at is not None and entry.at <= acknowledged_at + timedelta(seconds=_SLACK)
-        if acknowledged_at is not None and (
-            (node_missing and down) or (recently_acknowledged and (node_missing or down))
-        ):
+        if acknowledged_at is not None and node_missing and down:
+            return
+        if recently_acknowledged and (node_missing or down):
             return
         if state.is_on(slot) or slot in self._pending_on:
             change = "completed" if completes else "lost its finalizer"

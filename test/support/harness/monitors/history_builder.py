@@ -92,16 +92,16 @@ class HistoryBuilder:
         return self
 
     def claim(
-        self, name: str, phase: str = "", *, committed: bool = False, made_for: str = "", **spec: Any
+        self, name: str, phase: str = "", *, committed: bool = False, schedule_uid: str = "", **spec: Any
     ) -> HistoryBuilder:
         """Create or update a claim for the slot. A new claim has no phase."""
-        annotations = {ANNOTATION_MACHINE_UID: made_for} if made_for else None
+        annotations = {ANNOTATION_MACHINE_UID: schedule_uid} if schedule_uid else None
         finalizers = [names.FINALIZER_MACHINE] if committed else []
         status: JsonObject = {"phase": phase, "attempt": 1} if phase else {"attempt": 1}
         fields = {"spec": {"slotRef": {"name": "m"}, **spec}, "status": status}
         return self.put("claim", name, **fields, finalizers=finalizers, annotations=annotations)
 
-    def hours(self, schedule: JsonObject, **spec: Any) -> HistoryBuilder:
+    def schedule(self, schedule: JsonObject, **spec: Any) -> HistoryBuilder:
         """Create or update the slot's ScheduledMachine, with no grace period or drain time."""
         short = {"gracefulShutdownTimeout": "0s", "nodeDrainTimeout": "0s"}
         return self.put(
@@ -110,7 +110,7 @@ class HistoryBuilder:
 
     def scheduled_claim(self, name: str, phase: str = "ready") -> HistoryBuilder:
         """Create or update a claim that belongs to the ScheduledMachine."""
-        return self.claim(name, phase, committed=bool(phase), made_for="uid-hours")
+        return self.claim(name, phase, committed=bool(phase), schedule_uid="uid-hours")
 
     def job(self, name: str, kind: str, *, owner: str = "", slot: str = "m") -> HistoryBuilder:
         """Create a suspended lifecycle Job."""
@@ -141,7 +141,7 @@ class HistoryBuilder:
         self.requests.append(WriteRequest(method, path, body, author=MANAGER))
         return self
 
-    def observe(self, target: int, *, settled: bool = True) -> HistoryBuilder:
+    def read_target(self, target: int, *, settled: bool = True) -> HistoryBuilder:
         """Record a target size that the provider returned."""
         self.targets.append(TargetRead(self.now, target, settled))
         return self

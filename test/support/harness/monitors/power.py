@@ -138,21 +138,21 @@ class NoJobsWhileReclaimed(Monitor):
     guarantee = "S9"
 
     def __init__(self) -> None:
-        self._late: set[str] = set()
+        self._created_during_reclaim: set[str] = set()
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         created = entry.after if isinstance(entry, ObjectChange) and entry.kind == "job" and entry.created else None
         if created is not None and self._reclaim_for(job_slot(created), state) is not None:
-            self._late.add(created["metadata"]["name"])
+            self._created_during_reclaim.add(created["metadata"]["name"])
         job = unsuspended_job(entry)
         if job is not None and job_type(job) != names.JOB_TYPE_RECLAIM:
             reclaim = self._reclaim_for(job_slot(job), state)
             stopped = reclaim is not None and conditions(reclaim).get("JobsStopped") == "True"
-            if reclaim is not None and (stopped or job["metadata"]["name"] in self._late):
+            if reclaim is not None and (stopped or job["metadata"]["name"] in self._created_during_reclaim):
                 yield f"Job {job['metadata']['name']} was unsuspended while slot {job_slot(job)} is reclaimed"
         if (
             isinstance(entry, PowerCommand)
-            and entry.sender in self._late
+            and entry.sender in self._created_during_reclaim
             and self._reclaim_for(entry.machine, state) is not None
         ):
             yield f"{entry.sender} sent {entry.command} to {entry.machine}, which is reclaimed"
@@ -190,6 +190,6 @@ class AllowedTargets(Monitor):
 
 
 def is_abandoned(slot: dict[str, object] | None, claim: dict[str, object]) -> bool:
-    """Return whether a user has abandoned the machine, in which case it may still be on."""
+    """Return whether a user has told the operator to stop waiting for the power-off. The machine may be on."""
     values = (annotations(slot).get(names.ANNOTATION_ABANDON), annotations(claim).get(names.ANNOTATION_ABANDON))
     return any(values)

@@ -49,13 +49,13 @@ class NoPowerCommandAfterReclaimRequest(Monitor):
     guarantee = "R1"
 
     def __init__(self) -> None:
-        self._late: set[str] = set()
+        self._unsuspended_after_request: set[str] = set()
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         job = unsuspended_job(entry)
         if job is not None and job_type(job) in _POWER_JOB_TYPES and _has_pending_request(job_slot(job), state):
-            self._late.add(job["metadata"]["name"])
-        if isinstance(entry, PowerCommand) and entry.sender in self._late:
+            self._unsuspended_after_request.add(job["metadata"]["name"])
+        if isinstance(entry, PowerCommand) and entry.sender in self._unsuspended_after_request:
             yield f"{entry.sender} sent {entry.command} to {entry.machine} after a reclaim request"
 
 
@@ -65,7 +65,7 @@ class NoPowerOffDuringReturnGrace(Monitor):
     guarantee = "R2"
 
     def __init__(self) -> None:
-        self._early: set[str] = set()
+        self._unsuspended_during_grace: set[str] = set()
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         job = unsuspended_job(entry)
@@ -74,8 +74,12 @@ class NoPowerOffDuringReturnGrace(Monitor):
             and job_type(job) == names.JOB_TYPE_SHUTDOWN
             and _is_in_return_grace(job_slot(job), entry.at, state)
         ):
-            self._early.add(job["metadata"]["name"])
-        if isinstance(entry, PowerCommand) and entry.command == "off" and entry.sender in self._early:
+            self._unsuspended_during_grace.add(job["metadata"]["name"])
+        if (
+            isinstance(entry, PowerCommand)
+            and entry.command == "off"
+            and entry.sender in self._unsuspended_during_grace
+        ):
             yield f"{entry.sender} powered {entry.machine} off during its return grace period"
 
 

@@ -83,9 +83,8 @@ def _window_inputs(body: JsonObject) -> tuple[JsonObject, JsonObject, bool]:
 def _evaluate_window(body: JsonObject, at: datetime, previous: WindowState | None) -> WindowState:
     machine = ScheduledMachine.from_json(body)
     evaluation = evaluate_schedule(machine, at)
-    is_open = (
-        None if evaluation.calendar is None and evaluation.in_effect else evaluation.is_open and not machine.deleting
-    )
+    is_invalid = evaluation.calendar is None and evaluation.in_effect
+    is_open = None if is_invalid else evaluation.is_open and not machine.deleting
     since = previous.since if previous is not None and previous.open is is_open else at
     ends = [
         evaluation.change.at if evaluation.change else None,
@@ -157,7 +156,10 @@ class NoClaimLeftBehind(Monitor):
     guarantee = "H2"
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
-        if isinstance(entry, ObjectChange) and (entry.created if entry.kind == "claim" else entry.deleted):
+        if not isinstance(entry, ObjectChange):
+            return
+        may_orphan_a_claim = entry.created if entry.kind == "claim" else entry.deleted
+        if may_orphan_a_claim:
             yield from self._orphaned_claims(state)
 
     def end(self, state: ReplayState) -> Iterator[str]:
@@ -182,7 +184,9 @@ class OneClaimPerWindow(Monitor):
         if not isinstance(entry, ObjectChange) or entry.kind != "claim" or not entry.created or entry.after is None:
             return
         schedule = _schedule_uid(entry.after)
-        for other in state.claims(entry.after["spec"]["slotRef"]["name"]) if schedule else ():
+        if not schedule:
+            return
+        for other in state.claims(entry.after["spec"]["slotRef"]["name"]):
             if other is entry.after or _schedule_uid(other) != schedule:
                 continue
             if requests_machine(other) or (is_committed(other) and not ended_by_reclaim(other)):
@@ -211,7 +215,8 @@ class ClaimKeptDuringWindow(Monitor):
         window = self._windows.for_slot(slot, entry.at, state)
         slot_exists = ("slot", slot) in state.objects and not is_deleting(state.objects["slot", slot])
         other_claims = [claim for claim in state.claims(slot) if requests_machine(claim)]
-        if window is None or not window.open or entry.at < window.since + _SLACK or not slot_exists or other_claims:
+        is_open = window is not None and window.open and entry.at >= window.since + _SLACK
+        if not is_open or not slot_exists or other_claims:
             return
         if state.author(entry) or (entry.deleted and _deleted_by_operator(entry.uid, state)):
             yield f"claim {entry.name} was ended by a manager while its window is open"

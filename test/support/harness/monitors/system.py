@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from harness.monitors.base import Monitor, requests_machine
 from harness.record import ObjectChange
@@ -22,43 +22,49 @@ _HOT_LOOP_WRITES: Final = 60
 """This many consecutive operator writes without any other activity count as a hot loop."""
 
 
+class _Counts(NamedTuple):
+    """The number of claimed machines and of slots from time `at` on."""
+
+    at: datetime
+    claimed: int = 0
+    slots: int = 0
+
+
 class TargetSizeMatchesClaims(Monitor):
     """The target size equals the number of claimed machines and never exceeds the number of slots."""
 
     guarantee = "S8"
 
     def __init__(self) -> None:
-        self._counts: list[tuple[datetime, int, int]] = []
+        self._counts: list[_Counts] = []
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         if isinstance(entry, ObjectChange) and entry.kind in {"claim", "slot"}:
             claimed = {claim["spec"]["slotRef"]["name"] for claim in state.all("claim") if requests_machine(claim)}
             slots = {slot["metadata"]["name"] for slot in state.all("slot")}
-            self._counts.append((entry.at, len(claimed & slots), len(slots)))
+            self._counts.append(_Counts(entry.at, len(claimed & slots), len(slots)))
         if isinstance(entry, ObjectChange) and entry.kind == "group" and entry.after is not None:
             reported = (entry.after.get("status") or {}).get("target") or 0
-            max_slots = max(
-                (slots for _, _, slots in _counts_since(self._counts, entry.at - _MAX_CACHE_AGE)), default=0
-            )
+            max_slots = max(counts.slots for counts in _counts_since(self._counts, entry.at - _MAX_CACHE_AGE))
             if reported > max_slots:
                 yield f"group {entry.name} reports target {reported} of {max_slots} slots"
 
     def end(self, state: ReplayState) -> Iterator[str]:
         for read in state.history.targets:
             known_by = read.at + state.history.max_lag
-            past = [(at, count, slots) for at, count, slots in self._counts if at <= known_by] or [(read.at, 0, 0)]
+            past = [counts for counts in self._counts if counts.at <= known_by] or [_Counts(read.at)]
             # A write with the same timestamp as the read may have happened before or after it.
             recent = _counts_since(past, read.at - (timedelta(microseconds=1) if read.settled else _MAX_CACHE_AGE))
-            if read.target not in {count for _, count, _ in recent}:
-                yield f"target {read.target} was returned, {past[-1][1]} machines are claimed"
-            if read.target > max(slots for _, _, slots in recent):
-                yield f"target {read.target} was returned for {past[-1][2]} slots"
+            if read.target not in {counts.claimed for counts in recent}:
+                yield f"target {read.target} was returned, {past[-1].claimed} machines are claimed"
+            if read.target > max(counts.slots for counts in recent):
+                yield f"target {read.target} was returned for {past[-1].slots} slots"
 
 
-def _counts_since(counts: list[tuple[datetime, int, int]], since: datetime) -> list[tuple[datetime, int, int]]:
+def _counts_since(counts: list[_Counts], since: datetime) -> list[_Counts]:
     """Return the counts that applied at `since`, followed by all later ones."""
-    earlier = [entry for entry in counts if entry[0] <= since][-1:]
-    return [*(earlier or [(since, 0, 0)]), *(entry for entry in counts if entry[0] > since)]
+    earlier = [entry for entry in counts if entry.at <= since][-1:]
+    return [*(earlier or [_Counts(since)]), *(entry for entry in counts if entry.at > since)]
 
 
 class NoSecretLeaks(Monitor):

@@ -104,9 +104,7 @@ class ForeignMetadataPreserved(Monitor):
         removed_finalizers = set(before["metadata"].get("finalizers") or []) - set(
             after["metadata"].get("finalizers") or []
         )
-        foreign = [
-            entry for entry in removed_finalizers if not entry.startswith(f"{names.GROUP}/") and entry != FINALIZER
-        ]
+        foreign = [name for name in removed_finalizers if not name.startswith(f"{names.GROUP}/") and name != FINALIZER]
         if foreign:
             yield f"finalizers {foreign} of {entry.kind} {entry.name} removed"
 
@@ -133,8 +131,8 @@ class ForeignMetadataPreserved(Monitor):
         expires = lock_expiry(before)
         expired = expires is not None and entry.at >= expires
         has_lease = annotations(before).get(names.ANNOTATION_LOCK_LEASE, "").partition("/")[2] == owner
-        superseded = has_lease and 0 <= _generation(owner) < _generation(author)
-        if owner != author and not expired and not superseded:
+        is_from_earlier_leader = has_lease and 0 <= _generation(owner) < _generation(author)
+        if owner != author and not expired and not is_from_earlier_leader:
             yield f"lock of {owner} on slot {entry.name} removed by {author}"
 
 
@@ -181,5 +179,6 @@ def lock_expiry(slot: JsonObject) -> datetime | None:
 
 
 def _generation(owner: str) -> int:
+    """Return the Lease transitions in a lock owner `<identity>/<transitions>`, or -1 for another format."""
     transitions = owner.rpartition("/")[2]
     return int(transitions) if transitions.isdigit() else -1

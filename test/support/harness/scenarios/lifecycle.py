@@ -2,6 +2,8 @@
 
 Each scenario must have a single outcome regardless of the operator's timing. If it depends on how far a startup has
 progressed, it pauses the machine there, for example with a readiness taint that it removes later.
+
+A claim is "committed" while it has the operator's finalizer, because its machine may have been powered on.
 """
 
 from __future__ import annotations
@@ -79,7 +81,7 @@ def cancel(pool: PoolClient, machine: str) -> None:
     """A claim is deleted while another owner's lock blocks its startup."""
     pool.until("the slot reports off", lambda: pool.slot(machine).status.phase == "off")
     pool.add_foreign_lock(machine)
-    claim = pool.claim(machine)
+    claim = pool.create_claim(machine)
     pool.until("the claim has an attempt number", lambda: any(entry.status.attempt for entry in pool.claims()))
     pool.delete_claim(claim, "CancelledByDecreaseTargetSize")
     pool.until("gone", lambda: pool.phase(claim) == "gone")
@@ -103,7 +105,7 @@ def supersede(pool: PoolClient, machine: str) -> None:
     pool.until("ready", lambda: pool.phase(second) == "ready")
 
 
-def deleted_at_the_gate(pool: PoolClient, machine: str) -> None:
+def claim_deleted_at_readiness_gate(pool: PoolClient, machine: str) -> None:
     """A user deletes the claim while its machine is up and waiting at the readiness gate."""
     claim = _first_claim(pool, machine)
     wait_for_readiness_gate(pool, machine)
@@ -111,7 +113,7 @@ def deleted_at_the_gate(pool: PoolClient, machine: str) -> None:
     pool.until("gone", lambda: pool.phase(claim) == "gone")
 
 
-def deleted_before_it_joined(pool: PoolClient, machine: str) -> None:
+def claim_deleted_before_node_registers(pool: PoolClient, machine: str) -> None:
     """A user deletes the claim after the power-on was sent. The machine never registers a Node."""
     claim = _first_claim(pool, machine)
     pool.until("the power-on was sent", lambda: any(job.succeeded for job in pool.jobs()))
@@ -121,12 +123,12 @@ def deleted_before_it_joined(pool: PoolClient, machine: str) -> None:
     pool.until("gone", lambda: pool.phase(claim) == "gone")
 
 
-def dead_machine_three_times(pool: PoolClient, machine: str) -> None:
+def boot_fails_three_times(pool: PoolClient, machine: str) -> None:
     """Three startups in a row fail because the machine never boots. The fourth claim is rejected."""
     _fail_three_times(pool, machine, "ReadinessGateTimeout")
 
 
-def failing_job_three_times(pool: PoolClient, machine: str) -> None:
+def startup_job_fails_three_times(pool: PoolClient, machine: str) -> None:
     """Three startup Jobs in a row fail. The fourth claim is rejected."""
     _fail_three_times(pool, machine, "StartupJobFailed")
 
@@ -139,7 +141,7 @@ def slot_deletion(pool: PoolClient, machine: str) -> None:
 
 def suspend(pool: PoolClient, machine: str) -> None:
     """A claim wakes a sleeping machine that kept its Node. The machine sleeps again when the claim is deleted."""
-    claim = pool.claim(machine)
+    claim = pool.create_claim(machine)
     pool.until("ready", lambda: pool.phase(claim) == "ready")
     pool.settle()
     pool.delete_claim(claim)
@@ -172,17 +174,17 @@ def wait_for_readiness_gate(pool: PoolClient, machine: str) -> None:
 def _first_claim(pool: PoolClient, machine: str) -> Any:
     """Create the first claim after the slot reports off, so that every run starts with the same history."""
     pool.until("the slot reports off", lambda: pool.slot(machine).status.phase == "off")
-    return pool.claim(machine)
+    return pool.create_claim(machine)
 
 
 def _fail_three_times(pool: PoolClient, machine: str, reason: str) -> None:
     pool.until("the slot reports off", lambda: pool.slot(machine).status.phase == "off")
     for _ in range(3):
-        claim = pool.claim(machine)
+        claim = pool.create_claim(machine)
         pool.until("failed", lambda: pool.phase(claim) == "failed")  # noqa: B023 - called at once
         pool.until("no claim has the finalizer", lambda: not any(entry.committed for entry in pool.claims()))
         pool.until("lastClaim is updated", lambda: pool.last_claim(machine) == (claim.uid, reason))  # noqa: B023
-    last = pool.claim(machine)
+    last = pool.create_claim(machine)
     pool.until("rejected", lambda: pool.phase(last) == "failed")
 
 
@@ -200,6 +202,7 @@ def _is_locked(pool: PoolClient, machine: str) -> bool:
 
 
 _BLOCKED_AT_GATE = {"startup_taints": (READINESS_TAINT,), "startup_taints_clear": None}
+_NEVER_BOOTS = {"dead": True}
 
 # The status counts only the startups that a reconcile saw. One that is cancelled between two reconciles is missed.
 _ACTIVATION_PATHS = (r"slot .*status\.(activations.*|recentActivations.*)",)
@@ -217,17 +220,17 @@ LIFECYCLE_SCENARIOS = (
         # The Waiting condition is set only if a reconcile happens before the lock timeout ends.
         benign=(r"slot .*status\.lastClaim.*", r"claim by-hand status\.conditions\.Waiting.*"),
     ),
-    Scenario(deleted_at_the_gate, machine=_BLOCKED_AT_GATE, benign=_ACTIVATION_PATHS),
-    Scenario(deleted_before_it_joined, machine={"dead": True}, benign=_ACTIVATION_PATHS),
+    Scenario(claim_deleted_at_readiness_gate, machine=_BLOCKED_AT_GATE, benign=_ACTIVATION_PATHS),
+    Scenario(claim_deleted_before_node_registers, machine=_NEVER_BOOTS, benign=_ACTIVATION_PATHS),
     # No Node ever registers, so there is no shutdown to settle. Each attempt waits for the full Job timeout, even if
     # the Job ends early.
     Scenario(
-        dead_machine_three_times,
-        machine={"dead": True},
+        boot_fails_three_times,
+        machine=_NEVER_BOOTS,
         settings={"job_timeout": 12.0, "registration_wait": 1.0, "off_settle": 0.5},
         rounds=3,
     ),
-    Scenario(failing_job_three_times, slot={"startup": "fails"}, settings={"off_settle": 0.5}, rounds=3),
+    Scenario(startup_job_fails_three_times, slot={"startup": "fails"}, settings={"off_settle": 0.5}, rounds=3),
     Scenario(slot_deletion, before=boot),
     Scenario(
         suspend,

@@ -13,24 +13,24 @@ if TYPE_CHECKING:
     from harness.pool import PoolClient
 
 
-def by_redfish(pool: PoolClient, machine: str) -> None:
+def redfish_power_cycle(pool: PoolClient, machine: str) -> None:
     """A claim powers the machine on and its deletion powers it off, both through Redfish."""
     boot_and_shut_down(pool, machine)
 
 
-def sleeps_and_wakes(pool: PoolClient, machine: str) -> None:
+def wake_and_sleep(pool: PoolClient, machine: str) -> None:
     """A sleeping machine wakes up, becomes ready and goes back to sleep."""
     suspend(pool, machine)
 
 
-def falls_asleep(pool: VirtualPool, machine: str) -> None:
+def unexpected_sleep(pool: VirtualPool, machine: str) -> None:
     """A ready machine goes to sleep unexpectedly, for example because its lid is closed."""
     del machine
     pool.send_manual_command("off")
     pool.until("the claim has ended", lambda: not any(claim.active for claim in pool.claims()))
 
 
-def woken_by_a_hand(pool: VirtualPool, machine: str) -> None:
+def manual_wake(pool: VirtualPool, machine: str) -> None:
     """A user wakes a machine that has no claim, and the operator puts it back to sleep."""
     before = len(pool.jobs())
     pool.send_manual_command("on")
@@ -52,11 +52,11 @@ def _sleep_scenarios(sleep_mode: str) -> tuple[Scenario, ...]:
         virtual_only=True,
     )
     return (
-        scenario(sleeps_and_wakes, before=boot_and_sleep, wait_for_end=wait_for_end),
-        scenario(falls_asleep, before=boot, wait_for_end=wait_until_asleep),
-        scenario(woken_by_a_hand, before=boot_and_sleep, wait_for_end=wait_for_end),
+        scenario(wake_and_sleep, before=boot_and_sleep, wait_for_end=wait_for_end),
+        scenario(unexpected_sleep, before=boot, wait_for_end=wait_until_asleep),
+        scenario(manual_wake, before=boot_and_sleep, wait_for_end=wait_for_end),
     )
 
 
-DRIVER_SCENARIOS: Final = (Scenario(by_redfish, slot={"driver": "redfish"}, virtual_only=True),)
+DRIVER_SCENARIOS: Final = (Scenario(redfish_power_cycle, slot={"driver": "redfish"}, virtual_only=True),)
 SLEEP_SCENARIOS: Final = (*_sleep_scenarios("restart"), *_sleep_scenarios("keepNode"))

@@ -1,4 +1,4 @@
-"""Scenarios in which the owner reclaims ("takes") a machine at each stage of its lifecycle, or returns it.
+"""Scenarios in which the owner reclaims a machine at each stage of its lifecycle, or returns it.
 
 The owner annotates the Node, as the agent does. Most scenarios end with the machine reclaimed: it has no workload pods
 and its power state is unchanged.
@@ -21,50 +21,50 @@ if TYPE_CHECKING:
     from harness.pool import PoolClient
 
 
-def taken_before_the_boot(pool: PoolClient, machine: str) -> None:
+def reclaimed_before_boot(pool: PoolClient, machine: str) -> None:
     """The owner reclaims the machine while a lock blocks a claim's startup."""
     pool.add_foreign_lock(machine)
-    pool.claim(machine)
+    pool.create_claim(machine)
     pool.until("the claim waits for the lock", lambda: any(claim.condition("Locked") for claim in pool.claims()))
-    MachineOwner(pool, machine).request()
+    MachineOwner(pool, machine).request_reclaim()
     _wait_until_held(pool, machine)
     pool.remove_foreign_lock(machine)
 
 
-def taken_while_it_boots(pool: PoolClient, machine: str) -> None:
+def reclaimed_during_boot(pool: PoolClient, machine: str) -> None:
     """The owner reclaims the machine after the power-on was sent but before it is up."""
-    claim = pool.claim(machine)
+    claim = pool.create_claim(machine)
     pool.until("the power-on was recorded", lambda: _is_power_requested(pool, claim.uid))
     pool.until("the power-on was sent", lambda: all(job.succeeded for job in pool.jobs()))
-    MachineOwner(pool, machine).request()
+    MachineOwner(pool, machine).request_reclaim()
 
 
-def taken_at_the_gate(pool: PoolClient, machine: str) -> None:
+def reclaimed_at_readiness_gate(pool: PoolClient, machine: str) -> None:
     """The owner reclaims the machine while it waits at the readiness gate."""
-    pool.claim(machine)
+    pool.create_claim(machine)
     wait_for_readiness_gate(pool, machine)
-    MachineOwner(pool, machine).request()
+    MachineOwner(pool, machine).request_reclaim()
 
 
-def taken_while_it_serves(pool: PoolClient, machine: str) -> None:
+def reclaimed_while_ready(pool: PoolClient, machine: str) -> None:
     """The owner reclaims the machine while it runs a pod that a PodDisruptionBudget protects."""
     pool.run_protected_pod(f"node-{machine}")
-    MachineOwner(pool, machine).request()
+    MachineOwner(pool, machine).request_reclaim()
 
 
-def taken_in_the_drain(pool: PoolClient, machine: str) -> None:
+def reclaimed_during_drain(pool: PoolClient, machine: str) -> None:
     """The owner reclaims the machine while it is being drained for a shutdown."""
     pool.run_protected_pod(f"node-{machine}")
     (claim,) = pool.claims()
     pool.delete_claim(claim)
     pool.until("cordoned", lambda: pool.node(f"node-{machine}").spec.unschedulable)
-    MachineOwner(pool, machine).request()
+    MachineOwner(pool, machine).request_reclaim()
 
 
-def taken_before_it_went_off(pool: PoolClient, machine: str) -> None:
+def reclaimed_before_power_off(pool: PoolClient, machine: str) -> None:
     """The owner reclaims the machine after the shutdown Job is created but before it is unsuspended."""
     owner = MachineOwner(pool, machine)
-    pool.after_write(_is_job_create, owner.request)
+    pool.after_write(_is_job_create, owner.request_reclaim)
     (claim,) = pool.claims()
     pool.delete_claim(claim)
 
@@ -74,50 +74,50 @@ def returned(pool: PoolClient, machine: str) -> None:
     MachineOwner(pool, machine).return_machine()
 
 
-def returned_by_its_schedule(pool: PoolClient, machine: str) -> None:
+def returned_by_enabling_schedule(pool: PoolClient, machine: str) -> None:
     """Enabling the schedule that the reclaim disabled returns the machine."""
     del machine
     ScheduleClient(pool).change(schedule={"enabled": True})
 
 
-def returned_while_it_is_cleared(pool: PoolClient, machine: str) -> None:
+def returned_during_eviction(pool: PoolClient, machine: str) -> None:
     """The owner returns the machine while its pods are still terminating."""
     _during_eviction(pool, machine, MachineOwner(pool, machine).return_machine)
 
 
-def taken_again_while_it_returns(pool: PoolClient, machine: str) -> None:
+def reclaimed_again_during_return(pool: PoolClient, machine: str) -> None:
     """The owner reclaims the machine again just as the operator records its return."""
     owner = MachineOwner(pool, machine)
     first = owner.reclaim
-    pool.after_write(_is_return_write, lambda: owner.request(2))
+    pool.after_write(_is_return_write, lambda: owner.request_reclaim(2))
     owner.return_machine()
     pool.until("there is a new NodeReclaim", lambda: owner.reclaim is not None and owner.reclaim.uid != first.uid)
 
 
-def opted_out_while_it_is_cleared(pool: PoolClient, machine: str) -> None:
+def opted_out_during_eviction(pool: PoolClient, machine: str) -> None:
     """The slot opts out of reclaims while its pods are terminating. The earlier request still applies."""
     _during_eviction(pool, machine, MachineOwner(pool, machine).set_reclaim_commands)
 
 
-def schedule_deleted_while_it_is_cleared(pool: PoolClient, machine: str) -> None:
+def schedule_deleted_during_eviction(pool: PoolClient, machine: str) -> None:
     """The ScheduledMachine is deleted while the pods are terminating. The machine stays reclaimed."""
     schedule = ScheduleClient(pool)
     _during_eviction(pool, machine, schedule.delete)
     pool.until("the ScheduledMachine is gone", lambda: schedule.current is None)
 
 
-def slot_deleted_while_it_is_cleared(pool: PoolClient, machine: str) -> None:
+def slot_deleted_during_eviction(pool: PoolClient, machine: str) -> None:
     """The slot is deleted while the pods are terminating. The machine stays on and its Node is cleaned up."""
     _during_eviction(pool, machine, lambda: pool.delete_slot(machine))
 
 
 def _during_eviction(pool: PoolClient, machine: str, action: Callable[[], None]) -> None:
     """Request a reclaim and call `action` after the pods were told to stop but before they are gone."""
-    happened = []
+    results = []
     pool.run_protected_pod(f"node-{machine}")
-    pool.after_write(_is_reclaim_status_write, lambda: happened.append(action()))
-    MachineOwner(pool, machine).request()
-    pool.until("the action has run", lambda: bool(happened))
+    pool.after_write(_is_reclaim_status_write, lambda: results.append(action()))
+    MachineOwner(pool, machine).request_reclaim()
+    pool.until("the action has run", lambda: bool(results))
 
 
 def _is_power_requested(pool: PoolClient, claim_uid: str) -> bool:
@@ -164,13 +164,13 @@ def _boot_once(pool: PoolClient, machine: str) -> None:
 
 def _boot_and_reclaim(pool: PoolClient, machine: str) -> None:
     boot(pool, machine)
-    MachineOwner(pool, machine).request()
+    MachineOwner(pool, machine).request_reclaim()
     _wait_until_reclaimed(pool, machine)
 
 
 def _schedule_and_reclaim(pool: PoolClient, machine: str) -> None:
     start_in_open_window(pool, machine)
-    MachineOwner(pool, machine).request()
+    MachineOwner(pool, machine).request_reclaim()
     _wait_until_reclaimed(pool, machine)
 
 
@@ -199,21 +199,21 @@ _KEEP_NODES: Final = {"deleteNodeObjects": False}
 
 RECLAIM_SCENARIOS: Final = (
     Scenario(
-        taken_before_the_boot, before=_reclaimable(_boot_once), group=_KEEP_NODES, wait_for_end=_wait_until_reclaimed
+        reclaimed_before_boot, before=_reclaimable(_boot_once), group=_KEEP_NODES, wait_for_end=_wait_until_reclaimed
     ),
     Scenario(
-        taken_while_it_boots, before=_reclaimable(_boot_once), group=_KEEP_NODES, wait_for_end=_wait_until_reclaimed
+        reclaimed_during_boot, before=_reclaimable(_boot_once), group=_KEEP_NODES, wait_for_end=_wait_until_reclaimed
     ),
     Scenario(
-        taken_at_the_gate,
+        reclaimed_at_readiness_gate,
         before=_reclaimable(_wait_until_reported_off),
         machine={"startup_taints": (READINESS_TAINT,), "startup_taints_clear": None},
         wait_for_end=_wait_until_reclaimed,
     ),
-    Scenario(taken_while_it_serves, before=_reclaimable(boot), wait_for_end=_wait_until_reclaimed),
-    Scenario(taken_in_the_drain, before=_reclaimable(boot), wait_for_end=_wait_until_reclaimed),
+    Scenario(reclaimed_while_ready, before=_reclaimable(boot), wait_for_end=_wait_until_reclaimed),
+    Scenario(reclaimed_during_drain, before=_reclaimable(boot), wait_for_end=_wait_until_reclaimed),
     Scenario(
-        taken_before_it_went_off,
+        reclaimed_before_power_off,
         before=_reclaimable(boot),
         wait_for_end=_wait_until_reclaimed,
         virtual_only=True,
@@ -222,31 +222,33 @@ RECLAIM_SCENARIOS: Final = (
     ),
     Scenario(returned, before=_reclaimable(_schedule_and_reclaim), wait_for_end=wait_until_active_and_ready),
     Scenario(
-        returned_by_its_schedule, before=_reclaimable(_schedule_and_reclaim), wait_for_end=wait_until_active_and_ready
+        returned_by_enabling_schedule,
+        before=_reclaimable(_schedule_and_reclaim),
+        wait_for_end=wait_until_active_and_ready,
     ),
     Scenario(
-        returned_while_it_is_cleared,
+        returned_during_eviction,
         before=_reclaimable(start_in_open_window),
         wait_for_end=wait_until_active_and_ready,
         virtual_only=True,
     ),
     Scenario(
-        taken_again_while_it_returns,
+        reclaimed_again_during_return,
         before=_reclaimable(_boot_and_reclaim),
         wait_for_end=_wait_until_reclaimed,
         virtual_only=True,
     ),
     Scenario(
-        opted_out_while_it_is_cleared, before=_reclaimable(boot), wait_for_end=_wait_until_reclaimed, virtual_only=True
+        opted_out_during_eviction, before=_reclaimable(boot), wait_for_end=_wait_until_reclaimed, virtual_only=True
     ),
     Scenario(
-        schedule_deleted_while_it_is_cleared,
+        schedule_deleted_during_eviction,
         before=_reclaimable(start_in_open_window),
         wait_for_end=_wait_until_reclaimed,
         virtual_only=True,
     ),
     Scenario(
-        slot_deleted_while_it_is_cleared,
+        slot_deleted_during_eviction,
         before=_reclaimable(boot),
         wait_for_end=_wait_until_slot_removed,
         virtual_only=True,

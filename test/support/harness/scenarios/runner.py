@@ -46,14 +46,16 @@ def run_scenario(
     started = time.monotonic()
     settings = cluster.settings.model_copy(update=scenario.settings)
     pool = cluster.pool(settings=settings, group=scenario.group, recorded=True)
-    record, names = cluster.recorder.open(pool.namespace), NameNormalizer(pool.namespace)
-    machine = cluster.machine(pool, slot=scenario.slot, **scenario.machine)
+    record = cluster.recorder.open(pool.namespace)
+    names = NameNormalizer(pool.namespace)
+    machine = cluster.add_machine(pool, slot=scenario.slot, **scenario.machine)
     managers = [
         InProcessManager(
             cluster.kubeconfig, pool.namespace, pool.settings, fault, at, names=names, armed=scenario.before is None
         ).start()
     ]
-    failure, ended_at = "", None
+    failure = ""
+    ended_at = None
     with ManagerSupervisor(managers, cluster.kubeconfig, pool, record) as supervisor:
         try:
             if scenario.before is not None:
@@ -161,7 +163,8 @@ class ManagerSupervisor:
         self._sample_target(settled=True)
 
     def _sample_target(self, *, settled: bool = False) -> None:
-        at, target = datetime.now(UTC), self._managers[-1].target("pool")
+        at = datetime.now(UTC)
+        target = self._managers[-1].target("pool")
         if target is not None and not self._managers[-1].killed:
             self.targets.append(TargetRead(at, target, settled))
 

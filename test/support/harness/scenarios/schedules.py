@@ -24,7 +24,7 @@ _NO_GRACE: Final = {"gracefulShutdownTimeout": "0s"}
 def window_opens(pool: PoolClient, machine: str) -> None:
     """A window opens, and the machine is claimed and becomes ready."""
     schedule = ScheduleClient(pool)
-    schedule.define(machine, ALWAYS_OPEN, override=schedule.until(_short_delay(pool), is_open=False))
+    schedule.define(machine, ALWAYS_OPEN, override=schedule.override_text(_short_delay(pool), is_open=False))
     _wait_until_active(pool)
 
 
@@ -33,31 +33,31 @@ def window_closes(pool: PoolClient, machine: str) -> None:
     del machine
     schedule = ScheduleClient(pool)
     schedule.change(gracefulShutdownTimeout=f"{pool.short_delay}s")
-    schedule.override(schedule.until(_short_delay(pool), is_open=True))
+    schedule.set_override(schedule.override_text(_short_delay(pool), is_open=True))
     _wait_until_unclaimed(pool)
 
 
-def reopens_in_the_grace(pool: PoolClient, machine: str) -> None:
+def window_reopens_during_grace(pool: PoolClient, machine: str) -> None:
     """The window reopens during the grace period. The machine stays on until it closes again."""
     del machine
     schedule = ScheduleClient(pool)
     _close_window(pool)
     pool.until("grace", lambda: schedule.phase == "ShuttingDown")
-    schedule.override(None)
+    schedule.set_override(None)
     _wait_until_active(pool)
     schedule.change(gracefulShutdownTimeout=f"{pool.short_delay}s")
     _close_window(pool)
     _wait_until_unclaimed(pool)
 
 
-def reopens_in_the_drain(pool: PoolClient, machine: str) -> None:
+def window_reopens_during_drain(pool: PoolClient, machine: str) -> None:
     """The window reopens during the drain. The machine powers off and is claimed again."""
     _start_blocked_drain(pool, machine)
-    ScheduleClient(pool).override(None)
+    ScheduleClient(pool).set_override(None)
     _wait_until_active(pool)
 
 
-def closes_before_the_boot(pool: PoolClient, machine: str) -> None:
+def window_closes_before_boot(pool: PoolClient, machine: str) -> None:
     """The window closes while a lock blocks the startup, so the claim is deleted.
 
     The schedule ended the claim itself, so the next window claims the machine again.
@@ -68,12 +68,12 @@ def closes_before_the_boot(pool: PoolClient, machine: str) -> None:
     pool.until("the claim has an attempt number", lambda: any(claim.status.attempt for claim in pool.claims()))
     _close_window(pool)
     pool.until("the claim is gone", lambda: not pool.claims())
-    schedule.override(None)
+    schedule.set_override(None)
     pool.remove_foreign_lock(machine)
     _wait_until_active(pool)
 
 
-def two_windows_of_a_day(pool: PoolClient, machine: str) -> None:
+def two_windows_in_one_day(pool: PoolClient, machine: str) -> None:
     """A second window opens during the grace period of the first. The machine shuts down after the second."""
     windows = [_window(pool, 1, 4), _window(pool, 6, 9)]
     ScheduleClient(pool).define(machine, {"windows": windows}, gracefulShutdownTimeout="3m")
@@ -81,11 +81,11 @@ def two_windows_of_a_day(pool: PoolClient, machine: str) -> None:
     _wait_until_unclaimed(pool)
 
 
-def a_machine_that_never_boots(pool: PoolClient, machine: str) -> None:
+def scheduled_startups_fail(pool: PoolClient, machine: str) -> None:
     """Every startup fails and is retried after a backoff until the attempts are exhausted."""
     schedule = ScheduleClient(pool)
     schedule.define(machine, ALWAYS_OPEN)
-    pool.until("exhausted", lambda: schedule.says("MachineReady") == "SlotExhausted")
+    pool.until("exhausted", lambda: schedule.condition_reason("MachineReady") == "SlotExhausted")
     _close_window(pool)
 
 
@@ -100,7 +100,7 @@ def kill_switch(pool: PoolClient, machine: str) -> None:
     _wait_until_active(pool)
 
 
-def switched_off_and_on(pool: PoolClient, machine: str) -> None:
+def schedule_disabled_and_enabled(pool: PoolClient, machine: str) -> None:
     """Disabling the schedule releases the machine, and enabling it claims the machine again."""
     schedule = ScheduleClient(pool)
     schedule.change(gracefulShutdownTimeout=f"{pool.short_delay}s", schedule={"enabled": False})
@@ -110,7 +110,7 @@ def switched_off_and_on(pool: PoolClient, machine: str) -> None:
     _wait_until_active(pool)
 
 
-def unreadable_for_a_while(pool: PoolClient, machine: str) -> None:
+def schedule_temporarily_invalid(pool: PoolClient, machine: str) -> None:
     """The machine stays on while the schedule is invalid, and follows the schedule once it is fixed."""
     del machine
     schedule = ScheduleClient(pool)
@@ -122,16 +122,16 @@ def unreadable_for_a_while(pool: PoolClient, machine: str) -> None:
     _wait_until_unclaimed(pool)
 
 
-def ended_by_hand(pool: PoolClient, machine: str) -> None:
+def claim_deleted_by_user(pool: PoolClient, machine: str) -> None:
     """A user deletes the claim during the window, and the machine stays off."""
     schedule = ScheduleClient(pool)
     (claim,) = pool.claims()
     pool.delete_claim(claim, "DeletedByHand")
     wait_until_off(pool, machine)
-    pool.until("the reason is reported", lambda: schedule.says("Scheduled") == "EndedByHand")
+    pool.until("the reason is reported", lambda: schedule.condition_reason("Scheduled") == "EndedByHand")
 
 
-def ended_until_the_next_window(pool: PoolClient, machine: str) -> None:
+def claim_deleted_by_autoscaler(pool: PoolClient, machine: str) -> None:
     """The autoscaler releases the machine during a window. It stays off until the next window."""
     windows = [_window(pool, 0, 4), _window(pool, 6, 60)]
     ScheduleClient(pool).define(machine, {"windows": windows})
@@ -142,7 +142,7 @@ def ended_until_the_next_window(pool: PoolClient, machine: str) -> None:
     _wait_until_active(pool)
 
 
-def held_by_its_owner(pool: PoolClient, machine: str) -> None:
+def window_opens_while_reclaimed(pool: PoolClient, machine: str) -> None:
     """A window opens while the machine is reclaimed, and a GitOps tool enables the schedule again.
 
     That does not end the reclaim. The machine is claimed only after its owner returns it.
@@ -150,32 +150,34 @@ def held_by_its_owner(pool: PoolClient, machine: str) -> None:
     schedule = ScheduleClient(pool)
     pool.reclaim(machine)
     schedule.define(machine, ALWAYS_OPEN)
-    pool.until("the schedule is disabled", lambda: schedule.says("Scheduled") == "EmergencyReclaimDisabledSchedule")
+    pool.until(
+        "the schedule is disabled", lambda: schedule.condition_reason("Scheduled") == "EmergencyReclaimDisabledSchedule"
+    )
     schedule.change(schedule={"enabled": True})
-    pool.until("reclaimed", lambda: schedule.says("Scheduled") == "HeldByHand")
+    pool.until("reclaimed", lambda: schedule.condition_reason("Scheduled") == "HeldByHand")
     pool.settle()
     pool.return_machine(machine)
     _wait_until_active(pool)
 
 
-def lent_on_demand(pool: PoolClient, machine: str) -> None:
+def on_demand_claim(pool: PoolClient, machine: str) -> None:
     """In OnDemand mode the autoscaler claims the machine, and the claim ends when the window closes."""
     schedule = ScheduleClient(pool)
     schedule.define(machine, ALWAYS_OPEN, mode="OnDemand", **_NO_GRACE)
-    pool.until("waiting for claims", lambda: schedule.says("Scheduled") == "WaitingForClaims")
-    claim = pool.claim(machine)
+    pool.until("waiting for claims", lambda: schedule.condition_reason("Scheduled") == "WaitingForClaims")
+    claim = pool.create_claim(machine)
     pool.until("ready", lambda: pool.phase(claim) == "ready")
     _close_window(pool)
     _wait_until_unclaimed(pool)
 
 
-def deleted_while_it_serves(pool: PoolClient, machine: str) -> None:
+def schedule_deleted_during_window(pool: PoolClient, machine: str) -> None:
     """The ScheduledMachine is deleted during its window, which also ends its claim."""
     del machine
     _delete_schedule(pool)
 
 
-def deleted_in_the_grace(pool: PoolClient, machine: str) -> None:
+def schedule_deleted_during_grace(pool: PoolClient, machine: str) -> None:
     """The ScheduledMachine is deleted during the grace period."""
     del machine
     _close_window(pool)
@@ -183,7 +185,7 @@ def deleted_in_the_grace(pool: PoolClient, machine: str) -> None:
     _delete_schedule(pool)
 
 
-def deleted_in_the_drain(pool: PoolClient, machine: str) -> None:
+def schedule_deleted_during_drain(pool: PoolClient, machine: str) -> None:
     """The ScheduledMachine is deleted during the drain."""
     _start_blocked_drain(pool, machine)
     _delete_schedule(pool)
@@ -198,7 +200,7 @@ def start_in_open_window(pool: PoolClient, machine: str) -> None:
 def _start_with_override(pool: PoolClient, machine: str) -> None:
     """Create an always-closed schedule, open it with an override and wait until the machine is ready."""
     schedule = ScheduleClient(pool)
-    schedule.define(machine, ALWAYS_CLOSED, override=schedule.until(LONG_OVERRIDE, is_open=True))
+    schedule.define(machine, ALWAYS_CLOSED, override=schedule.override_text(LONG_OVERRIDE, is_open=True))
     _wait_until_active(pool)
 
 
@@ -214,7 +216,7 @@ def _short_delay(pool: PoolClient) -> timedelta:
 
 def _close_window(pool: PoolClient) -> None:
     schedule = ScheduleClient(pool)
-    schedule.override(schedule.until(LONG_OVERRIDE, is_open=False))
+    schedule.set_override(schedule.override_text(LONG_OVERRIDE, is_open=False))
 
 
 def _delete_schedule(pool: PoolClient) -> None:
@@ -234,7 +236,9 @@ def _start_blocked_drain(pool: PoolClient, machine: str) -> None:
 
 def _wait_until_active(pool: PoolClient) -> None:
     schedule = ScheduleClient(pool)
-    pool.until("active", lambda: schedule.phase == "Active" and schedule.says("MachineReady") == "MachineReady")
+    pool.until(
+        "active", lambda: schedule.phase == "Active" and schedule.condition_reason("MachineReady") == "MachineReady"
+    )
 
 
 def _wait_until_unclaimed(pool: PoolClient) -> None:
@@ -263,25 +267,25 @@ def _with_open_window(run: Callable[[PoolClient, str], None], **options: Any) ->
 SCHEDULE_SCENARIOS: Final = (
     Scenario(window_opens, wait_for_end=wait_until_active_and_ready),
     Scenario(window_closes, before=_start_with_override, wait_for_end=_off_in_phase("Inactive")),
-    _with_open_window(reopens_in_the_grace, wait_for_end=_off_in_phase("Inactive")),
-    _with_open_window(reopens_in_the_drain, wait_for_end=wait_until_active_and_ready),
-    Scenario(closes_before_the_boot, wait_for_end=wait_until_active_and_ready),
-    Scenario(two_windows_of_a_day, wait_for_end=_off_in_phase("Inactive"), virtual_only=True),
+    _with_open_window(window_reopens_during_grace, wait_for_end=_off_in_phase("Inactive")),
+    _with_open_window(window_reopens_during_drain, wait_for_end=wait_until_active_and_ready),
+    Scenario(window_closes_before_boot, wait_for_end=wait_until_active_and_ready),
+    Scenario(two_windows_in_one_day, wait_for_end=_off_in_phase("Inactive"), virtual_only=True),
     Scenario(
-        a_machine_that_never_boots,
+        scheduled_startups_fail,
         wait_for_end=_off_in_phase("Inactive"),
         slot={"startup": "fails"},
         rounds=3,
         virtual_only=True,
     ),
     _with_open_window(kill_switch, wait_for_end=wait_until_active_and_ready),
-    _with_open_window(switched_off_and_on, wait_for_end=wait_until_active_and_ready),
-    _with_open_window(unreadable_for_a_while, wait_for_end=_off_in_phase("Inactive")),
-    _with_open_window(ended_by_hand, wait_for_end=_off_in_phase("Inactive")),
-    Scenario(ended_until_the_next_window, wait_for_end=wait_until_active_and_ready, virtual_only=True),
-    Scenario(held_by_its_owner, wait_for_end=wait_until_active_and_ready),
-    Scenario(lent_on_demand, wait_for_end=_off_in_phase("Inactive")),
-    _with_open_window(deleted_while_it_serves),
-    _with_open_window(deleted_in_the_grace),
-    _with_open_window(deleted_in_the_drain),
+    _with_open_window(schedule_disabled_and_enabled, wait_for_end=wait_until_active_and_ready),
+    _with_open_window(schedule_temporarily_invalid, wait_for_end=_off_in_phase("Inactive")),
+    _with_open_window(claim_deleted_by_user, wait_for_end=_off_in_phase("Inactive")),
+    Scenario(claim_deleted_by_autoscaler, wait_for_end=wait_until_active_and_ready, virtual_only=True),
+    Scenario(window_opens_while_reclaimed, wait_for_end=wait_until_active_and_ready),
+    Scenario(on_demand_claim, wait_for_end=_off_in_phase("Inactive")),
+    _with_open_window(schedule_deleted_during_window),
+    _with_open_window(schedule_deleted_during_grace),
+    _with_open_window(schedule_deleted_during_drain),
 )

@@ -26,9 +26,9 @@ def deadline_lines(snapshot, settings):
     ],
 )
 def test_explain_shows_drain_deadline_and_its_source(make, settings, own, expected):
-    claim = make.claim(phase="ready", committed=True, marked=True, spec=own)
+    claim = make.claim(phase="ready", committed=True, deleting=True, spec=own)
     record = ShutdownRecord().started(make.at(-10), timedelta(hours=1), "j", claim.uid).with_drain(make.at(-10), None)
-    slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_LEDGER: record.serialize()}})
+    slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_RECORD: record.serialize()}})
     lines = deadline_lines(make.snapshot(claim, slot=slot, node=make.node()), settings)
     assert lines == [line.format("the drain ends, whatever is left on the node (") for line in expected]
 

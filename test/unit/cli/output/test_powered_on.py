@@ -83,9 +83,9 @@ def test_machine_with_unreachable_node_may_be_on():
 
 def test_pool_that_keeps_nodes_lists_only_machines_lost_unexpectedly():
     gone = slot(lastClaim={"name": "c", "uid": "u", "phase": "failed", "reason": "MachineGone"})
-    silent = {"groups": [GROUP_KEEPING_NODES], "nodes": [node(ready="Unknown")]}
-    assert listed(slots=[slot()], **silent) == []
-    assert listed(slots=[gone], **silent) == [("a", "node-a", "maybe")]
+    unreachable = {"groups": [GROUP_KEEPING_NODES], "nodes": [node(ready="Unknown")]}
+    assert listed(slots=[slot()], **unreachable) == []
+    assert listed(slots=[gone], **unreachable) == [("a", "node-a", "maybe")]
 
 
 def test_node_name_recorded_in_claim_is_used_after_rename():
@@ -99,5 +99,8 @@ def test_node_without_slot_is_listed_only_if_it_has_slot_label():
 
 
 def test_machines_known_to_be_on_are_listed_first():
-    silent = node("node-a", ready="Unknown")
-    assert [name for name, *_ in listed(slots=[slot("a"), slot("b")], nodes=[silent, node("node-b")])] == ["b", "a"]
+    unreachable = node("node-a", ready="Unknown")
+    assert [name for name, *_ in listed(slots=[slot("a"), slot("b")], nodes=[unreachable, node("node-b")])] == [
+        "b",
+        "a",
+    ]

@@ -17,7 +17,7 @@ NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
 
 
 @pytest.mark.parametrize(
-    ("code", "idle", "nobody"),
+    ("code", "sent_nothing", "unreachable"),
     [
         (ExitCode.DONE, False, False),
         (ExitCode.SETTING, True, False),
@@ -29,9 +29,9 @@ NOW = datetime(2026, 3, 4, 9, tzinfo=UTC)
         (137, False, False),
     ],
 )
-def test_exit_code_shows_whether_command_was_sent(code, idle, nobody):
-    end = DriverExit(int(code), "")
-    assert (end.sent_nothing, end.unreachable) == (idle, nobody)
+def test_exit_code_shows_whether_command_was_sent(code, sent_nothing, unreachable):
+    driver_exit = DriverExit(int(code), "")
+    assert (driver_exit.sent_nothing, driver_exit.unreachable) == (sent_nothing, unreachable)
 
 
 def test_only_confirmed_result_reports_power_state():
@@ -44,13 +44,16 @@ def test_unreachable_shutdown_is_not_counted_and_message_is_kept_per_claim():
     opened = ShutdownRecord().started(NOW, timedelta(hours=1), "m-shutdown-1", "claim")
     ended = opened.ended(NOW, never_ran=True, unreachable=True, last_error="nobody there: ssh")
     assert ended.start_times == ()
-    kept = ShutdownRecord.parse(ended.serialize())
-    assert kept == ended
-    assert "found nobody (nobody there: ssh)" in wording.describe_unconfirmed_shutdown(kept)
-    again = kept.started(NOW, timedelta(hours=1), "m-shutdown-2", "claim")
-    assert (again.unreachable, again.last_error) == (True, "nobody there: ssh")
-    other = kept.started(NOW, timedelta(hours=1), "m-shutdown-2", "another")
-    assert (other.unreachable, other.last_error, len(other.start_times)) == (False, "", 1)
+    parsed = ShutdownRecord.parse(ended.serialize())
+    assert parsed == ended
+    assert "found nobody (nobody there: ssh)" in wording.describe_unconfirmed_shutdown(parsed)
+    same_claim = parsed.started(NOW, timedelta(hours=1), "m-shutdown-2", "claim")
+    assert same_claim.unreachable is True
+    assert same_claim.last_error == "nobody there: ssh"
+    other_claim = parsed.started(NOW, timedelta(hours=1), "m-shutdown-2", "another")
+    assert other_claim.unreachable is False
+    assert other_claim.last_error == ""
+    assert len(other_claim.start_times) == 1
 
 
 @pytest.mark.parametrize(

@@ -19,12 +19,12 @@ from homelab_autoscaler.lifecycle.jobs.pods import (
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 from homelab_autoscaler.settings import Settings
 
-TEMPLATE = {"metadata": {"annotations": {names.ANNOTATION_POWER_ORDER: "{}"}}}
+TEMPLATE = {"metadata": {"annotations": {names.ANNOTATION_POWER_REQUEST: "{}"}}}
 JOB = Job.from_json({"metadata": {"name": "j", "uid": "job"}, "spec": {"template": TEMPLATE}})
-THEN = "2026-03-04T09:00:00Z"
+TIMESTAMP = "2026-03-04T09:00:00Z"
 
 
-def terminated(name, code, message="", reason="Error", started=THEN):
+def terminated(name, code, message="", reason="Error", started=TIMESTAMP):
     end = {"exitCode": code, "message": message, "reason": reason, "startedAt": started}
     return {"name": name, "state": {"terminated": end}}
 
@@ -49,7 +49,10 @@ def failure_message(*observed_pods):
 
 def test_container_status_unknown_does_not_hide_earlier_cause():
     waiting = {"name": "power", "state": {"waiting": {"reason": "ImagePullBackOff"}}}
-    assert failure_message(pod(waiting), pod(unknown_container("power"), deletionTimestamp=THEN)) == "ImagePullBackOff"
+    assert (
+        failure_message(pod(waiting), pod(unknown_container("power"), deletionTimestamp=TIMESTAMP))
+        == "ImagePullBackOff"
+    )
 
 
 @pytest.mark.parametrize(
@@ -65,7 +68,7 @@ def test_message_names_failed_container(containers, cause):
 
 
 @pytest.mark.parametrize(
-    ("message", "kept"),
+    ("message", "redacted"),
     [
         ('exec: "/bin/tool -P hunter2": stat /bin/tool -P hunter2: no such file', "/bin/tool …"),
         (r'exec: "tool\nhunter2": not found', "tool …"),
@@ -74,9 +77,9 @@ def test_message_names_failed_container(containers, cause):
         ('exec: "tool": not found', '"tool": not found'),
     ],
 )
-def test_command_arguments_in_runtime_error_are_redacted(message, kept):
+def test_command_arguments_in_runtime_error_are_redacted(message, redacted):
     reported = failure_message(pod(terminated("after", 128, message, "StartError")))
-    assert kept in reported
+    assert redacted in reported
     assert "hunter2" not in reported
 
 
@@ -89,7 +92,9 @@ def test_command_arguments_in_runtime_error_are_redacted(message, kept):
     ],
 )
 def test_harmless_or_outdated_warning_is_not_reported(events, cause):
-    bodies = [{"metadata": {"name": "e"}, "reason": reason, "type": kind} for reason, kind in events.items()]
+    bodies = [
+        {"metadata": {"name": "e"}, "reason": reason, "type": event_type} for reason, event_type in events.items()
+    ]
     assert problem_from_events([CoreEvent.from_json(body) for body in bodies]) == cause
 
 
@@ -104,7 +109,7 @@ def waiting(reason, message=None):
     ("status", "cause"),
     [
         ({"reason": "Evicted", "message": "low\non \x1bmemory"}, "Evicted: low on memory"),
-        ({"reason": "Evicted", "message": "x" * 700}, "Evicted: " + "x" * 591),
+        ({"reason": "Evicted", "message": "x" * 700}, ("Evicted: " + "x" * 700)[:600]),
         ({"containerStatuses": [terminated("power", 137, reason="OOMKilled")]}, "OOMKilled (exit code 137)"),
         ({"containerStatuses": [terminated("power", 1, reason="")]}, "Error (exit code 1)"),
         ({"containerStatuses": [terminated("power", 0)]}, ""),
@@ -123,8 +128,8 @@ def test_pod_status_is_summarized_in_one_short_line(status, cause):
 def test_newest_warning_is_the_cause(field):
     events = [("Old", "Warning", 1), ("New", "Warning", 3), ("Older", "Warning", 0), ("Scheduled", "Normal", 4)]
     bodies = [
-        {"metadata": {"name": "e"}, "reason": reason, "type": kind, field: f"2026-03-04T09:00:0{second}Z"}
-        for reason, kind, second in events
+        {"metadata": {"name": "e"}, "reason": reason, "type": event_type, field: f"2026-03-04T09:00:0{second}Z"}
+        for reason, event_type, second in events
     ]
     assert problem_from_events([CoreEvent.from_json(body) for body in bodies]) == "New"
 
@@ -154,6 +159,6 @@ def test_result_survives_eviction_by_another_thread():
             pods._observations.clear()
 
     pods._lock = EvictingLock()
-    now = datetime.fromisoformat(THEN)
+    now = datetime.fromisoformat(TIMESTAMP)
     assert pods.run_status(JOB, now, now) is RunStatus.MAY_HAVE_RUN
     assert pods.driver_exit(JOB) == DriverExit(0, "on: redfish")

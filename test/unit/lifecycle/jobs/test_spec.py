@@ -47,8 +47,8 @@ def test_memory_request_equals_limit_unless_slot_sets_resources(make):
         job = build_job("j", "startup", make.slot(), None, command, JobOptions(), [])
         return job["spec"]["template"]["spec"]["containers"][0]["resources"]
 
-    driven = make.slot(spec={"power": {"redfish": {"address": "https://bmc.example", "secretName": "bmc"}}})
-    for command, memory in ((PowerCommand(POD), "256Mi"), (build_status_command(driven, "ours"), "128Mi")):
+    driver_slot = make.slot(spec={"power": {"redfish": {"address": "https://bmc.example", "secretName": "bmc"}}})
+    for command, memory in ((PowerCommand(POD), "256Mi"), (build_status_command(driver_slot, "ours"), "128Mi")):
         assert resources(command) == {"requests": {"cpu": "10m", "memory": memory}, "limits": {"memory": memory}}
     own = {"requests": {"memory": "1Gi"}}
     assert resources(PowerCommand(POD.model_copy(update={"resources": own}))) == own
@@ -71,7 +71,7 @@ def test_env_contains_only_slot_variables_and_job_context(make, monkeypatch):
     for name in ("HTTPS_PROXY", "NO_PROXY", "KUBECONFIG"):
         monkeypatch.setenv(name, "the manager's")
     pod = build_startup_job(make)["spec"]["template"]["spec"]
-    declared = [entry["name"] for entry in pod["containers"][0]["env"]]
+    env_names = [entry["name"] for entry in pod["containers"][0]["env"]]
     context = [
         "HOMELAB_SLOT",
         "HOMELAB_SLOT_UID",
@@ -81,7 +81,7 @@ def test_env_contains_only_slot_variables_and_job_context(make, monkeypatch):
         "HOMELAB_NODE",
         "JOB_NAME",
     ]
-    assert declared == ["MAC", *context]
+    assert env_names == ["MAC", *context]
     assert pod["enableServiceLinks"] is False
 
 
@@ -110,26 +110,26 @@ def test_excluded_nodes_start_with_own_node_and_are_sorted_and_capped(make):
         for nodes in (others, [*reversed(others), "node-worker-01"])
     ]
     assert jobs[0] == jobs[1]
-    _, named = node_exclusions(jobs[0]["spec"]["template"])
-    assert named == ["node-worker-01", *others[:255]]
+    _, excluded = node_exclusions(jobs[0]["spec"]["template"])
+    assert excluded == ["node-worker-01", *others[:255]]
 
 
 @pytest.mark.requirement("FIELD-119")
 def test_invalid_node_names_are_left_out_of_affinity(make):
     long = ".".join(["n" * 60] * 4)
     others = ["node-worker-02", "Upper", "with space", "n" * 254, "", "-a", long]
-    _, named = node_exclusions(
+    _, excluded = node_exclusions(
         build_job("j", "startup", make.slot(), None, PowerCommand(POD), JobOptions(), others)["spec"]["template"]
     )
-    assert named == ["node-worker-01", long, "node-worker-02"]
+    assert excluded == ["node-worker-01", long, "node-worker-02"]
 
 
 @pytest.mark.requirement("CLAIM-150", "STATE-153")
 def test_job_is_controlled_by_claim_and_also_owned_by_slot(make):
     owners = build_startup_job(make, make.claim())["metadata"]["ownerReferences"]
     assert [(owner["kind"], owner.get("controller")) for owner in owners] == [("NodeClaim", True), ("Node", None)]
-    alone = build_startup_job(make)["metadata"]["ownerReferences"]
-    assert [(owner["kind"], owner.get("controller")) for owner in alone] == [("Node", True)]
+    owners_without_claim = build_startup_job(make)["metadata"]["ownerReferences"]
+    assert [(owner["kind"], owner.get("controller")) for owner in owners_without_claim] == [("Node", True)]
 
 
 @pytest.mark.requirement("FAULT-129")
@@ -160,29 +160,31 @@ def build_pod_spec(make, options=None, **fields):
 
 @pytest.mark.requirement("FIELD-191")
 def test_token_is_mounted_only_for_allowed_service_accounts(make):
-    named = JobOptions(token_accounts=("power-*",))
-    for options, account in ((None, "power-1"), (named, "other"), (named, None)):
+    allow_power_accounts = JobOptions(token_accounts=("power-*",))
+    for options, account in ((None, "power-1"), (allow_power_accounts, "other"), (allow_power_accounts, None)):
         pod = build_pod_spec(make, options, **({"serviceAccount": account} if account else {}))
         assert pod["serviceAccountName"] == (account or "homelab-autoscaler-job")
         assert (pod["automountServiceAccountToken"], pod["volumes"]) == (False, [])
-    pod = build_pod_spec(make, named, serviceAccount="power-1", volumes=[volume("service-account-token", "/a")])
+    pod = build_pod_spec(
+        make, allow_power_accounts, serviceAccount="power-1", volumes=[volume("service-account-token", "/a")]
+    )
     _, projected = pod["volumes"]
     assert pod["automountServiceAccountToken"] is False
     assert projected["name"] == "service-account-token-0"
-    token, authority, namespace = projected["projected"]["sources"]
+    token, ca, namespace = projected["projected"]["sources"]
     assert token["serviceAccountToken"]["path"] == "token"
-    assert authority["configMap"]["name"] == "kube-root-ca.crt"
+    assert ca["configMap"]["name"] == "kube-root-ca.crt"
     assert namespace["downwardAPI"]["items"][0]["path"] == "namespace"
     mounts = pod["containers"][0]["volumeMounts"]
     assert mounts[-1] == {"name": projected["name"], "mountPath": TOKEN_MOUNT_PATH, "readOnly": True}
 
 
-@pytest.mark.parametrize(("seconds", "token"), [(60, 600), (300, 600), (601, 601), (86400, 86400)])
-def test_token_lifetime_is_job_timeout_but_at_least_ten_minutes(make, seconds, token):
+@pytest.mark.parametrize(("job_timeout", "token_lifetime"), [(60, 600), (300, 600), (601, 601), (86400, 86400)])
+def test_token_lifetime_is_job_timeout_but_at_least_ten_minutes(make, job_timeout, token_lifetime):
     options = JobOptions(token_accounts=("*",))
-    pod = build_pod_spec(make, options, serviceAccount="power", timeoutSeconds=seconds)
+    pod = build_pod_spec(make, options, serviceAccount="power", timeoutSeconds=job_timeout)
     (source, *_) = pod["volumes"][0]["projected"]["sources"]
-    assert source["serviceAccountToken"]["expirationSeconds"] == token
+    assert source["serviceAccountToken"]["expirationSeconds"] == token_lifetime
 
 
 def test_user_volume_at_token_path_replaces_token(make):
@@ -214,21 +216,26 @@ def placement(zone):
     return {"nodeSelector": {"zone": zone}, "tolerations": [{"key": zone, "operator": "Exists"}]}
 
 
-@pytest.mark.parametrize(("way", "order"), [(Action.ON, ("power", "after")), (Action.OFF, ("before", "power"))])
-def test_driver_and_hook_run_in_order_with_their_own_read_only_volumes(make, way, order):
+@pytest.mark.parametrize(("action", "order"), [(Action.ON, ("power", "after")), (Action.OFF, ("before", "power"))])
+def test_driver_and_hook_run_in_order_with_their_own_read_only_volumes(make, action, order):
     slot = slot_with_drivers(make, startup={**BMC, "after": HOOK}, shutdown={**BMC, "before": HOOK})
-    job = build_job("j", "startup", slot, None, power_command(slot, way, "manager"), JobOptions(priority_class="high"))
+    job = build_job(
+        "j", "startup", slot, None, power_command(slot, action, "manager"), JobOptions(priority_class="high")
+    )
     pod = job["spec"]["template"]["spec"]
     (first,), (second,) = pod["initContainers"], pod["containers"]
-    assert (first["name"], second["name"], pod["priorityClassName"]) == (*order, "high")
-    driver, hook = (first, second) if way is Action.ON else (second, first)
+    assert (first["name"], second["name"]) == order
+    assert pod["priorityClassName"] == "high"
+    driver, hook = (first, second) if action is Action.ON else (second, first)
     assert pod["volumes"] == [
         {"name": "power-secrets-0", "configMap": {"name": "c"}},
         {"name": "power-secrets-1", "secret": {"secretName": "bmc", "defaultMode": 0o444}},
     ]
     assert [(mount["name"], mount["readOnly"]) for mount in driver["volumeMounts"]] == [("power-secrets-1", True)]
     assert hook["volumeMounts"] == [{"name": "power-secrets-0", "mountPath": "/c", "readOnly": True}]
-    assert (hook["args"], "command" in hook, hook["securityContext"]["runAsUser"]) == (["-v"], False, 65532)
+    assert hook["args"] == ["-v"]
+    assert "command" not in hook
+    assert hook["securityContext"]["runAsUser"] == 65532
 
 
 def test_each_driver_job_uses_the_placement_and_devices_of_its_direction(make):
@@ -264,12 +271,15 @@ def test_node_name_of_the_maximum_length_is_excluded_by_name(make):
     assert node_exclusions(job["spec"]["template"])[1] == ["node-worker-01", "n" * 253]
 
 
-def stored_job(make, *, suspend=False, token=None, released_at=None, **status):
+def stored_job(make, *, suspend=False, token=None, unsuspended_at=None, **status):
     body = build_startup_job(make, make.claim("c"))
-    stamp = {names.ANNOTATION_RELEASED: token, names.ANNOTATION_RELEASED_AT: released_at and timestamp_at(released_at)}
+    annotations = {
+        names.ANNOTATION_UNSUSPEND_TOKEN: token,
+        names.ANNOTATION_UNSUSPENDED_AT: unsuspended_at and timestamp_at(unsuspended_at),
+    }
     body["metadata"]["creationTimestamp"] = timestamp_at(-100)
     body["spec"]["suspend"] = suspend
-    body["spec"]["template"]["metadata"]["annotations"] = {key: value for key, value in stamp.items() if value}
+    body["spec"]["template"]["metadata"]["annotations"] = {key: value for key, value in annotations.items() if value}
     return Job.from_json({**body, "status": status})
 
 
@@ -277,14 +287,15 @@ def stored_job(make, *, suspend=False, token=None, released_at=None, **status):
     ("job", "start"),
     [
         ({"suspend": True, "startTime": timestamp_at(-10)}, -100),
-        ({"startTime": timestamp_at(-10), "released_at": -20}, -10),
-        ({"released_at": -20}, -20),
-        ({"released_at": -500}, -100),
-        ({"released_at": 500}, 0),
+        ({"startTime": timestamp_at(-10), "unsuspended_at": -20}, -10),
+        ({"unsuspended_at": -20}, -20),
+        ({"unsuspended_at": -500}, -100),
+        ({"unsuspended_at": 500}, 0),
         ({}, -100),
     ],
 )
 def test_job_timeout_counts_from_start_then_unsuspend_then_creation(make, job, start):
+    """The start is kept between the creation of the Job (-100) and now (0)."""
     assert job_timeout_start(stored_job(make, **job), make.now) == make.at(start)
 
 
@@ -305,12 +316,7 @@ def test_job_never_ran_only_if_it_is_suspended_without_any_sign_of_a_start(make,
 
 
 def test_job_was_unsuspended_by_the_operator_only_with_a_token_for_its_claim(make):
-    tokens = ["lease/1/uid-c", "lease/1/uid-other", "1/uid-c", "a/lease/1/uid-c", None]
-    assert [was_unsuspended_by_operator(stored_job(make, token=token)) for token in tokens] == [
-        True,
-        False,
-        False,
-        False,
-        False,
-    ]
+    assert was_unsuspended_by_operator(stored_job(make, token="lease/1/uid-c")) is True
+    for token in ("lease/1/uid-other", "1/uid-c", "a/lease/1/uid-c", None):
+        assert was_unsuspended_by_operator(stored_job(make, token=token)) is False
     assert was_unsuspended_by_operator(make.job()), "earlier versions wrote no token"

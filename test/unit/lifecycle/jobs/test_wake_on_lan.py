@@ -16,8 +16,8 @@ MAC = "52:54:00:12:34:56"
 def make_wol_slot(make):
     """Return a builder for slots that power on with Wake-on-LAN and shut down over SSH."""
 
-    def build(annotations=None, **wake):
-        power = {"startup": {"wakeOnLan": {"mac": MAC, **wake}}, "shutdown": {"ssh": {"host": "10.0.0.31"}}}
+    def build(annotations=None, **wake_settings):
+        power = {"startup": {"wakeOnLan": {"mac": MAC, **wake_settings}}, "shutdown": {"ssh": {"host": "10.0.0.31"}}}
         spec = {"startupPodSpec": None, "shutdownPodSpec": None, "power": power}
         slot = make.slot(spec=spec)
         return slot.model_copy(update={"metadata": slot.metadata.model_copy(update={"annotations": annotations or {}})})
@@ -25,9 +25,9 @@ def make_wol_slot(make):
     return build
 
 
-def build_pod_spec(slot, way=Action.ON, lans=()):
+def build_pod_spec(slot, action=Action.ON, lans=()):
     job = build_job(
-        "j", "startup", slot, None, build_power_command(slot, way, "manager:1"), JobOptions(lans=lambda: lans)
+        "j", "startup", slot, None, build_power_command(slot, action, "manager:1"), JobOptions(lans=lambda: lans)
     )
     return job["spec"]["template"]["spec"]
 
@@ -46,7 +46,7 @@ def test_only_wake_on_lan_job_uses_host_network(make_wol_slot):
 
 
 @pytest.mark.parametrize(
-    ("wake", "lans", "wanted"),
+    ("wake_settings", "lans", "expected"),
     [
         ({}, [], {NO_POOL}),
         ({}, ["true"], {NO_POOL, (names.LABEL_LAN, "In", "true")}),
@@ -54,9 +54,9 @@ def test_only_wake_on_lan_job_uses_host_network(make_wol_slot):
         ({}, ["garage"], {NO_POOL}),
     ],
 )
-def test_job_requires_lan_label_if_any_node_has_it(make_wol_slot, wake, lans, wanted):
-    assert required_labels(build_pod_spec(make_wol_slot(**wake), lans=lans)) == wanted
-    assert required_labels(build_pod_spec(make_wol_slot(**wake), Action.OFF, lans)) == {NO_POOL}
+def test_job_requires_lan_label_if_any_node_has_it(make_wol_slot, wake_settings, lans, expected):
+    assert required_labels(build_pod_spec(make_wol_slot(**wake_settings), lans=lans)) == expected
+    assert required_labels(build_pod_spec(make_wol_slot(**wake_settings), Action.OFF, lans)) == {NO_POOL}
 
 
 def test_pool_node_is_never_used_to_send_wake_packets():

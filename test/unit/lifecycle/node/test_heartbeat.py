@@ -199,19 +199,19 @@ def test_lower_resource_version_does_not_keep_kubelet_alive_forever(make, heartb
 
 
 def test_observations_of_unused_nodes_are_evicted(make, clock):
-    class Any:
+    class AnyLeaseClient:
         def get(self, kind, name, namespace):
             return Lease.from_json({"metadata": {"name": name, "uid": "u", "resourceVersion": "1"}})
 
-    pulse = HeartbeatTracker(Any(), clock, 40)
+    heartbeat = HeartbeatTracker(AnyLeaseClient(), clock, 40)
     for number in range(5000):
-        pulse.read(
+        heartbeat.read(
             make.node("False").model_copy(
                 update={"metadata": make.node("False").metadata.model_copy(update={"name": f"n{number}"})}
             )
         )
         clock.step(60)
-    assert len(pulse._history) <= 1025
+    assert len(heartbeat._history) <= 1025
 
 
 def test_forbidden_lease_gives_no_result_and_other_errors_are_raised(make, heartbeat, leases):
@@ -224,14 +224,16 @@ def test_forbidden_lease_gives_no_result_and_other_errors_are_raised(make, heart
             read(make.node("False"))
 
 
-@pytest.mark.parametrize(("seconds", "heard"), [(23, True), (24, True), (25, False)])
-def test_lease_renewal_is_recent_only_if_the_previous_read_is_recent(make, heartbeat, leases, clock, seconds, heard):
+@pytest.mark.parametrize(("seconds", "is_recent"), [(23, True), (24, True), (25, False)])
+def test_lease_renewal_is_recent_only_if_the_previous_read_is_recent(
+    make, heartbeat, leases, clock, seconds, is_recent
+):
     heartbeat.renewed_recently(make.node())
     clock.step(seconds)
     leases.version = "2"
-    assert heartbeat.renewed_recently(make.node()) is heard
+    assert heartbeat.renewed_recently(make.node()) is is_recent
     clock.step(5)
-    assert heartbeat.renewed_recently(make.node()) is heard
+    assert heartbeat.renewed_recently(make.node()) is is_recent
 
 
 @pytest.mark.parametrize(("version", "expected"), [("1", Heartbeat.STOPPED), ("2", Heartbeat.UNKNOWN)])

@@ -7,20 +7,20 @@ import pytest
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_autoscaler.lifecycle.node.identity import (
-    DuplicateIdTracker,
+    IdentityChangeTracker,
     IdentityCheck,
-    MachineIdentifier,
+    IdentityChecker,
     MachineIdentity,
     recorded_identity,
     reported_identity,
 )
 
-UUID, OTHER = "4C4C4544-0042-3510-8052-B4C04F5A3132", "11223344-5566-7788-99aa-bbccddeeff00"
-SWAPPED = "44454C4C-4200-1035-8052-B4C04F5A3132"
-ID, OTHER_ID = "b5c1e6a2f0d94c6e8a7b3c2d1e0f9a8b", "00c1e6a2f0d94c6e8a7b3c2d1e0f9a8c"
+UUID, OTHER_UUID = "4C4C4544-0042-3510-8052-B4C04F5A3132", "11223344-5566-7788-99aa-bbccddeeff00"
+BYTE_SWAPPED_UUID = "44454C4C-4200-1035-8052-B4C04F5A3132"
+MACHINE_ID, OTHER_MACHINE_ID = "b5c1e6a2f0d94c6e8a7b3c2d1e0f9a8b", "00c1e6a2f0d94c6e8a7b3c2d1e0f9a8c"
 
 
-def node(name, uuid=UUID, machine=ID, ready="True"):
+def node(name, uuid=UUID, machine=MACHINE_ID, ready="True"):
     conditions = [] if ready is None else [{"type": "Ready", "status": ready}]
     reported = {"systemUUID": uuid, "machineID": machine, "kernelVersion": "6.1"}
     return CoreNode.from_json({"metadata": {"name": name}, "status": {"conditions": conditions, "nodeInfo": reported}})
@@ -38,19 +38,30 @@ def slot(make_slot):
 
 
 @pytest.mark.parametrize(
-    "spelt", [UUID, UUID.lower(), UUID.replace("-", ""), f" {UUID}\n", f"{{{UUID}}}", SWAPPED, SWAPPED.lower()]
+    "spelling",
+    [
+        UUID,
+        UUID.lower(),
+        UUID.replace("-", ""),
+        f" {UUID}\n",
+        f"{{{UUID}}}",
+        BYTE_SWAPPED_UUID,
+        BYTE_SWAPPED_UUID.lower(),
+    ],
 )
-def test_identity_ignores_uuid_formatting_and_byte_order(spelt):
-    assert reported_identity(node("a", spelt)) == reported_identity(node("a"))
+def test_identity_ignores_uuid_formatting_and_byte_order(spelling):
+    assert reported_identity(node("a", spelling)) == reported_identity(node("a"))
 
 
 def test_different_uuids_give_different_identities():
-    reported = {reported_identity(node("a", value)).system_uuid for value in (UUID, OTHER, UUID[:-1] + "0", UUID[::-1])}
+    reported = {
+        reported_identity(node("a", value)).system_uuid for value in (UUID, OTHER_UUID, UUID[:-1] + "0", UUID[::-1])
+    }
     assert len(reported) == 4
 
 
 @pytest.mark.parametrize(
-    "nobody",
+    "placeholder",
     [
         "",
         " ",
@@ -65,9 +76,9 @@ def test_different_uuids_give_different_identities():
         "\x00\x01",
     ],
 )
-def test_placeholder_values_give_empty_identity(nobody):
-    assert reported_identity(node("a", nobody, nobody)) == MachineIdentity()
-    assert reported_identity(node("a", nobody)).pair == ""
+def test_placeholder_values_give_empty_identity(placeholder):
+    assert reported_identity(node("a", placeholder, placeholder)) == MachineIdentity()
+    assert reported_identity(node("a", placeholder)).pair == ""
 
 
 @pytest.mark.parametrize("text", ["", "{", "[]", "7", "null", '{"systemUUID": 7}', '{"systemUUID": ["a"]}', "\x00"])
@@ -81,72 +92,86 @@ def test_identity_round_trips_through_annotation(make_slot):
     assert recorded_identity(make_slot("a", annotations={names.ANNOTATION_MACHINE: reported.serialize()})) == reported
 
 
-@pytest.mark.parametrize("theirs", ["absent", "Unknown", None])
-def test_node_with_identity_of_another_slot_is_wrong_machine(slot, theirs):
-    a, b = slot("a", OTHER, OTHER_ID), slot("b", UUID, ID)
-    nodes = [node("node-a")] + ([] if theirs == "absent" else [node("node-b", ready=theirs)])
-    found = MachineIdentifier.from_lists([a, b], nodes).check(a, nodes[0])
-    assert "slot pool/b" in found.wrong_machine
-    assert "node-b" in found.wrong_machine
-    assert not found.shared_ids
+@pytest.mark.parametrize("other_node_ready", ["absent", "Unknown", None])
+def test_node_with_identity_of_another_slot_is_wrong_machine(slot, other_node_ready):
+    a, b = slot("a", OTHER_UUID, OTHER_MACHINE_ID), slot("b", UUID, MACHINE_ID)
+    nodes = [node("node-a")] + ([] if other_node_ready == "absent" else [node("node-b", ready=other_node_ready)])
+    found = IdentityChecker.from_lists([a, b], nodes).check(a, nodes[0])
+    assert "slot pool/b" in found.wrong_machine_message
+    assert "node-b" in found.wrong_machine_message
+    assert not found.shared_ids_message
 
 
 @pytest.mark.parametrize(
-    ("uuid", "machine"), [(UUID, OTHER_ID), (OTHER, ID), ("", ID), (UUID, ""), ("0" * 32, ID), (OTHER, OTHER_ID)]
+    ("uuid", "machine"),
+    [
+        (UUID, OTHER_MACHINE_ID),
+        (OTHER_UUID, MACHINE_ID),
+        ("", MACHINE_ID),
+        (UUID, ""),
+        ("0" * 32, MACHINE_ID),
+        (OTHER_UUID, OTHER_MACHINE_ID),
+    ],
 )
 def test_partial_match_or_new_identity_is_not_wrong_machine(slot, uuid, machine):
-    a, b = slot("a"), slot("b", UUID, ID)
-    assert MachineIdentifier.from_lists([a, b], []).check(a, node("node-a", uuid, machine)).wrong_machine == ""
+    a, b = slot("a"), slot("b", UUID, MACHINE_ID)
+    assert IdentityChecker.from_lists([a, b], []).check(a, node("node-a", uuid, machine)).wrong_machine_message == ""
 
 
 @pytest.mark.parametrize("ready", ["True", "False"])
 def test_match_is_only_suspicious_while_other_slots_node_is_alive(slot, ready):
-    a, b = slot("a"), slot("b", UUID, ID)
+    a, b = slot("a"), slot("b", UUID, MACHINE_ID)
     nodes = [node("node-a"), node("node-b", ready=ready)]
-    found = MachineIdentifier.from_lists([a, b], nodes).check(a, nodes[0])
-    assert found.wrong_machine == ""
-    assert "slot pool/b" in found.unconfirmed
+    found = IdentityChecker.from_lists([a, b], nodes).check(a, nodes[0])
+    assert found.wrong_machine_message == ""
+    assert "slot pool/b" in found.maybe_wrong_message
 
 
 def test_old_board_of_another_slot_can_be_reused(slot):
-    a, b = slot("a"), slot("b", UUID, ID)
-    nodes = [node("node-a"), node("node-b", OTHER, OTHER_ID)]
-    found = MachineIdentifier.from_lists([a, b], nodes).check(a, nodes[0])
-    assert (found.wrong_machine, found.unconfirmed) == ("", "")
+    a, b = slot("a"), slot("b", UUID, MACHINE_ID)
+    nodes = [node("node-a"), node("node-b", OTHER_UUID, OTHER_MACHINE_ID)]
+    found = IdentityChecker.from_lists([a, b], nodes).check(a, nodes[0])
+    assert (found.wrong_machine_message, found.maybe_wrong_message) == ("", "")
 
 
 def test_identity_on_two_ready_nodes_is_reported_as_shared(slot):
-    a, b = slot("a"), slot("b", UUID, ID)
+    a, b = slot("a"), slot("b", UUID, MACHINE_ID)
     nodes = [node("node-a"), node("somewhere")]
-    found = MachineIdentifier.from_lists([a, b], nodes).check(a, nodes[0])
-    assert found.wrong_machine == ""
-    assert "systemUUID" in found.shared_ids
-    assert "machineID" in found.shared_ids
+    found = IdentityChecker.from_lists([a, b], nodes).check(a, nodes[0])
+    assert found.wrong_machine_message == ""
+    assert "systemUUID" in found.shared_ids_message
+    assert "machineID" in found.shared_ids_message
     assert (
-        MachineIdentifier.from_lists([a, b], [nodes[0], node("c", OTHER, ID, "Unknown")]).check(a, nodes[0]).shared_ids
+        IdentityChecker.from_lists([a, b], [nodes[0], node("c", OTHER_UUID, MACHINE_ID, "Unknown")])
+        .check(a, nodes[0])
+        .shared_ids_message
         == ""
     )
 
 
 def test_identity_recorded_by_two_slots_identifies_neither(slot):
-    slots = [slot("a", UUID, ID), slot("b", UUID, ID), slot("c")]
+    slots = [slot("a", UUID, MACHINE_ID), slot("b", UUID, MACHINE_ID), slot("c")]
     for entry in slots:
-        assert MachineIdentifier.from_lists(slots, []).check(entry, node(f"node-{entry.name}")).wrong_machine == ""
+        assert (
+            IdentityChecker.from_lists(slots, []).check(entry, node(f"node-{entry.name}")).wrong_machine_message == ""
+        )
 
 
 def test_missing_node_is_not_wrong_machine(slot):
-    assert MachineIdentifier.from_lists([slot("a", UUID, ID)], []).check(slot("b"), None).wrong_machine == ""
+    assert (
+        IdentityChecker.from_lists([slot("a", UUID, MACHINE_ID)], []).check(slot("b"), None).wrong_machine_message == ""
+    )
 
 
 def test_other_slot_is_requeued_only_when_duplicate_appears_or_disappears():
     present = {}
-    machines = MachineIdentifier(
-        lambda _: [], lambda reported: [n for n in present.values() if reported.endswith(ID)], present.get
+    machines = IdentityChecker(
+        lambda _: [], lambda reported: [n for n in present.values() if reported.endswith(MACHINE_ID)], present.get
     )
-    duplicates = DuplicateIdTracker(machines, lambda _: [])
+    duplicates = IdentityChangeTracker(machines, lambda _: [])
 
     def update_node(name, ready="True"):
-        present[name] = node(name, OTHER, ID, ready)
+        present[name] = node(name, OTHER_UUID, MACHINE_ID, ready)
         return duplicates.affected_nodes(present[name])
 
     def delete_node(name):
@@ -165,56 +190,59 @@ def test_other_slot_is_requeued_only_when_duplicate_appears_or_disappears():
 
 
 def test_swapped_machines_are_both_reported(slot):
-    slots = [slot("a", UUID, ID), slot("b", OTHER, OTHER_ID)]
-    nodes = [node("node-a", OTHER, OTHER_ID), node("node-b", UUID, ID)]
-    machines = MachineIdentifier.from_lists(slots, nodes)
-    assert "is answered for by the machine of slot pool/a" in machines.check(slots[0], nodes[0]).wrong_machine
-    assert "is answered for by the machine of slot pool/b" in machines.check(slots[1], nodes[1]).wrong_machine
+    slots = [slot("a", UUID, MACHINE_ID), slot("b", OTHER_UUID, OTHER_MACHINE_ID)]
+    nodes = [node("node-a", OTHER_UUID, OTHER_MACHINE_ID), node("node-b", UUID, MACHINE_ID)]
+    machines = IdentityChecker.from_lists(slots, nodes)
+    assert "is answered for by the machine of slot pool/a" in machines.check(slots[0], nodes[0]).wrong_machine_message
+    assert "is answered for by the machine of slot pool/b" in machines.check(slots[1], nodes[1]).wrong_machine_message
 
 
 def test_match_is_ignored_if_other_slot_has_new_unknown_machine(slot):
-    slots = [slot("a", UUID, ID), slot("b", OTHER, OTHER_ID)]
-    nodes = [node("node-a", "9" * 8 + UUID[8:], "7" * 31 + "8"), node("node-b", UUID, ID)]
-    assert MachineIdentifier.from_lists(slots, nodes).check(slots[1], nodes[1]).wrong_machine == ""
+    slots = [slot("a", UUID, MACHINE_ID), slot("b", OTHER_UUID, OTHER_MACHINE_ID)]
+    nodes = [node("node-a", "9" * 8 + UUID[8:], "7" * 31 + "8"), node("node-b", UUID, MACHINE_ID)]
+    assert IdentityChecker.from_lists(slots, nodes).check(slots[1], nodes[1]).wrong_machine_message == ""
 
 
 def test_cloned_machines_do_not_requeue_each_other(slot):
-    slots = [slot(name, UUID, ID) for name in ("a", "b", "c")]
-    nodes = [node(f"node-{name}", UUID, ID) for name in ("a", "b", "c")]
-    duplicates = DuplicateIdTracker(
-        MachineIdentifier.from_lists(slots, nodes), lambda name: [e for e in slots if f"node-{e.name}" == name]
+    slots = [slot(name, UUID, MACHINE_ID) for name in ("a", "b", "c")]
+    nodes = [node(f"node-{name}", UUID, MACHINE_ID) for name in ("a", "b", "c")]
+    duplicates = IdentityChangeTracker(
+        IdentityChecker.from_lists(slots, nodes), lambda name: [e for e in slots if f"node-{e.name}" == name]
     )
     assert duplicates.affected_nodes(nodes[0]) == set()
 
 
 def test_node_with_identity_of_another_slot_requeues_that_slot(slot):
-    slots = [slot("a", UUID, ID), slot("b", OTHER, OTHER_ID)]
-    nodes = [node("node-b", UUID, ID)]
-    duplicates = DuplicateIdTracker(
-        MachineIdentifier.from_lists(slots, nodes), lambda name: [e for e in slots if f"node-{e.name}" == name]
+    slots = [slot("a", UUID, MACHINE_ID), slot("b", OTHER_UUID, OTHER_MACHINE_ID)]
+    nodes = [node("node-b", UUID, MACHINE_ID)]
+    duplicates = IdentityChangeTracker(
+        IdentityChecker.from_lists(slots, nodes), lambda name: [e for e in slots if f"node-{e.name}" == name]
     )
     assert duplicates.affected_nodes(nodes[0]) == {"node-a"}
 
 
 @pytest.mark.parametrize(
-    ("own", "other", "uuid", "machine", "shared", "copied"),
+    ("own_ready", "other_ready", "uuid", "machine", "shared", "machine_id_shared"),
     [
-        ("True", "True", OTHER, ID, True, True),
-        ("True", "True", UUID, OTHER_ID, True, False),
-        ("True", "False", UUID, ID, False, False),
-        ("True", "Unknown", UUID, ID, False, False),
-        ("True", None, UUID, ID, False, False),
-        ("False", "True", UUID, ID, False, False),
+        ("True", "True", OTHER_UUID, MACHINE_ID, True, True),
+        ("True", "True", UUID, OTHER_MACHINE_ID, True, False),
+        ("True", "False", UUID, MACHINE_ID, False, False),
+        ("True", "Unknown", UUID, MACHINE_ID, False, False),
+        ("True", None, UUID, MACHINE_ID, False, False),
+        ("False", "True", UUID, MACHINE_ID, False, False),
     ],
 )
-def test_identity_is_shared_only_between_ready_nodes(slot, own, other, uuid, machine, shared, copied):
-    nodes = [node("node-a", ready=own), node("other", uuid, machine, other)]
-    found = MachineIdentifier.from_lists([], nodes).check(slot("a"), nodes[0])
-    assert (bool(found.shared_ids), found.machine_id_shared) == (shared, copied)
+def test_identity_is_shared_only_between_ready_nodes(
+    slot, own_ready, other_ready, uuid, machine, shared, machine_id_shared
+):
+    nodes = [node("node-a", ready=own_ready), node("other", uuid, machine, other_ready)]
+    found = IdentityChecker.from_lists([], nodes).check(slot("a"), nodes[0])
+    assert bool(found.shared_ids_message) == shared
+    assert found.machine_id_shared == machine_id_shared
 
 
 @pytest.mark.parametrize(
-    ("own", "others", "elsewhere"),
+    ("own", "others", "other_node_name"),
     [
         (None, [node("x")], "x"),
         (node("node-a", ready="Unknown"), [node("x")], "x"),
@@ -223,31 +251,33 @@ def test_identity_is_shared_only_between_ready_nodes(slot, own, other, uuid, mac
         (None, [node("x", ready="False")], ""),
         (None, [node("x"), node("y", ready="Unknown")], "x"),
         (None, [node("x"), node("y")], ""),
-        (None, [node("x", UUID, OTHER_ID)], ""),
-        (None, [node("x"), node("y", OTHER, ID)], "x"),
+        (None, [node("x", UUID, OTHER_MACHINE_ID)], ""),
+        (None, [node("x"), node("y", OTHER_UUID, MACHINE_ID)], "x"),
     ],
 )
-def test_machine_is_found_under_another_name_only_on_a_single_ready_node(slot, own, others, elsewhere):
-    a = slot("a", UUID, ID)
-    assert MachineIdentifier.from_lists([a], others).check(a, own) == IdentityCheck(other_node_name=elsewhere)
+def test_machine_is_found_under_another_name_only_on_a_single_ready_node(slot, own, others, other_node_name):
+    a = slot("a", UUID, MACHINE_ID)
+    assert IdentityChecker.from_lists([a], others).check(a, own) == IdentityCheck(other_node_name=other_node_name)
 
 
-@pytest.mark.parametrize(("theirs", "state"), [([], "is not there"), ([node("node-b", ready="Unknown")], "is silent")])
-def test_wrong_machine_message_gives_the_state_of_its_own_node(slot, theirs, state):
-    slots, own = [slot("a"), slot("b", UUID, ID)], node("node-a")
+@pytest.mark.parametrize(
+    ("other_nodes", "state"), [([], "is not there"), ([node("node-b", ready="Unknown")], "is silent")]
+)
+def test_wrong_machine_message_gives_the_state_of_its_own_node(slot, other_nodes, state):
+    slots, own = [slot("a"), slot("b", UUID, MACHINE_ID)], node("node-a")
     assert (
-        MachineIdentifier.from_lists(slots, theirs)
+        IdentityChecker.from_lists(slots, other_nodes)
         .check(slots[0], own)
-        .wrong_machine.endswith(f"whose own node node-b {state}")
+        .wrong_machine_message.endswith(f"whose own node node-b {state}")
     )
 
 
 @pytest.mark.parametrize(("others", "affected"), [(["x"], {"x"}), (["x", "y"], set())])
 def test_change_of_a_node_affects_the_single_node_that_has_its_slots_machine(slot, others, affected):
-    a = slot("a", UUID, ID)
-    nodes = [node("node-a", OTHER, OTHER_ID), *map(node, others)]
-    duplicates = DuplicateIdTracker(
-        MachineIdentifier.from_lists([a], nodes), lambda name: [a] if name == "node-a" else []
+    a = slot("a", UUID, MACHINE_ID)
+    nodes = [node("node-a", OTHER_UUID, OTHER_MACHINE_ID), *map(node, others)]
+    duplicates = IdentityChangeTracker(
+        IdentityChecker.from_lists([a], nodes), lambda name: [a] if name == "node-a" else []
     )
     assert duplicates.affected_nodes(nodes[0]) == affected
     assert duplicates.affected_nodes(nodes[0]) == set()
@@ -261,6 +291,6 @@ def test_uuid_is_stored_in_one_byte_order_and_machine_id_is_not_reordered():
 
 
 def test_manually_written_record_is_normalized(make_slot):
-    text = json.dumps({"systemUUID": UUID, "machineID": ID.upper()})
+    text = json.dumps({"systemUUID": UUID, "machineID": MACHINE_ID.upper()})
     found = recorded_identity(make_slot("a", annotations={names.ANNOTATION_MACHINE: text}))
-    assert found == MachineIdentity("44454c4c420010358052b4c04f5a3132", ID)
+    assert found == MachineIdentity("44454c4c420010358052b4c04f5a3132", MACHINE_ID)

@@ -18,7 +18,7 @@ from homelab_autoscaler.lifecycle.node.patches import (
 )
 
 READY_LABELS = {names.LABEL_GROUP: "pool", names.LABEL_NODE: "worker-01", names.LABEL_NAMESPACE: "lab"}
-DISABLED, OURS = names.ANNOTATION_SCALE_DOWN_DISABLED, names.ANNOTATION_SCALE_DOWN_OURS
+DISABLED, SET_BY_OPERATOR = names.ANNOTATION_SCALE_DOWN_DISABLED, names.ANNOTATION_SCALE_DOWN_OURS
 
 
 def test_drain_patch_cordons_taints_and_records_cordon_owner(make):
@@ -49,8 +49,8 @@ def test_undrain_patch_keeps_foreign_taints_and_cordon(make):
     ours = {"key": names.TAINT_DRAINING, "effect": "NoSchedule"}
     node = make.node(cordoned=True, taints=[foreign, ours])
     assert undrain_patch(node) == {"spec": {"taints": [foreign]}}
-    marked = make.node(cordoned=True, taints=[foreign, ours], annotations={names.ANNOTATION_CORDONED_BY: "drain"})
-    assert undrain_patch(marked)["spec"] == {"unschedulable": None, "taints": [foreign]}
+    drained = make.node(cordoned=True, taints=[foreign, ours], annotations={names.ANNOTATION_CORDONED_BY: "drain"})
+    assert undrain_patch(drained)["spec"] == {"unschedulable": None, "taints": [foreign]}
 
 
 @pytest.mark.requirement("CLAIM-154")
@@ -78,7 +78,7 @@ def test_ready_patch_applies_pool_settings_and_removes_autoscaler_taint(make):
 
 @pytest.mark.requirement("CLAIM-223")
 @pytest.mark.parametrize(
-    ("call", "scheduled", "spared"),
+    ("call", "scheduled", "disabled"),
     [
         ("Manual", False, True),
         ("Schedule", False, True),
@@ -87,32 +87,32 @@ def test_ready_patch_applies_pool_settings_and_removes_autoscaler_taint(make):
         ("IncreaseSize", True, True),
     ],
 )
-def test_scale_down_is_disabled_for_manual_and_scheduled_machines(make, call, scheduled, spared):
+def test_scale_down_is_disabled_for_manual_and_scheduled_machines(make, call, scheduled, disabled):
     claim = make.claim(call=call)
-    for found in ({}, {DISABLED: "true", OURS: "true"}):
-        node = make.node(labels=READY_LABELS, annotations=found)
+    for existing in ({}, {DISABLED: "true", SET_BY_OPERATOR: "true"}):
+        node = make.node(labels=READY_LABELS, annotations=existing)
         patch = ready_patch(node, make.slot(), make.group(), claim, scheduled=scheduled)
-        merged = {**found, **patch.get("metadata", {}).get("annotations", {})}
-        assert {key for key, value in merged.items() if value} == ({DISABLED, OURS} if spared else set())
+        merged = {**existing, **patch.get("metadata", {}).get("annotations", {})}
+        assert {key for key, value in merged.items() if value} == ({DISABLED, SET_BY_OPERATOR} if disabled else set())
 
 
 @pytest.mark.parametrize(
-    ("found", "wanted", "written"),
+    ("existing", "disable", "written"),
     [
-        ({}, True, {DISABLED: "true", OURS: "true"}),
-        ({DISABLED: "true", OURS: "true"}, True, {}),
+        ({}, True, {DISABLED: "true", SET_BY_OPERATOR: "true"}),
+        ({DISABLED: "true", SET_BY_OPERATOR: "true"}, True, {}),
         ({DISABLED: "true"}, True, {}),
-        ({DISABLED: "false"}, True, {DISABLED: "true", OURS: "true"}),
-        ({OURS: "true"}, True, {DISABLED: "true", OURS: "true"}),
+        ({DISABLED: "false"}, True, {DISABLED: "true", SET_BY_OPERATOR: "true"}),
+        ({SET_BY_OPERATOR: "true"}, True, {DISABLED: "true", SET_BY_OPERATOR: "true"}),
         ({}, False, {}),
-        ({DISABLED: "true", OURS: "true"}, False, {DISABLED: None, OURS: None}),
+        ({DISABLED: "true", SET_BY_OPERATOR: "true"}, False, {DISABLED: None, SET_BY_OPERATOR: None}),
         ({DISABLED: "true"}, False, {}),
-        ({DISABLED: "false", OURS: "true"}, False, {OURS: None}),
-        ({OURS: "true"}, False, {OURS: None}),
+        ({DISABLED: "false", SET_BY_OPERATOR: "true"}, False, {SET_BY_OPERATOR: None}),
+        ({SET_BY_OPERATOR: "true"}, False, {SET_BY_OPERATOR: None}),
     ],
 )
-def test_scale_down_annotation_is_removed_only_if_operator_set_it(make, found, wanted, written):
-    patch = scale_down_patch(make.node(annotations=found), disable=wanted)
+def test_scale_down_annotation_is_removed_only_if_operator_set_it(make, existing, disable, written):
+    patch = scale_down_patch(make.node(annotations=existing), disable=disable)
     assert patch == ({"metadata": {"annotations": written}} if written else {})
 
 
@@ -166,18 +166,22 @@ EVICTING = {"key": names.TAINT_RECLAIMED, "effect": "NoExecute"}
 
 
 @pytest.mark.parametrize(
-    ("cordoned", "by", "taints", "expected"),
+    ("cordoned", "cordoned_by", "taints", "unschedulable", "uncordoned", "has_changes"),
     [
-        (False, None, [FOREIGN], (False, False, False)),
-        (True, None, [], (True, False, False)),
-        (True, "drain", [DRAINING], (True, False, True)),
-        (False, "drain", [], (False, True, True)),
-        (False, None, [DRAINING], (True, True, True)),
+        (False, None, [FOREIGN], False, False, False),
+        (True, None, [], True, False, False),
+        (True, "drain", [DRAINING], True, False, True),
+        (False, "drain", [], False, True, True),
+        (False, None, [DRAINING], True, True, True),
     ],
 )
-def test_drain_state_is_read_from_cordon_annotation_and_taint(make, cordoned, by, taints, expected):
-    node = make.node(cordoned=cordoned, taints=taints, annotations={CORDONED_BY: by} if by else {})
-    assert (is_unschedulable(node), was_uncordoned_during_drain(node), has_drain_changes(node)) == expected
+def test_drain_state_is_read_from_cordon_annotation_and_taint(
+    make, cordoned, cordoned_by, taints, unschedulable, uncordoned, has_changes
+):
+    node = make.node(cordoned=cordoned, taints=taints, annotations={CORDONED_BY: cordoned_by} if cordoned_by else {})
+    assert is_unschedulable(node) == unschedulable
+    assert was_uncordoned_during_drain(node) == uncordoned
+    assert has_drain_changes(node) == has_changes
 
 
 def test_rejected_drain_falls_back_to_the_cordon_and_then_to_the_taint(make):
@@ -190,7 +194,7 @@ def test_rejected_drain_falls_back_to_the_cordon_and_then_to_the_taint(make):
 
 
 @pytest.mark.parametrize(
-    ("cordoned", "by", "taints", "annotated", "spec"),
+    ("cordoned", "cordoned_by", "taints", "annotated", "spec"),
     [
         (False, None, [FOREIGN], True, {"unschedulable": True, "taints": [FOREIGN, RECLAIMED]}),
         (True, "drain", [DRAINING, RETURNING], True, {"taints": [RECLAIMED]}),
@@ -199,8 +203,10 @@ def test_rejected_drain_falls_back_to_the_cordon_and_then_to_the_taint(make):
         (True, "reclaim", [EVICTING], False, None),
     ],
 )
-def test_reclaim_cordons_and_taints_without_taking_over_a_foreign_cordon(make, cordoned, by, taints, annotated, spec):
-    node = make.node(cordoned=cordoned, taints=taints, annotations={CORDONED_BY: by} if by else {})
+def test_reclaim_cordons_and_taints_without_taking_over_a_foreign_cordon(
+    make, cordoned, cordoned_by, taints, annotated, spec
+):
+    node = make.node(cordoned=cordoned, taints=taints, annotations={CORDONED_BY: cordoned_by} if cordoned_by else {})
     metadata = {"metadata": {"annotations": {CORDONED_BY: "reclaim"}}} if annotated else {}
     assert reclaim_patch(node, "NoSchedule") == {**metadata, **({"spec": spec} if spec else {})}
 

@@ -16,20 +16,20 @@ POOL_TIMEOUT = "5m"
 def drain_snapshot(make, claim_timeout, recorded_minutes):
     """Return the snapshot of a deleting claim, before or during its drain."""
     claim = make.claim(
-        phase="ready", committed=True, marked=True, spec={"drainTimeout": claim_timeout} if claim_timeout else {}
+        phase="ready", committed=True, deleting=True, spec={"drainTimeout": claim_timeout} if claim_timeout else {}
     )
     record = ShutdownRecord()
     if recorded_minutes != NOT_STARTED:
         limit = None if recorded_minutes is None else timedelta(minutes=recorded_minutes)
         record = record.started(make.at(-10), timedelta(hours=1), "j", claim.uid).with_drain(make.at(-10), limit)
-    slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_LEDGER: record.serialize()}})
+    slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_RECORD: record.serialize()}})
     return make.snapshot(
         claim, slot=slot, node=make.node(), group=make.group(drain={"timeout": POOL_TIMEOUT, "force": False})
     )
 
 
 @pytest.mark.parametrize(
-    ("own", "kept", "own_minutes", "minutes"),
+    ("claim_timeout", "recorded_minutes", "claim_minutes", "effective_minutes"),
     [
         (None, NOT_STARTED, None, 5),
         ("2m", NOT_STARTED, 2, 2),
@@ -47,16 +47,19 @@ def drain_snapshot(make, claim_timeout, recorded_minutes):
         (None, 60, 60, 60),
     ],
 )
-def test_claim_timeout_overrides_pool_but_cannot_extend_running_drain(make, own, kept, own_minutes, minutes):
-    snapshot = drain_snapshot(make, own, kept)
-    assert claim_drain_timeout(snapshot) == (None if own_minutes is None else timedelta(minutes=own_minutes))
-    assert effective_drain_spec(snapshot).timeout == timedelta(minutes=minutes)
+def test_claim_timeout_overrides_pool_but_cannot_extend_running_drain(
+    make, claim_timeout, recorded_minutes, claim_minutes, effective_minutes
+):
+    """A running drain can only be shortened. `recorded_minutes` is None if it began with the pool's timeout."""
+    snapshot = drain_snapshot(make, claim_timeout, recorded_minutes)
+    assert claim_drain_timeout(snapshot) == (None if claim_minutes is None else timedelta(minutes=claim_minutes))
+    assert effective_drain_spec(snapshot).timeout == timedelta(minutes=effective_minutes)
     assert effective_drain_spec(snapshot).force is False, "force always comes from the pool"
 
 
 def test_timeout_recorded_for_another_claim_is_ignored(make):
     old = drain_snapshot(make, "0s", 0)
-    newer = make.claim("newer", phase="ready", committed=True, marked=True)
+    newer = make.claim("newer", phase="ready", committed=True, deleting=True)
     assert claim_drain_timeout(make.snapshot(newer, slot=old.slot, node=make.node())) is None
 
 
@@ -64,8 +67,9 @@ def test_timeout_recorded_for_another_claim_is_ignored(make):
     ("job", "recorded", "since"), [("j", -10, -10), ("j", 0, 0), ("j", 1, None), ("j", None, -30), ("", None, None)]
 )
 def test_drain_start_comes_from_slot_then_taint_and_is_never_in_future(make, job, recorded, since):
+    """The recorded start wins. The time of the taint (-30) is used only if the record names a Job."""
     record = ShutdownRecord(job_name=job, drain_started_at=None if recorded is None else make.at(recorded))
-    slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_LEDGER: record.serialize()}})
+    slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_RECORD: record.serialize()}})
     taint = {"key": names.TAINT_DRAINING, "effect": "NoSchedule", "timeAdded": make.at(-30).isoformat()}
     found = current_drain_start(make.snapshot(slot=slot, node=make.node(taints=[taint])))
     assert found == (None if since is None else make.at(since))

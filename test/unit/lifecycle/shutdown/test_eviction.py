@@ -21,10 +21,10 @@ class PodList:
 class FakeEvictionClient:
     """A fake client with the pods of one Node. Evictions take time and can be denied."""
 
-    def __init__(self, clock, pods, *, refused=(), seconds=0.0):
+    def __init__(self, clock, pods, *, errors=(), seconds=0.0):
         self.clock = clock
         self.pods = {name: Pod.from_json({"metadata": {"name": name, "namespace": "ns"}}) for name in pods}
-        self.errors = dict(refused)
+        self.errors = dict(errors)
         self.seconds = seconds
         self.eviction_attempts = []
 
@@ -49,9 +49,9 @@ def clock():
 
 
 def run_drain(cluster, clock, make, *, limit=timedelta(minutes=5), steps=1):
-    drainer, began, progress = PodEvictor(cluster, clock, 1.0), clock.now(), None
+    evictor, started_at, progress = PodEvictor(cluster, clock, 1.0), clock.now(), None
     for _ in range(steps):
-        progress = drainer.step(make.node(), began, Drain(timeout=limit, force=True))
+        progress = evictor.step(make.node(), started_at, Drain(timeout=limit, force=True))
         if progress.done:
             break
         clock.step(1.0)
@@ -61,14 +61,14 @@ def run_drain(cluster, clock, make, *, limit=timedelta(minutes=5), steps=1):
 def test_pods_blocked_by_pdb_do_not_starve_other_evictions(clock, make):
     """Each eviction takes half a step, so with a fixed order the last pod would never be tried."""
     blocked = {f"a{number}": PDB_DENIAL for number in range(6)}
-    cluster = FakeEvictionClient(clock, [*blocked, "z"], refused=blocked, seconds=0.5)
+    cluster = FakeEvictionClient(clock, [*blocked, "z"], errors=blocked, seconds=0.5)
     run_drain(cluster, clock, make, steps=12)
     assert "z" in cluster.eviction_attempts
     assert sorted(cluster.pods) == sorted(blocked)
 
 
 def test_progress_lists_only_blocked_pods_in_sorted_order(clock, make):
-    cluster = FakeEvictionClient(clock, "abcd", refused={"d": PDB_DENIAL, "b": InternalServerError("boom", status=500)})
+    cluster = FakeEvictionClient(clock, "abcd", errors={"d": PDB_DENIAL, "b": InternalServerError("boom", status=500)})
     progress = run_drain(cluster, clock, make, steps=3)
     assert progress.blocking_pods == (
         "ns/b: its eviction failed: boom",
@@ -77,12 +77,12 @@ def test_progress_lists_only_blocked_pods_in_sorted_order(clock, make):
 
 
 def test_already_deleted_pod_does_not_block_drain(clock, make):
-    cluster = FakeEvictionClient(clock, ["a"], refused={"a": NotFoundError("gone", status=404)})
+    cluster = FakeEvictionClient(clock, ["a"], errors={"a": NotFoundError("gone", status=404)})
     assert run_drain(cluster, clock, make).blocking_pods == ()
 
 
 def test_throttling_is_not_reported_as_pdb(clock, make):
-    cluster = FakeEvictionClient(clock, ["a"], refused={"a": TooManyRequestsError("try again later", status=429)})
+    cluster = FakeEvictionClient(clock, ["a"], errors={"a": TooManyRequestsError("try again later", status=429)})
     assert run_drain(cluster, clock, make).blocking_pods == ("ns/a: its eviction failed: try again later",)
 
 
@@ -91,7 +91,7 @@ FORBIDDEN = ForbiddenError("not for a manager", status=403)
 
 @pytest.mark.requirement("FIELD-165")
 @pytest.mark.parametrize(
-    ("refused", "leaving", "barred"),
+    ("errors", "terminating", "all_denied"),
     [
         ({"a": FORBIDDEN, "b": FORBIDDEN}, "", True),
         ({"a": FORBIDDEN}, "b", True),
@@ -101,10 +101,10 @@ FORBIDDEN = ForbiddenError("not for a manager", status=403)
         ({}, "ab", False),
     ],
 )
-def test_drain_is_blocked_only_if_all_remaining_evictions_are_forbidden(clock, make, refused, leaving, barred):
-    cluster = FakeEvictionClient(clock, "ab", refused=refused)
-    for name in leaving:
+def test_drain_is_blocked_only_if_all_remaining_evictions_are_forbidden(clock, make, errors, terminating, all_denied):
+    cluster = FakeEvictionClient(clock, "ab", errors=errors)
+    for name in terminating:
         metadata = {"name": name, "namespace": "ns", "deletionTimestamp": format_time(clock.now())}
         cluster.pods[name] = Pod.from_json({"metadata": metadata})
     progress = PodEvictor(cluster, clock, 1.0).step(make.node(), clock.now(), Drain(timeout=timedelta(minutes=5)))
-    assert progress.all_denied is barred
+    assert progress.all_denied is all_denied

@@ -9,9 +9,13 @@ from homelab_autoscaler.lifecycle.shutdown.mass_failure import (
 from homelab_autoscaler.settings import Settings
 
 SETTINGS = Settings()
+BOOT_BUDGET = 730
+"""The default time for one boot in seconds. A suspected mass failure delays shutdowns for this long."""
 
 
 def pool_claims(make, off_at, on=0, deleting=0):
+    """Return ready claims: one per heartbeat loss time in `off_at`, `on` healthy ones and `deleting` deleted ones."""
+
     def ready(name, since=None, **kwargs):
         conditions = (
             [{"type": "MachineObservedOff", "status": "True", "lastTransitionTime": make.at(since).isoformat()}]
@@ -23,7 +27,7 @@ def pool_claims(make, off_at, on=0, deleting=0):
     return (
         [ready(f"off-{i}", since) for i, since in enumerate(off_at)]
         + [ready(f"on-{i}") for i in range(on)]
-        + [ready(f"marked-{i}", 0, marked=True) for i in range(deleting)]
+        + [ready(f"deleting-{i}", 0, deleting=True) for i in range(deleting)]
     )
 
 
@@ -31,8 +35,10 @@ def pool_claims(make, off_at, on=0, deleting=0):
 def test_pool_is_suspect_when_three_of_five_fail_within_two_minutes(make):
     found = detect_mass_failure(pool_claims(make, [0, 60, 120], on=2), SETTINGS)
     assert found is not None
-    assert (found.lost_count, found.ready_count, found.since) == (3, 5, make.at(120))
-    assert found.until == make.at(120 + 730)
+    assert found.lost_count == 3
+    assert found.ready_count == 5
+    assert found.since == make.at(120)
+    assert found.until == make.at(120 + BOOT_BUDGET)
 
 
 @pytest.mark.requirement("CLAIM-219")
@@ -53,10 +59,11 @@ def test_deleting_claims_do_not_count(make):
 
 
 def test_delayed_operations_resume_one_at_a_time(make):
+    """The first machine resumes when the delay ends, and each further one ten seconds later."""
     found = detect_mass_failure(pool_claims(make, [0, 0, 0]), SETTINGS)
-    assert delayed_until(found, 0, make.at(729), SETTINGS) == make.at(730)
-    assert delayed_until(found, 0, make.at(730), SETTINGS) is None
-    assert delayed_until(found, 2, make.at(745), SETTINGS) == make.at(750)
+    assert delayed_until(found, 0, make.at(BOOT_BUDGET - 1), SETTINGS) == make.at(BOOT_BUDGET)
+    assert delayed_until(found, 0, make.at(BOOT_BUDGET), SETTINGS) is None
+    assert delayed_until(found, 2, make.at(BOOT_BUDGET + 15), SETTINGS) == make.at(BOOT_BUDGET + 20)
 
 
 def recovered_claims(make, *times):
@@ -79,13 +86,15 @@ def test_grace_period_starts_when_most_machines_have_recovered(make):
     assert detect_mass_failure(claims, SETTINGS) is None
     found = detect_partial_recovery(claims, SETTINGS)
     assert found is not None
-    assert (found.lost_count, found.since, found.until) == (2, make.at(0), make.at(500))
+    assert found.lost_count == 2
+    assert found.since == make.at(0)
+    assert found.until == make.at(500)
 
 
 def test_late_recoveries_do_not_extend_grace_beyond_boot_budget(make):
     found = detect_partial_recovery(pool_claims(make, [0]) + recovered_claims(make, 5000, 6000), SETTINGS)
     assert found is not None
-    assert found.until == make.at(730)
+    assert found.until == make.at(BOOT_BUDGET)
 
 
 def test_unrelated_recoveries_start_no_grace_period(make):
@@ -117,22 +126,25 @@ def test_claims_fail_at_least_one_interval_apart(make):
 )
 def test_pool_is_suspect_when_a_majority_fails_within_any_two_minutes(make, off_at, on, since):
     found = detect_mass_failure(pool_claims(make, off_at, on), SETTINGS)
-    assert (found and (found.since, found.until)) == (None if since is None else (make.at(since), make.at(since + 730)))
+    assert (found and (found.since, found.until)) == (
+        None if since is None else (make.at(since), make.at(since + BOOT_BUDGET))
+    )
 
 
 @pytest.mark.parametrize(
-    ("off_at", "back_at", "expected"),
+    ("off_at", "recovered_at", "expected"),
     [
         ([0, 100], [50], (100, 50)),
         ([0, 100], [0], None),
-        ([0, 100], [5000], (100, 830)),
+        ([0, 100], [5000], (100, 100 + BOOT_BUDGET)),
         ([0, 0, 0], [50], None),
         ([0, 0, 0, 0], [50], None),
         ([0], [], None),
     ],
 )
-def test_grace_period_starts_when_unreachable_machines_become_minority(make, off_at, back_at, expected):
-    found = detect_partial_recovery(pool_claims(make, off_at) + recovered_claims(make, *back_at), SETTINGS)
+def test_grace_period_starts_when_unreachable_machines_become_minority(make, off_at, recovered_at, expected):
+    """`expected` is `since` and `until` of the detected recovery in seconds, or None if there is none."""
+    found = detect_partial_recovery(pool_claims(make, off_at) + recovered_claims(make, *recovered_at), SETTINGS)
     assert (found and (found.since, found.until)) == (expected and tuple(map(make.at, expected)))
 
 

@@ -20,7 +20,7 @@ HOUR = timedelta(hours=1)
 def test_record_round_trips_through_annotation(make):
     record = ShutdownRecord().started(make.now, HOUR, "worker-01-shutdown-4", "uid-c").with_attempt(make.now, 2)
     record = record.with_drain(make.at(-30), timedelta())
-    slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_LEDGER: record.serialize()}})
+    slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_RECORD: record.serialize()}})
     assert ShutdownRecord.read(slot) == record
 
 
@@ -56,7 +56,7 @@ def test_reset_clears_attempts_and_keeps_shutdown_times(make):
 
 
 @pytest.mark.parametrize(
-    "done",
+    "end_drain",
     [
         lambda record, now: record.started(now, HOUR, "next", "somebody-else"),
         lambda record, now: record.rolled_back("j"),
@@ -64,10 +64,10 @@ def test_reset_clears_attempts_and_keeps_shutdown_times(make):
     ],
     ids=["another claim", "its Job was denied", "the machine is off"],
 )
-def test_drain_timeout_is_cleared_when_its_drain_ends(make, done):
+def test_drain_timeout_is_cleared_when_its_drain_ends(make, end_drain):
     record = ShutdownRecord().started(make.now, HOUR, "j", "uid-c").with_drain(make.now, timedelta(seconds=30))
     assert record.drain_timeout == timedelta(seconds=30)
-    assert done(record, make.now).drain_timeout is None
+    assert end_drain(record, make.now).drain_timeout is None
 
 
 @pytest.mark.requirement("CLAIM-137", "STATE-94")
@@ -119,22 +119,22 @@ def test_every_field_is_stored_under_its_name_and_empty_fields_are_left_out():
     assert ShutdownRecord(attempts=1).serialize() == '{"releases":[],"attempts":1}'
 
 
-@pytest.mark.parametrize(("asker", "kept"), [("uid-c", (True, True, "no route")), ("other", (False, False, ""))])
-def test_result_of_the_last_job_is_kept_only_for_the_same_claim(make, asker, kept):
+@pytest.mark.parametrize(("claim_uid", "kept"), [("uid-c", (True, True, "no route")), ("other", (False, False, ""))])
+def test_result_of_the_last_job_is_kept_only_for_the_same_claim(make, claim_uid, kept):
     record = ShutdownRecord(claim_uid="uid-c", outcome=ShutdownOutcome.UNREACHABLE, last_error="no route").started(
-        make.now, HOUR, "j", asker
+        make.now, HOUR, "j", claim_uid
     )
     assert (record.never_ran, record.unreachable, record.last_error) == kept
 
 
-@pytest.mark.parametrize("nobody", [False, True])
-def test_job_that_reached_no_machine_is_not_counted_as_shutdown(make, nobody):
+@pytest.mark.parametrize("unreachable", [False, True])
+def test_job_that_reached_no_machine_is_not_counted_as_shutdown(make, unreachable):
     record = ShutdownRecord(start_times=(make.at(-20), make.at(-10)), phase=ShutdownPhase.IN_PROGRESS).ended(
-        make.now, unreachable=nobody
+        make.now, unreachable=unreachable
     )
-    releases = (make.at(-20),) if nobody else (make.at(-20), make.at(-10))
-    outcome = ShutdownOutcome.UNREACHABLE_MAY_HAVE_RUN if nobody else ShutdownOutcome.MAY_HAVE_RUN
-    assert record == ShutdownRecord(start_times=releases, ended_at=make.now, outcome=outcome)
+    start_times = (make.at(-20),) if unreachable else (make.at(-20), make.at(-10))
+    outcome = ShutdownOutcome.UNREACHABLE_MAY_HAVE_RUN if unreachable else ShutdownOutcome.MAY_HAVE_RUN
+    assert record == ShutdownRecord(start_times=start_times, ended_at=make.now, outcome=outcome)
 
 
 @pytest.mark.parametrize("flags", [{}, {"idle": True}, {"nobody": True}, {"idle": True, "nobody": True}])
@@ -145,15 +145,16 @@ def test_every_outcome_is_written_as_it_was_read(flags):
 
 @pytest.mark.parametrize(("before", "after"), [(0, 0), (1, 0), (3, 2)])
 def test_job_that_never_ran_is_not_counted(make, before, after):
-    releases = (make.at(-20), make.at(-10))
-    record = ShutdownRecord(start_times=releases, job_name="j", phase=ShutdownPhase.IN_PROGRESS).with_attempt(
+    """Undoing an attempt lowers the count from `before` to `after`. A rollback also drops the last start time."""
+    start_times = (make.at(-20), make.at(-10))
+    record = ShutdownRecord(start_times=start_times, job_name="j", phase=ShutdownPhase.IN_PROGRESS).with_attempt(
         make.now, before
     )
-    left = ShutdownRecord(attempts=after, last_attempt_at=make.now if after else None)
+    expected = ShutdownRecord(attempts=after, last_attempt_at=make.now if after else None)
     assert record.without_attempt() == replace(
-        left, start_times=releases, job_name="j", phase=ShutdownPhase.IN_PROGRESS
+        expected, start_times=start_times, job_name="j", phase=ShutdownPhase.IN_PROGRESS
     )
-    assert record.rolled_back("j") == replace(left, start_times=(make.at(-20),))
+    assert record.rolled_back("j") == replace(expected, start_times=(make.at(-20),))
     assert record.rolled_back("other") == record
     assert record.aborted() == replace(record, phase=ShutdownPhase.IDLE)
 
@@ -166,6 +167,7 @@ def test_attempts_of_earlier_jobs_stay_counted(job, counted):
 
 @pytest.mark.parametrize(("first", "counts"), [(-3599, True), (-3600, False), (-3601, False)])
 def test_shutdown_counts_toward_flapping_for_less_than_one_hour(make, first, counts):
+    """Six shutdowns within one hour cause a 30-minute pause. The oldest of the six started at `first`."""
     record = ShutdownRecord(start_times=(make.at(first), *[make.now] * 4))
     assert len(record.started(make.now, HOUR, "j", "").start_times) == (6 if counts else 5)
     record = replace(record, start_times=(*record.start_times, make.now))

@@ -42,16 +42,16 @@ def make_other_slot(make):
     return build
 
 
-def startup_request(make, **how):
-    fields = {"circuit": "", "spacing": None, **how}
+def startup_request(make, **overrides):
+    fields = {"circuit": "", "spacing": None, **overrides}
     return StartupRequest(
         NamespacedName("lab", "worker-01"), "uid-mine", make.at(0), pool=NamespacedName("lab", "pool"), **fields
     )
 
 
-def other_claim(make, phase="booting", **how):
+def other_claim(make, phase="booting", **overrides):
     return make.claim(
-        "worker-02-0a", phase, slot="worker-02", **{"jobName": JOB, "startedAt": timestamp(make, -30), **how}
+        "worker-02-0a", phase, slot="worker-02", **{"jobName": JOB, "startedAt": timestamp(make, -30), **overrides}
     )
 
 
@@ -59,16 +59,17 @@ def timestamp(make, seconds):
     return make.at(seconds).isoformat().replace("+00:00", "Z")
 
 
-def wait_reason(make, settings, view, **how):
-    wait = StartupsInProgress(view, make.at(0), settings).check(startup_request(make, **how))
+def wait_reason(make, settings, view, **overrides):
+    """Return the reason and the end of the wait for a startup of worker-01, or None if it may start."""
+    wait = StartupsInProgress(view, make.at(0), settings).check(startup_request(make, **overrides))
     return None if wait is None else (wait.condition.reason, wait.until)
 
 
 @pytest.mark.parametrize(
-    ("phase", "how", "counts"),
+    ("phase", "overrides", "counts"),
     [
         ("booting", {}, True),
-        ("booting", {"marked": True, "committed": True}, False),
+        ("booting", {"deleting": True, "committed": True}, False),
         ("booting", {"jobName": "", "startedAt": None}, False),
         ("booting", {"startedAt": LONG_AGO}, False),
         ("pending", {"jobName": ""}, False),
@@ -76,16 +77,16 @@ def wait_reason(make, settings, view, **how):
         ("failed", {}, False),
     ],
 )
-def test_booting_claim_occupies_circuit_until_it_is_stuck(make, settings, make_other_slot, phase, how, counts):
-    if how.get("startedAt") == LONG_AGO:
-        how = {"startedAt": timestamp(make, LONG_AGO)}
-    view = FakeClusterView(make_other_slot(), [other_claim(make, phase, **how)])
+def test_booting_claim_occupies_circuit_until_it_is_stuck(make, settings, make_other_slot, phase, overrides, counts):
+    if overrides.get("startedAt") == LONG_AGO:
+        overrides = {"startedAt": timestamp(make, LONG_AGO)}
+    view = FakeClusterView(make_other_slot(), [other_claim(make, phase, **overrides)])
     assert wait_reason(make, settings, view, circuit="garage") == (("CircuitBusy", None) if counts else None)
     assert wait_reason(make, settings, view, circuit="attic") is None
 
 
 @pytest.mark.parametrize(
-    ("created", "how", "counts"),
+    ("created", "overrides", "counts"),
     [
         (-5, {"suspend": True}, True),
         (LONG_AGO, {"suspend": True}, False),
@@ -94,9 +95,9 @@ def test_booting_claim_occupies_circuit_until_it_is_stuck(make, settings, make_o
     ],
 )
 def test_startup_job_occupies_circuit_unless_finished_or_long_suspended(
-    make, settings, make_other_slot, created, how, counts
+    make, settings, make_other_slot, created, overrides, counts
 ):
-    job = startup_job(make, created, **how)
+    job = startup_job(make, created, **overrides)
     assert bool(wait_reason(make, settings, FakeClusterView(make_other_slot(), jobs=[job]), circuit="garage")) is counts
 
 
@@ -138,36 +139,39 @@ def test_boot_spacing_counts_from_last_power_request_in_pool(make, settings, mak
     )
 
 
-@pytest.mark.parametrize(("void", "expected"), [(False, "BootSpacing"), (True, None)])
-def test_boot_spacing_uses_slot_annotation_when_claim_and_job_are_gone(make, settings, make_other_slot, void, expected):
+@pytest.mark.parametrize(("cancelled", "expected"), [(False, "BootSpacing"), (True, None)])
+def test_boot_spacing_uses_slot_annotation_when_claim_and_job_are_gone(
+    make, settings, make_other_slot, cancelled, expected
+):
     pending_shutdown = {
         "claim": "gone",
         "since": timestamp(make, -20),
         "paidAt": timestamp(make, -5),
-        **({"void": True} if void else {}),
+        **({"void": True} if cancelled else {}),
     }
-    slot = make_other_slot(annotations={names.ANNOTATION_POWER_DEBT: json.dumps(pending_shutdown)})
+    slot = make_other_slot(annotations={names.ANNOTATION_PENDING_SHUTDOWN: json.dumps(pending_shutdown)})
     found = wait_reason(make, settings, FakeClusterView(slot), spacing=timedelta(minutes=1))
     assert (found[0] if found else None) == expected
 
 
 def test_admitted_startup_blocks_next_one_on_same_circuit(make, settings, make_other_slot):
-    present = StartupsInProgress(FakeClusterView(make_other_slot()), make.at(0), settings)
+    startups = StartupsInProgress(FakeClusterView(make_other_slot()), make.at(0), settings)
     first = startup_request(make, circuit="garage", spacing=timedelta(seconds=30))
     second = StartupRequest(
         NamespacedName("lab", "worker-03"), "uid-3", make.at(1), "garage", NamespacedName("lab", "pool"), None
     )
-    assert present.check(first) is None
-    assert present.check(second) is None
-    present.add(first)
-    assert present.check(first) is None
-    assert present.check(second).condition.reason == "CircuitBusy"
+    assert startups.check(first) is None
+    assert startups.check(second) is None
+    startups.add(first)
+    assert startups.check(first) is None
+    assert startups.check(second).condition.reason == "CircuitBusy"
 
 
 @pytest.mark.parametrize(("age", "counts"), [(1029, True), (1030, False), (1031, False)])
 def test_a_stuck_boot_stops_counting_after_the_boot_budget_and_one_lock_timeout(
     make, settings, make_other_slot, age, counts
 ):
+    """A boot stops counting after 1030 s: the boot budget of 730 s plus the lock timeout of 300 s."""
     for view in (
         FakeClusterView(make_other_slot(), [other_claim(make, startedAt=timestamp(make, -age))]),
         FakeClusterView(make_other_slot(), [other_claim(make, startedAt=None, created=-age)]),
@@ -182,17 +186,17 @@ def test_a_shutdown_job_does_not_count_as_a_boot(make, settings, make_other_slot
 
 
 def test_a_circuit_with_more_boots_than_its_limit_is_busy(make, settings, make_other_slot):
-    present = StartupsInProgress(FakeClusterView(make_other_slot(), [other_claim(make)]), make.at(0), settings)
-    present.add(
+    startups = StartupsInProgress(FakeClusterView(make_other_slot(), [other_claim(make)]), make.at(0), settings)
+    startups.add(
         StartupRequest(
             NamespacedName("lab", "worker-03"), "uid-3", make.at(0), "garage", NamespacedName("lab", "pool"), None
         )
     )
-    assert present.check(startup_request(make, circuit="garage")).condition.reason == "CircuitBusy"
+    assert startups.check(startup_request(make, circuit="garage")).condition.reason == "CircuitBusy"
 
 
-@pytest.mark.parametrize(("ahead", "wait"), [(2, 32), (30, 60), (31, None), (86400, None)])
-def test_future_power_request_counts_only_within_one_boot_spacing(make, settings, make_other_slot, ahead, wait):
-    view = FakeClusterView(make_other_slot(), [other_claim(make, powerRequestedAt=timestamp(make, ahead))])
+@pytest.mark.parametrize(("seconds_ahead", "wait"), [(2, 32), (30, 60), (31, None), (86400, None)])
+def test_future_power_request_counts_only_within_one_boot_spacing(make, settings, make_other_slot, seconds_ahead, wait):
+    view = FakeClusterView(make_other_slot(), [other_claim(make, powerRequestedAt=timestamp(make, seconds_ahead))])
     found = wait_reason(make, settings, view, spacing=timedelta(seconds=30))
     assert (found and found[1]) == (wait and make.at(wait))

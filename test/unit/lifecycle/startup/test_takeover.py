@@ -44,6 +44,7 @@ def make_snapshot(*, claims=None, new=None, jobs=None, at=10, **options):
 
 
 SLOW_POOL = make.group(maxNodeProvisionTime="20m")
+# Each case has the arguments of `make_snapshot` and the inherited power-on time, or None if nothing is taken over.
 CASES = {
     "just before the registration timeout": ({"at": 389}, 0),
     "at the registration timeout": ({"at": 390}, None),
@@ -60,7 +61,7 @@ CASES = {
     "old claim timed out": ({"claims": [superseded_claim(reason="DeadlineExceeded", finishedAt=None)]}, None),
     "new claim has its own Job": ({"new": {"phase": "booting", "jobName": "own"}}, None),
     "Job of the new claim was deleted unused": ({"new": {"phase": "booting"}}, 0),
-    "new claim is being deleted": ({"new": {"marked": True, "committed": True}}, None),
+    "new claim is being deleted": ({"new": {"deleting": True, "committed": True}}, None),
     "machine is reclaimed": ({"reclaim": make.reclaim()}, None),
     "node is Ready": ({"node": node("True", 5)}, None),
     "node is starting": ({"node": node("False", 5)}, 0),
@@ -72,9 +73,9 @@ CASES = {
         0,
     ),
     "later shutdown Job": ({"jobs": [startup_job(), make.job("shutdown", "Complete", created=1)]}, None),
-    "later shutdown began": ({"slot": slot(names.ANNOTATION_SHUTDOWN_LEDGER, releases=[timestamp_at(1)])}, None),
+    "later shutdown began": ({"slot": slot(names.ANNOTATION_SHUTDOWN_RECORD, releases=[timestamp_at(1)])}, None),
     "later shutdown succeeded": (
-        {"slot": slot(names.ANNOTATION_POWER_DEBT, since=timestamp_at(0), paidAt=timestamp_at(1))},
+        {"slot": slot(names.ANNOTATION_PENDING_SHUTDOWN, since=timestamp_at(0), paidAt=timestamp_at(1))},
         None,
     ),
     "other claim failed later": (
@@ -87,8 +88,8 @@ CASES = {
 @pytest.mark.parametrize(("changes", "powered_on_at"), CASES.values(), ids=CASES)
 def test_a_boot_is_taken_over_only_while_the_machine_is_known_to_be_starting(settings, changes, powered_on_at):
     boot = find_inherited_startup(make_snapshot(**changes), settings)
-    wanted = None if powered_on_at is None else (JOB, "old", make.at(powered_on_at))
-    assert (boot and (boot.job.name, boot.claim.name, boot.requested_at)) == wanted
+    expected = None if powered_on_at is None else (JOB, "old", make.at(powered_on_at))
+    assert (boot and (boot.job.name, boot.claim.name, boot.requested_at)) == expected
 
 
 @pytest.mark.parametrize(

@@ -7,8 +7,7 @@ import pytest
 from homelab_api import names
 from homelab_autoscaler.reclaim.agent.client import AgentApiError
 from homelab_autoscaler.reclaim.agent.config import ConfigStore
-from homelab_autoscaler.reclaim.agent.node_annotator import REQUEST_INTERVAL, NodeAnnotator
-from homelab_autoscaler.reclaim.agent.node_events import NodeEventQueue
+from homelab_autoscaler.reclaim.agent.node_annotator import REQUEST_INTERVAL, NodeAnnotator, NodeEventQueue
 from homelab_autoscaler.reclaim.agent.procfs import Process
 from homelab_autoscaler.reclaim.config_map import CONFIG_KEY, config_map_name, render_config
 

@@ -344,17 +344,17 @@ def test_immediately_ended_empty_watch_backs_off_and_relists(world):
 
 
 @pytest.mark.requirement("FIELD-71", "RUNTIME-12")
-@pytest.mark.parametrize("said", ["a bookmark", "a duplicate event", "a malformed event and a bookmark"])
+@pytest.mark.parametrize("received", ["a bookmark", "a duplicate event", "a malformed event and a bookmark"])
 @pytest.mark.parametrize("end", [None, TransportError("reset")])
-def test_short_watch_without_changes_backs_off(world, said, end):
+def test_short_watch_without_changes_backs_off(world, received, end):
     w = world()
     known = w.source.add(node("n1"))
     w.start().watching()
     for seconds in [0.8, 1.6, 3.2, 6.4, 12.8, 25.6, 30.0, 30.0]:
-        if said == "a duplicate event":
+        if received == "a duplicate event":
             w.source.emit(WatchEvent("MODIFIED", known))
         else:
-            if said != "a bookmark":
+            if received != "a bookmark":
                 w.source.emit(WatchEvent("ADDED", {"kind": "Table"}))
             w.source.bookmark()
         w.source.cut(end)

@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 from urllib3.util import parse_url
 
 from homelab_api.core import CoreNode, Pod
-from homelab_autoscaler.runtime.client.paths import object_path
+from homelab_autoscaler.runtime.client.request import object_path
 
 
 @pytest.mark.parametrize(

@@ -41,7 +41,7 @@ class Harness:
         self.jobs.wait_for_watch()
 
     def wrote_job(self, version, **more):
-        self.gate.note(OWNER, Write(Job, "ns", "j", "ju", str(version), **more))
+        self.gate.record_write(OWNER, Write(Job, "ns", "j", "ju", str(version), **more))
 
     def end(self):
         self.stop.set()
@@ -60,7 +60,7 @@ def job(name="j", **metadata):
 
 
 def test_gate_is_open_without_writes(world):
-    assert world.gate.open_for(OWNER)
+    assert world.gate.is_open_for(OWNER)
 
 
 @pytest.mark.requirement("RUNTIME-68")
@@ -68,40 +68,40 @@ def test_gate_is_closed_until_the_cache_has_the_write(world):
     world.jobs.hold()
     written = world.jobs.add(job())
     world.wrote_job(written["metadata"]["resourceVersion"])
-    assert not world.gate.open_for(OWNER)
-    assert world.gate.open_for(OTHER)
+    assert not world.gate.is_open_for(OWNER)
+    assert world.gate.is_open_for(OTHER)
     world.jobs.release()
-    eventually(lambda: world.gate.open_for(OWNER))
+    eventually(lambda: world.gate.is_open_for(OWNER))
 
 
 @pytest.mark.requirement("RUNTIME-69")
 def test_bookmark_opens_the_gate(world):
     version = int(world.jobs.touch())
     world.wrote_job(version)
-    assert not world.gate.open_for(OWNER)
+    assert not world.gate.is_open_for(OWNER)
     world.jobs.bookmark()
-    eventually(lambda: world.gate.open_for(OWNER))
+    eventually(lambda: world.gate.is_open_for(OWNER))
 
 
 @pytest.mark.requirement("RUNTIME-69")
 def test_recreating_the_object_drops_its_pending_writes(world):
     world.wrote_job(99)
-    assert not world.gate.open_for(OWNER)
+    assert not world.gate.is_open_for(OWNER)
     world.nodes.add({"metadata": {"name": "n1", "uid": "u2"}})
-    eventually(lambda: world.gate.open_for(OWNER))
+    eventually(lambda: world.gate.is_open_for(OWNER))
 
 
 @pytest.mark.requirement("RUNTIME-69")
 def test_deleting_the_object_drops_its_pending_writes(world):
     world.wrote_job(99)
     world.nodes.remove(None, "n1")
-    eventually(lambda: world.gate.open_for(OWNER))
+    eventually(lambda: world.gate.is_open_for(OWNER))
 
 
 @pytest.mark.requirement("RUNTIME-69")
 def test_non_numeric_version_does_not_close_the_gate(world):
     world.wrote_job("not-a-number")
-    assert world.gate.open_for(OWNER)
+    assert world.gate.is_open_for(OWNER)
 
 
 def test_write_already_in_the_cache_is_not_recorded(world):
@@ -109,12 +109,12 @@ def test_write_already_in_the_cache_is_not_recorded(world):
     eventually(lambda: world.cache.registered(Job).store.version == str(version))
     world.wrote_job(version)
     assert world.gate.records == 0
-    assert world.gate.open_for(OWNER)
+    assert world.gate.is_open_for(OWNER)
 
 
 def test_writes_for_deleted_objects_are_not_recorded(world):
     for number in range(1000):
-        world.gate.note(Request("", f"gone-{number}"), Write(Job, "ns", "j", "ju", "99"))
+        world.gate.record_write(Request("", f"gone-{number}"), Write(Job, "ns", "j", "ju", "99"))
     assert world.gate.records == 0
 
 
@@ -128,8 +128,8 @@ def test_write_after_the_objects_deletion_drops_its_record(world):
 
 
 def test_write_to_an_uncached_kind_does_not_close_the_gate(world):
-    world.gate.note(OWNER, Write(Pod, "ns", "p", "u", "99"))
-    assert world.gate.open_for(OWNER)
+    world.gate.record_write(OWNER, Write(Pod, "ns", "p", "u", "99"))
+    assert world.gate.is_open_for(OWNER)
 
 
 def test_delete_closes_the_gate_until_the_cache_drops_the_object(world):
@@ -139,42 +139,42 @@ def test_delete_closes_the_gate_until_the_cache_drops_the_object(world):
     world.jobs.hold()
     world.jobs.remove("ns", "j")
     world.wrote_job("", deleted=True)
-    assert not world.gate.open_for(OWNER)
+    assert not world.gate.is_open_for(OWNER)
     world.jobs.release()
-    eventually(lambda: world.gate.open_for(OWNER))
+    eventually(lambda: world.gate.is_open_for(OWNER))
 
 
 def test_delete_is_observed_when_another_uid_has_the_name(world):
     world.jobs.add(job(uid="ju"))
     eventually(lambda: world.cache.lister(Job).get("j", "ns"))
     world.wrote_job("", deleted=True)
-    assert not world.gate.open_for(OWNER)
+    assert not world.gate.is_open_for(OWNER)
     world.jobs.add(job(uid="another"))
-    eventually(lambda: world.gate.open_for(OWNER))
+    eventually(lambda: world.gate.is_open_for(OWNER))
 
 
 @pytest.mark.requirement("RUNTIME-69")
 def test_gate_opens_after_the_server_is_restored_from_a_backup(world):
     world.wrote_job(10_000)
-    assert not world.gate.open_for(OWNER)
+    assert not world.gate.is_open_for(OWNER)
     world.jobs.rewind(2)
     world.jobs.list_errors.append(GoneError("gone", status=410))
     world.jobs.emit(WatchEvent("ERROR", {"code": 410, "reason": "Expired"}))
     for _ in range(500):
-        if world.gate.open_for(OWNER):
+        if world.gate.is_open_for(OWNER):
             break
         world.clock.step(30)
         threading.Event().wait(0.02)
-    assert world.gate.open_for(OWNER)
+    assert world.gate.is_open_for(OWNER)
 
 
 def test_gate_waits_for_the_newest_of_several_writes(world):
     version = int(world.jobs.touch())
     world.wrote_job(version)
     world.wrote_job(version - 5)
-    assert not world.gate.open_for(OWNER)
+    assert not world.gate.is_open_for(OWNER)
     world.jobs.bookmark()
-    eventually(lambda: world.gate.open_for(OWNER))
+    eventually(lambda: world.gate.is_open_for(OWNER))
 
 
 @pytest.mark.requirement("RUNTIME-68")
@@ -214,6 +214,6 @@ def test_reconcile_on_a_stale_cache_is_delayed_and_counted(world):
     assert metrics.registry.get_sample_value(skips, {"controller": "once"}) == 4
     assert engine.queue.delayed() == {OWNER: pytest.approx(0.1)}
     world.jobs.release()
-    eventually(lambda: world.gate.open_for(OWNER))
+    eventually(lambda: world.gate.is_open_for(OWNER))
     process_once()
     assert len(created) == 1

@@ -95,13 +95,12 @@ def _validate_schema(schema: JsonObject, path: str, *, root: bool = False) -> It
     kind = schema.get("type", "")
     type_optional = schema.get("x-kubernetes-int-or-string") or schema.get("x-kubernetes-preserve-unknown-fields")
     if not kind and (root or not type_optional):
-        location = (
-            "at the root"
-            if root
-            else "for specified object fields"
-            if "[" in path.rpartition(".")[2]
-            else "for specified array items"
-        )
+        if root:
+            location = "at the root"
+        elif "[" in path.rpartition(".")[2]:  # The path ends in properties[name].
+            location = "for specified object fields"
+        else:
+            location = "for specified array items"
         yield required(f"{path}.type", f"must not be empty {location}")
     elif kind and kind not in _TYPES:
         yield unsupported_value(f"{path}.type", kind, _TYPES)

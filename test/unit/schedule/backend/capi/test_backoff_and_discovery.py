@@ -17,49 +17,42 @@ def scheduled_machine(generation=1, uid="sm"):
     return ScheduledMachine.from_json({"metadata": metadata, "spec": {"schedule": {}}})
 
 
-def fail_and_get_delay(retries, machine, now):
-    return (retries.record_failure(machine, MachineReason.FOREIGN_OBJECT, "taken", now).retry_at - now).total_seconds()
+def fail_and_get_delay(backoff, machine, now):
+    return (backoff.record_failure(machine, MachineReason.FOREIGN_OBJECT, "taken", now).retry_at - now).total_seconds()
 
 
 @pytest.mark.requirement("SCHEDULE-57")
 def test_backoff_doubles_from_ten_seconds_to_five_minutes(clock):
-    retries = CreationBackoff()
-    assert [fail_and_get_delay(retries, scheduled_machine(), clock.now()) for _ in range(7)] == [
-        10,
-        20,
-        40,
-        80,
-        160,
-        300,
-        300,
-    ]
+    backoff = CreationBackoff()
+    delays = [fail_and_get_delay(backoff, scheduled_machine(), clock.now()) for _ in range(7)]
+    assert delays == [10, 20, 40, 80, 160, 300, 300]
 
 
 @pytest.mark.requirement("SCHEDULE-57")
 def test_backoff_resets_on_new_generation_new_uid_or_success(clock):
-    retries, now = CreationBackoff(), clock.now()
+    backoff, now = CreationBackoff(), clock.now()
     for _ in range(3):
-        fail_and_get_delay(retries, scheduled_machine(), now)
-    assert retries.pending_failure(scheduled_machine(), now + timedelta(seconds=39))
-    assert not retries.pending_failure(scheduled_machine(), now + timedelta(seconds=40))
-    assert not retries.pending_failure(scheduled_machine(generation=2), now)
-    assert not retries.pending_failure(scheduled_machine(uid="other"), now)
-    assert fail_and_get_delay(retries, scheduled_machine(generation=2), now) == 10
-    retries.forget(scheduled_machine())
-    assert not retries.pending_failure(scheduled_machine(generation=2), now)
+        fail_and_get_delay(backoff, scheduled_machine(), now)
+    assert backoff.pending_failure(scheduled_machine(), now + timedelta(seconds=39))
+    assert not backoff.pending_failure(scheduled_machine(), now + timedelta(seconds=40))
+    assert not backoff.pending_failure(scheduled_machine(generation=2), now)
+    assert not backoff.pending_failure(scheduled_machine(uid="other"), now)
+    assert fail_and_get_delay(backoff, scheduled_machine(generation=2), now) == 10
+    backoff.forget(scheduled_machine())
+    assert not backoff.pending_failure(scheduled_machine(generation=2), now)
 
 
 def test_clock_moving_backwards_does_not_extend_backoff(clock):
-    retries = CreationBackoff()
-    fail_and_get_delay(retries, scheduled_machine(), clock.now())
-    assert not retries.pending_failure(scheduled_machine(), clock.now() - timedelta(hours=1))
+    backoff = CreationBackoff()
+    fail_and_get_delay(backoff, scheduled_machine(), clock.now())
+    assert not backoff.pending_failure(scheduled_machine(), clock.now() - timedelta(hours=1))
 
 
 def test_retry_delay_stays_at_five_minutes_after_many_failures(clock):
-    retries, now = CreationBackoff(), clock.now()
-    assert [fail_and_get_delay(retries, scheduled_machine(), now) for _ in range(100)][-1] == 300
+    backoff, now = CreationBackoff(), clock.now()
+    assert [fail_and_get_delay(backoff, scheduled_machine(), now) for _ in range(100)][-1] == 300
     waiting = [
-        bool(retries.pending_failure(scheduled_machine(), now + timedelta(seconds=later)))
+        bool(backoff.pending_failure(scheduled_machine(), now + timedelta(seconds=later)))
         for later in (-1, 0, 299, 300, 301)
     ]
     assert waiting == [False, True, True, False, False]
@@ -102,45 +95,45 @@ class FakeDiscoveryServer:
 
 @pytest.mark.requirement("SCHEDULE-56")
 def test_discovery_finds_plural_and_falls_back_to_served_version(clock):
-    kinds = KindDiscovery(
+    discovery = KindDiscovery(
         FakeDiscoveryServer(v1beta2={"Chassis": "chassis"}, v1beta1={"Chassis": "chassis", "Old": "olden"}), clock
     )
-    assert kinds.find(GROUP, "Chassis", "v1beta1").resource.api_version == f"{GROUP}/v1beta1"
-    assert kinds.find(GROUP, "Chassis", "v1alpha4").resource.api_version == f"{GROUP}/v1beta2"
-    assert kinds.find(GROUP, "Old").resource.plural == "olden"
-    assert kinds.versions(GROUP, "Chassis") == ("v1beta2", "v1beta1")
-    assert kinds.find(GROUP, "New") is None
+    assert discovery.find(GROUP, "Chassis", "v1beta1").resource.api_version == f"{GROUP}/v1beta1"
+    assert discovery.find(GROUP, "Chassis", "v1alpha4").resource.api_version == f"{GROUP}/v1beta2"
+    assert discovery.find(GROUP, "Old").resource.plural == "olden"
+    assert discovery.versions(GROUP, "Chassis") == ("v1beta2", "v1beta1")
+    assert discovery.find(GROUP, "New") is None
 
 
 def test_discovery_is_cached_for_ten_minutes_and_misses_for_five_seconds(clock):
     server = FakeDiscoveryServer(v1beta1={"Chassis": "chassis"})
-    kinds = KindDiscovery(server, clock)
+    discovery = KindDiscovery(server, clock)
     for _ in range(3):
-        kinds.find(GROUP, "Chassis")
+        discovery.find(GROUP, "Chassis")
     assert len(server.requests) == 2
     server.versions["v1beta1"]["New"] = "news"
     clock.step(4)
-    assert kinds.find(GROUP, "New") is None
+    assert discovery.find(GROUP, "New") is None
     clock.step(1)
-    assert kinds.find(GROUP, "New").resource.plural == "news"
+    assert discovery.find(GROUP, "New").resource.plural == "news"
     request_count = len(server.requests)
     clock.step(599)
-    kinds.find(GROUP, "Chassis")
+    discovery.find(GROUP, "Chassis")
     assert len(server.requests) == request_count
     clock.step(1)
-    kinds.find(GROUP, "Chassis")
+    discovery.find(GROUP, "Chassis")
     assert len(server.requests) == request_count + 2
 
 
 def test_read_follows_kind_to_new_api_version(clock):
     server = FakeDiscoveryServer(v1beta1={"Chassis": "chassis"})
-    kinds = KindDiscovery(server, clock)
-    old = kinds.find(GROUP, "Chassis")
+    discovery = KindDiscovery(server, clock)
+    old = discovery.find(GROUP, "Chassis")
     server.versions = {"v1beta2": {"Chassis": "chassis"}}
-    assert kinds.get_object(old, "web", "lab").resource.version == "v1beta2"
-    assert kinds.get_object(kinds.find(GROUP, "Chassis"), "none", "lab") is None
+    assert discovery.get_object(old, "web", "lab").resource.version == "v1beta2"
+    assert discovery.get_object(discovery.find(GROUP, "Chassis"), "none", "lab") is None
     server.versions = {}
-    assert kinds.get_object(old, "web", "lab") is None
+    assert discovery.get_object(old, "web", "lab") is None
 
 
 @pytest.mark.parametrize(("status", "error"), [(400, BadRequestError), (503, UnavailableError)])

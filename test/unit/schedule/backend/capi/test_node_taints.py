@@ -24,8 +24,8 @@ def taint(text):
     return {"key": key, "effect": effect or "NoSchedule", **({"value": value} if value else {})}
 
 
-def node(present=(), ours=()):
-    annotations = {ANNOTATION_APPLIED_TAINTS: json.dumps([taint(text) for text in ours])} if ours else {}
+def node(present=(), owned=()):
+    annotations = {ANNOTATION_APPLIED_TAINTS: json.dumps([taint(text) for text in owned])} if owned else {}
     metadata = {"name": "n", "annotations": annotations}
     return CoreNode.from_json({"metadata": metadata, "spec": {"taints": [taint(text) for text in present]}})
 
@@ -35,7 +35,7 @@ def format_taints(taints):
 
 
 @pytest.mark.parametrize(
-    ("wanted", "present", "ours", "after", "ours_after", "conflicts"),
+    ("desired", "present", "owned", "after", "owned_after", "conflicts"),
     [
         (["a=1"], [], [], ["a=1"], ["a=1"], 0),
         (["a=1"], ["a=1"], [], ["a=1"], [], 0),
@@ -52,22 +52,22 @@ def format_taints(taints):
         (["a=1", "b"], ["a=2", "c"], [], ["a=2", "c", "b"], ["b"], 1),
     ],
 )
-def test_taint_is_changed_only_if_operator_owns_it(wanted, present, ours, after, ours_after, conflicts):
-    found = plan_taints(node(present, ours), [NodeTaint.model_validate(taint(text)) for text in wanted])
+def test_taint_is_changed_only_if_operator_owns_it(desired, present, owned, after, owned_after, conflicts):
+    found = plan_taints(node(present, owned), [NodeTaint.model_validate(taint(text)) for text in desired])
     assert format_taints(found.taints) == after
-    assert format_taints(found.managed) == ours_after
+    assert format_taints(found.managed) == owned_after
     assert len(found.conflicts) == conflicts
 
 
 def test_same_key_with_different_effect_is_separate_taint():
-    wanted = [NodeTaint.model_validate(taint(text)) for text in ("a=1:NoSchedule", "a=2:NoExecute")]
-    assert format_taints(plan_taints(node(), wanted).taints) == ["a=1", "a=2"]
+    desired = [NodeTaint.model_validate(taint(text)) for text in ("a=1:NoSchedule", "a=2:NoExecute")]
+    assert format_taints(plan_taints(node(), desired).taints) == ["a=1", "a=2"]
 
 
 def test_patch_is_empty_when_taint_with_empty_value_is_already_applied():
-    wanted = [NodeTaint(key="a", value="", effect="NoSchedule")]
+    desired = [NodeTaint(key="a", value="", effect="NoSchedule")]
     found = node(["a"], ["a"])
-    assert plan_taints(found, wanted).patch(found) == {}
+    assert plan_taints(found, desired).patch(found) == {}
 
 
 def test_malformed_annotation_means_no_taints_are_owned():
@@ -92,17 +92,21 @@ def test_conflicts_name_the_taints_and_the_patch_records_only_added_ones():
     assert json.loads(patch["metadata"]["annotations"][ANNOTATION_APPLIED_TAINTS]) == [taint("a=1"), taint("c")]
 
 
-@pytest.mark.parametrize(("labels", "left"), [({}, ["b"]), ({names.LABEL_NODE: "m"}, ["b", names.TAINT_RECLAIMED])])
-def test_scheduled_machine_removes_its_taints_only_from_a_node_that_has_its_uid(labels, left):
+@pytest.mark.parametrize(
+    ("labels", "remaining"), [({}, ["b"]), ({names.LABEL_NODE: "m"}, ["b", names.TAINT_RECLAIMED])]
+)
+def test_scheduled_machine_removes_its_taints_only_from_a_node_that_has_its_uid(labels, remaining):
     machine = ScheduledMachine.from_json({"metadata": {"name": "web", "uid": "sm"}, "spec": {"schedule": {}}})
     found = node(["a", "b", names.TAINT_DRAINING, names.TAINT_RECLAIMED], ["a"])
     found.metadata.labels.update(labels)
     cordon, uid = {"spec": {"unschedulable": True}}, {"metadata": {"annotations": {ANNOTATION_MACHINE_UID: "sm"}}}
     assert schedule_cleanup_patch(found, machine) == with_uid_annotation(found, machine, {}) == {}
-    assert (uid_annotation_patch(found, machine), with_uid_annotation(found, machine, cordon)) == (uid, cordon | uid)
+    assert uid_annotation_patch(found, machine) == uid
+    assert with_uid_annotation(found, machine, cordon) == cordon | uid
     found.metadata.annotations[ANNOTATION_MACHINE_UID] = "sm"
-    assert (uid_annotation_patch(found, machine), with_uid_annotation(found, machine, cordon)) == ({}, cordon)
+    assert uid_annotation_patch(found, machine) == {}
+    assert with_uid_annotation(found, machine, cordon) == cordon
     assert schedule_cleanup_patch(found, machine) == {
         "metadata": {"annotations": {ANNOTATION_MACHINE_UID: None, ANNOTATION_APPLIED_TAINTS: None}},
-        "spec": {"taints": [taint(text) for text in left]},
+        "spec": {"taints": [taint(text) for text in remaining]},
     }

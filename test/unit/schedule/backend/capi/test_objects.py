@@ -43,14 +43,14 @@ def owned_by(uid, *, controller=True):
 
 @pytest.mark.requirement("SCHEDULE-44")
 @pytest.mark.parametrize(
-    ("metadata", "ours"),
+    ("metadata", "is_owned"),
     [
         ({"annotations": {ANNOTATION_MACHINE_UID: "sm"}}, True),
-        ({"annotations": {ANNOTATION_MACHINE_UID: "sm"}, **owned_by("somebody")}, True),
+        ({"annotations": {ANNOTATION_MACHINE_UID: "sm"}, **owned_by("other")}, True),
         ({"annotations": {ANNOTATION_MACHINE_UID: "older"}, **owned_by("sm")}, False),
         (owned_by("sm"), True),
         (owned_by("its machine"), True),
-        ({**owned_by("somebody"), **LABELLED}, False),
+        ({**owned_by("other"), **LABELLED}, False),
         (LABELLED, True),
         ({**LABELLED, "name": "web-2"}, False),
         ({**LABELLED, **owned_by("a cluster", controller=False)}, False),
@@ -58,8 +58,8 @@ def owned_by(uid, *, controller=True):
         ({}, False),
     ],
 )
-def test_ownership_is_decided_by_uid_then_owner_reference_then_name_and_label(metadata, ours):
-    assert belongs_to(machine("v1beta2", **metadata), scheduled_machine(), "its machine") is ours
+def test_ownership_is_decided_by_uid_then_owner_reference_then_name_and_label(metadata, is_owned):
+    assert belongs_to(machine("v1beta2", **metadata), scheduled_machine(), "its machine") is is_owned
 
 
 def test_owner_reference_with_empty_uid_does_not_imply_ownership():

@@ -27,6 +27,7 @@ class HealthChecks:
     """
 
     def __init__(self) -> None:
+        # By endpoint, and then by the name of the check.
         self._checks: dict[str, dict[str, Check]] = {"healthz": {}, "readyz": {}}
         self._frozen = False
 
@@ -56,8 +57,13 @@ class HealthChecks:
             check = checks.get(name)
             if check is None:
                 return CheckReport(404, f'no check is named "{name}"\n')
-            ok = self._run_check(endpoint, name, check)
-            return CheckReport(200 if ok else 500, "ok\n" if ok else "failed\n")
+            if self._run_check(endpoint, name, check):
+                return CheckReport(200, "ok\n")
+            return CheckReport(500, "failed\n")
+        return self._run_all(endpoint, checks, query)
+
+    def _run_all(self, endpoint: str, checks: Mapping[str, Check], query: Mapping[str, list[str]]) -> CheckReport:
+        """Run all checks of an endpoint. The response has the format of kube-apiserver's health endpoints."""
         excluded = {entry for value in query.get("exclude", []) for entry in value.split(",") if entry}
         lines: list[str] = []
         failed = False

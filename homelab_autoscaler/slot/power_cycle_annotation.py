@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call
+from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.slot import annotation_values
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
 
 MAX_POWER_CYCLE_TEST_DURATION: Final = timedelta(hours=1)
-RESTORABLE_CALLS: Final = (Call.ADOPT, Call.INCREASE_SIZE, Call.MANUAL)
-"""The sources whose claims are recreated after a test. A schedule recreates its own claim."""
+_CLOCK_SKEW_ALLOWANCE: Final = timedelta(minutes=1)
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,18 +44,16 @@ class PowerCycleTestAnnotation:
         """Read the annotation, or return None if it is absent or invalid."""
         try:
             body = annotation_values.parse_json(slot.metadata.annotations[names.ANNOTATION_REHEARSAL])
-            until, previous_call, started_by = (
-                annotation_values.read_time(body["until"]),
-                body["found"],
-                str(body["by"]),
-            )
+            until = annotation_values.read_time(body["until"])
+            stored_call = body["found"]
+            started_by = str(body["by"])
         except (KeyError, ValueError, TypeError):
             return None
-        return (
-            None
-            if until is None
-            else cls(until, Call(previous_call) if previous_call in RESTORABLE_CALLS else None, started_by)
-        )
+        if until is None:
+            return None
+        restorable_calls = [call for call, source in SOURCES.items() if source.restored_after_power_cycle_test]
+        previous_call = Call(stored_call) if stored_call in restorable_calls else None
+        return cls(until, previous_call, started_by)
 
     def serialize(self) -> str:
         """Return the annotation value."""
@@ -65,4 +63,4 @@ class PowerCycleTestAnnotation:
 
     def is_active(self, now: datetime) -> bool:
         """Return whether the test is still running. An end too far ahead is invalid and counts as over."""
-        return now < self.until <= now + MAX_POWER_CYCLE_TEST_DURATION + timedelta(minutes=1)
+        return now < self.until <= now + MAX_POWER_CYCLE_TEST_DURATION + _CLOCK_SKEW_ALLOWANCE

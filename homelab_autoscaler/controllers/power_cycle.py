@@ -14,13 +14,13 @@ from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
-from homelab_autoscaler.controllers.slot.pending_shutdown import patch_slot_metadata
+from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result
 from homelab_autoscaler.runtime.controller.predicate import objects
-from homelab_autoscaler.slot.power_cycle_test import PowerCycleTestAnnotation
+from homelab_autoscaler.slot.power_cycle_annotation import PowerCycleTestAnnotation
 
 if TYPE_CHECKING:
-    from homelab_api.v2alpha1 import Call
+    from homelab_autoscaler.claim.sources import ClaimSource
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Request
@@ -46,12 +46,15 @@ class PowerCycleTestReconciler:
         if test is not None and not snapshot.is_reclaimed and not slot.deleting:
             if test.is_active(snapshot.now):
                 return Result(requeue_after=(test.until - snapshot.now).total_seconds())
-            if test.previous_call is not None and not self._restore_claim(snapshot, slot, test.previous_call, read_at):
-                return Result(requeue_after=self._deps.settings.retry_interval)
+            source = SOURCES[test.previous_call] if test.previous_call is not None else None
+            if source is not None and source.restored_after_power_cycle_test:
+                restored = self._restore_claim(snapshot, slot, source, read_at)
+                if not restored:
+                    return Result(requeue_after=self._deps.settings.retry_interval)
         patch_slot_metadata(self._deps.client, slot, {"annotations": {names.ANNOTATION_REHEARSAL: None}})
         return Result()
 
-    def _restore_claim(self, snapshot: SlotSnapshot, slot: Node, call: Call, read_at: float) -> bool:
+    def _restore_claim(self, snapshot: SlotSnapshot, slot: Node, source: ClaimSource, read_at: float) -> bool:
         """Ensure that a claim requests the machine. Return False if that is not possible yet.
 
         A released claim may still be terminating. Claims are read uncached, because the cache may not show the release
@@ -63,7 +66,7 @@ class PowerCycleTestReconciler:
         if active:
             return any(claim.wants_machine for claim in active)
         provision_time = snapshot.group.spec.max_node_provision_time if snapshot.group else None
-        request = ClaimRequest(SOURCES[call], provision_time, annotations={names.ANNOTATION_REHEARSAL: "true"})
+        request = ClaimRequest(source, provision_time, annotations={names.ANNOTATION_REHEARSAL: "true"})
         try:
             self._deps.claim_factory.create(slot, request, read_at=read_at)
         except SlotUnavailableError:

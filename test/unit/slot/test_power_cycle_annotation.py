@@ -4,7 +4,7 @@ import pytest
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call
-from homelab_autoscaler.slot.power_cycle_test import PowerCycleTestAnnotation
+from homelab_autoscaler.slot.power_cycle_annotation import PowerCycleTestAnnotation
 
 
 def read_annotation(make, text):

@@ -1,0 +1,13 @@
+"""The Namespace kind."""
+
+from __future__ import annotations
+
+from typing import ClassVar
+
+from homelab_api.meta import KubeObject, ResourceInfo
+
+
+class Namespace(KubeObject):
+    """A core/v1 Namespace."""
+
+    resource: ClassVar[ResourceInfo] = ResourceInfo("", "v1", "Namespace", "namespaces", namespaced=False)

@@ -1,0 +1,54 @@
+"""The built-in power drivers and what each of them can do.
+
+The CRD's validation rules, the operator and the power Job all derive their lists of drivers from `DRIVERS`. To add a
+driver, follow "Add a power driver" in docs/change-one-thing.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DriverCapabilities:
+    """What a power driver can do.
+
+    Attributes:
+        powers_on: The driver has a field in `spec.power.startup`.
+        powers_off: The driver has a field in `spec.power.shutdown` and in the steps of a shutdown sequence.
+        probe_rank: None if the device cannot report whether the machine has power. Otherwise, the operator queries the
+            slot's driver with the lowest rank. Rank a device that sees the machine itself before a relay.
+        two_way: The driver also has a field directly in `spec.power`, where it handles both startup and shutdown. The
+            device supports a graceful shutdown and a forced power-off.
+        relay: The device switches mains power. It removes power at once and cannot see the operating system.
+    """
+
+    powers_on: bool
+    powers_off: bool
+    probe_rank: int | None
+    two_way: bool = False
+    relay: bool = False
+
+
+DRIVERS: Final = {
+    "wakeOnLan": DriverCapabilities(powers_on=True, powers_off=False, probe_rank=None),
+    "ssh": DriverCapabilities(powers_on=True, powers_off=True, probe_rank=None),
+    "ipmi": DriverCapabilities(powers_on=True, powers_off=True, probe_rank=2, two_way=True),
+    "redfish": DriverCapabilities(powers_on=True, powers_off=True, probe_rank=1, two_way=True),
+    "plug": DriverCapabilities(powers_on=True, powers_off=True, probe_rank=4, relay=True),
+    "mqtt": DriverCapabilities(powers_on=True, powers_off=True, probe_rank=5, relay=True),
+    "proxmox": DriverCapabilities(powers_on=True, powers_off=True, probe_rank=3, two_way=True),
+    "talos": DriverCapabilities(powers_on=False, powers_off=True, probe_rank=None),
+    "snmp": DriverCapabilities(powers_on=True, powers_off=True, probe_rank=6, relay=True),
+}
+"""The drivers by their field name under `spec.power`. The CRD's rules and messages list them in this order."""
+
+STARTUP_DRIVERS: Final = tuple(name for name, driver in DRIVERS.items() if driver.powers_on)
+SHUTDOWN_DRIVERS: Final = tuple(name for name, driver in DRIVERS.items() if driver.powers_off)
+TWO_WAY_DRIVERS: Final = tuple(name for name, driver in DRIVERS.items() if driver.two_way)
+RELAY_DRIVERS: Final = tuple(name for name, driver in DRIVERS.items() if driver.relay)
+
+_PROBE_RANKS: Final = {name: driver.probe_rank for name, driver in DRIVERS.items() if driver.probe_rank is not None}
+PROBE_DRIVERS: Final = tuple(sorted(_PROBE_RANKS, key=lambda name: _PROBE_RANKS[name]))
+"""The drivers that can report the power state, the preferred one first."""

@@ -1,0 +1,61 @@
+"""Renders the diagram and tables on the state machine page."""
+
+from __future__ import annotations
+
+import inspect
+from typing import TYPE_CHECKING
+
+from homelab_autoscaler.lifecycle import fsm, guards
+from reference_pages import DOCS, GENERATED_NOTE
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+
+STATE_MACHINE_PAGE = DOCS / "design" / "state-machine.md"
+
+
+def state_machine_page() -> str:
+    """Return the state machine page. Only the sections between its start and end markers are generated."""
+    sections = {
+        "diagram": _state_diagram(),
+        "transitions": _transitions_table(),
+        "startup-guards": _guards_table(guards.STARTUP_GUARDS),
+        "shutdown-guards": _guards_table(guards.SHUTDOWN_GUARDS),
+    }
+    page = STATE_MACHINE_PAGE.read_text(encoding="utf-8")
+    for name, text in sections.items():
+        start, end = f"<!-- {name}:start -->", f"<!-- {name}:end -->"
+        if start not in page or end not in page:
+            raise ValueError(f"{STATE_MACHINE_PAGE.name} has no place for a generated section: add {start} and {end}")
+        page = f"{page.partition(start)[0]}{start}\n{GENERATED_NOTE}\n\n{text}\n\n{end}{page.partition(end)[2]}"
+    return page
+
+
+def _state_diagram() -> str:
+    # The library's Mermaid export needs a GraphMachine, so it cannot draw the machine that the operator runs.
+    triggers: dict[str, dict[str, None]] = {}  # By edge. The inner dict is an ordered set.
+    for trigger in fsm.MACHINE.events:
+        for row in fsm.MACHINE.get_transitions(trigger):
+            triggers.setdefault(f"{row.source} --> {row.dest}".lower(), {})[trigger] = None
+    edges = (f"    {edge}: {', '.join(labels)}" for edge, labels in triggers.items())
+    return "\n".join(["```mermaid", "stateDiagram-v2", *edges, "```"])
+
+
+def _transitions_table() -> str:
+    lines = ["| Event | From | To | Conditions | Callbacks, in order |", "|---|---|---|---|---|"]
+    for trigger in fsm.MACHINE.events:
+        for row in fsm.MACHINE.get_transitions(trigger):
+            conditions = _function_names(condition.func for condition in row.conditions)
+            states = f"`{row.source}` | `{row.dest}`".lower()
+            lines.append(f"| `{trigger}` | {states} | {conditions} | {_function_names(row.before)} |")
+    return "\n".join(lines)
+
+
+def _function_names(functions: Iterable[Callable[..., object]]) -> str:
+    return ", ".join(f"`{function.__name__}`" for function in functions) or "none"
+
+
+def _guards_table(guard_list: Iterable[guards.Guard]) -> str:
+    rows = (f"| `{guard.__name__}` | {(inspect.getdoc(guard) or '').splitlines()[0]} |" for guard in guard_list)
+    return "\n".join(["| Guard | Purpose |", "|---|---|", *rows])

@@ -1,0 +1,69 @@
+"""Tests that each entry of the driver catalog agrees with the driver's class and with the slot's fields."""
+
+import pkgutil
+
+import pytest
+from pydantic.alias_generators import to_snake
+
+from homelab_api.driver_catalog import DRIVERS, PROBE_DRIVERS, SHUTDOWN_DRIVERS, STARTUP_DRIVERS, TWO_WAY_DRIVERS
+from homelab_api.drivers import GracefulShutdownSettings, Relay
+from homelab_api.schema import SchemaFrom
+from homelab_api.v2alpha1.power import PowerOff, PowerOn, PowerStep, SlotPower
+from homelab_autoscaler.power import drivers
+from homelab_autoscaler.power.driver import Driver
+from homelab_autoscaler.power.drivers import driver_class
+from homelab_autoscaler.power.request import DriverStep
+
+pytestmark = pytest.mark.requirement("CHANGE-15")
+
+
+def test_every_driver_module_is_in_the_catalog():
+    modules = {module.name for module in pkgutil.iter_modules(drivers.__path__)}
+    assert modules == {to_snake(name) for name in DRIVERS}
+
+
+@pytest.mark.parametrize("name", DRIVERS)
+def test_declared_capabilities_match_the_driver_class(name):
+    declared = DRIVERS[name]
+    driver = driver_class(name)
+    assert declared.powers_on == (driver.power_on is not Driver.power_on)
+    assert declared.powers_off == (driver.power_off is not Driver.power_off)
+    assert declared.two_way == (driver.force_off is not Driver.force_off)
+    assert declared.two_way == issubclass(driver.model, GracefulShutdownSettings)
+    assert declared.relay == issubclass(driver.model, Relay)
+
+
+def test_every_driver_that_can_report_power_off_is_probed():
+    # A driver that contacts the machine itself cannot tell a machine that is off from an unreachable one.
+    with_own_device = {name for name in DRIVERS if not driver_class(name).no_response_means_off}
+    assert set(PROBE_DRIVERS) == with_own_device - {"wakeOnLan"}
+
+
+def test_probe_prefers_any_other_device_to_a_relay():
+    is_relay = [DRIVERS[name].relay for name in PROBE_DRIVERS]
+    assert is_relay == sorted(is_relay)
+
+
+@pytest.mark.parametrize(
+    ("model", "expected"),
+    [
+        (PowerOn, STARTUP_DRIVERS),
+        (PowerOff, SHUTDOWN_DRIVERS),
+        (PowerStep, SHUTDOWN_DRIVERS),
+        (SlotPower, TWO_WAY_DRIVERS),
+    ],
+)
+def test_slot_has_a_field_for_each_declared_driver(model, expected):
+    driver_fields = {
+        field.alias
+        for field in model.model_fields.values()
+        if any(isinstance(marker, SchemaFrom) for marker in field.metadata)
+    }
+    assert driver_fields == set(expected)
+
+
+@pytest.mark.parametrize("name", DRIVERS)
+def test_every_secret_in_the_settings_is_mounted(name):
+    fields = driver_class(name).model.model_fields.values()
+    settings = {field.alias: "example" for field in fields if "secret" in field.alias.lower()}
+    assert dict(DriverStep(name, settings).secrets()) == settings, "end the field's name with secret_name"
