@@ -35,6 +35,8 @@ LABEL_RECLAIM_AGENT: Final = "5spot.finos.org/reclaim-agent"
 """On nodes that can be reclaimed by starting a process. The agent's DaemonSet selects this label."""
 RECLAIM_AGENT_ENABLED: Final = "enabled"
 """Value of `LABEL_RECLAIM_AGENT`."""
+ANNOTATION_AGENT_ENABLED_BY: Final = f"{GROUP}/agent-enabled-by"
+"""On a node with the agent's label: the namespace of the operator that set it. Other installations keep the label."""
 
 JOB_TYPE_STARTUP: Final = "startup"
 """A Job that powers a machine on."""

@@ -91,7 +91,7 @@ class ControllerDependencies(Dependencies):
         self.manual_power_on = ManualPowerOn(client, recorder)
         self.restorer = Restorer(client, self.node_patcher, self.jobs, settings.return_grace)
         self.schedule_disabler = ScheduleDisabler(client, recorder)
-        self.agent_config = AgentConfigWriter(client, options.agent_namespace)
+        self.agent_config = AgentConfigWriter(client, options.agent_namespace, options.namespace)
         self.protection = ReclaimProtection(options.own_node, options.own_pod, self.nodes.list)
 
     def with_denial_reporting(

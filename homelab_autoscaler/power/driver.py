@@ -32,7 +32,6 @@ class DeviceState(StrEnum):
     """The device cannot report the state, or does not know it."""
 
 
-PowerState = DeviceState
 """The former name, which only `drivers/ipmi.py` still uses."""
 
 

@@ -34,12 +34,15 @@ class AgentConfigWriter:
     """Writes the agent's label and ConfigMap for a node.
 
     Args:
+        client: The API client.
         namespace: The namespace of the agents.
+        watched_namespace: The namespace whose slots this operator manages, or None for all namespaces.
     """
 
-    def __init__(self, client: Client, namespace: str) -> None:
+    def __init__(self, client: Client, namespace: str, watched_namespace: str | None = None) -> None:
         self._client = client
         self._namespace = namespace
+        self._watched_namespace = watched_namespace
 
     def sync(self, node: CoreNode, patterns: Sequence[str]) -> bool:
         """Make the node's label and ConfigMap match the patterns. Without patterns, remove both.
@@ -48,7 +51,7 @@ class AgentConfigWriter:
             False if the agent is not installed, which means that its namespace or the manager's Role there is missing.
         """
         if not patterns:
-            if names.LABEL_RECLAIM_AGENT in node.metadata.labels:
+            if names.LABEL_RECLAIM_AGENT in node.metadata.labels and not self._is_enabled_by_other_operator(node):
                 self._remove(node)
             return True
         try:
@@ -60,6 +63,11 @@ class AgentConfigWriter:
         if installed and not labelled:
             self._set_label(node, names.RECLAIM_AGENT_ENABLED)
         return installed
+
+    def _is_enabled_by_other_operator(self, node: CoreNode) -> bool:
+        """Return whether another installation set the label. Every installation sees all nodes, but not all slots."""
+        enabled_by = node.metadata.annotations.get(names.ANNOTATION_AGENT_ENABLED_BY)
+        return bool(enabled_by and self._watched_namespace) and enabled_by != self._watched_namespace
 
     def _remove(self, node: CoreNode) -> None:
         """Remove the ConfigMap, then the label. After a crash, only the label shows that a ConfigMap may remain."""
@@ -106,7 +114,9 @@ class AgentConfigWriter:
 
     def _set_label(self, node: CoreNode, value: str | None) -> None:
         """Set the agent's label on the node. A value of None removes the label."""
-        body = {"metadata": {"uid": node.uid, "labels": {names.LABEL_RECLAIM_AGENT: value}}}
+        labels = {names.LABEL_RECLAIM_AGENT: value}
+        annotations = {names.ANNOTATION_AGENT_ENABLED_BY: self._watched_namespace if value else None}
+        body = {"metadata": {"uid": node.uid, "labels": labels, "annotations": annotations}}
         try:
             self._client.patch(CoreNode, node.name, None, MergePatch(body))
         except NotFoundError:

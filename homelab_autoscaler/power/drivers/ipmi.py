@@ -17,11 +17,11 @@ from homelab_autoscaler.power.driver import (
     CommandRejectedError,
     ConnectError,
     CredentialsError,
+    DeviceState,
     Driver,
     DriverContext,
     NotSupportedError,
     PowerError,
-    PowerState,
     UnconfirmedError,
 )
 
@@ -48,10 +48,10 @@ class IpmiDriver(Driver):
         self._login = tuple(context.secret(settings.secret_name, key).encode() for key in ("username", "password"))
         self._client: Any = None  # pyghmi has no type hints.
 
-    def read(self) -> PowerState:
+    def read(self) -> DeviceState:
         """Return the chassis power state."""
         response = self._send(_STATUS, [])
-        return PowerState.ON if response["data"][0] & 1 else PowerState.OFF
+        return DeviceState.ON if response["data"][0] & 1 else DeviceState.OFF
 
     def power_on(self) -> None:
         """Power up the chassis."""

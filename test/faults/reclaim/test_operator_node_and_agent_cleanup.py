@@ -130,3 +130,12 @@ def test_agent_config_and_label_are_removed_despite_operator_crash(cluster, cras
     cluster.run(5)
     assert agent_config_map(cluster) is None
     assert names.LABEL_RECLAIM_AGENT not in cluster.node().metadata.labels
+
+
+@pytest.mark.usefixtures("claim")
+def test_operator_of_another_namespace_does_not_disable_the_agent(cluster):
+    cluster.assembly = replace(cluster.assembly, namespace="other")
+    cluster.restart()
+    cluster.run(5)
+    assert agent_config_map(cluster) is not None
+    assert names.LABEL_RECLAIM_AGENT in cluster.node().metadata.labels

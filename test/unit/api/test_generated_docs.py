@@ -14,7 +14,7 @@ from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.lifecycle import fsm
 from homelab_autoscaler.phase import RULES
-from homelab_autoscaler.schedule.table import SCHEDULE_RULES as SCHEDULE_LAW
+from homelab_autoscaler.schedule.table import SCHEDULE_RULES
 from homelab_autoscaler.settings import Settings
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -57,7 +57,7 @@ def test_docs_do_not_require_standalone_kustomize():
 
 
 def test_decision_table_page_lists_every_rule(generator):
-    table = sys.modules["reference_pages.decision_tables"].decision_table_markdown()
+    table = importlib.import_module("reference_pages.decision_tables").decision_table_markdown()
     lines = [line for line in table.splitlines()[2:] if line.startswith("|")]
     assert [int(line.split("|")[1]) for line in lines] == [entry.number for entry in RULES]
 
@@ -76,8 +76,8 @@ def test_api_reference_lists_every_field_of_every_kind(generator):
 
 def test_schedule_table_page_lists_every_rule_and_input(generator):
     page = generator.schedule_table_page()
-    assert re.findall(r"^\| (\w+) \|", page, re.MULTILINE) == [row.number for row in SCHEDULE_LAW]
-    for name in {name for row in SCHEDULE_LAW for name in row.when}:
+    assert re.findall(r"^\| (\w+) \|", page, re.MULTILINE) == [row.number for row in SCHEDULE_RULES]
+    for name in {name for row in SCHEDULE_RULES for name in row.when}:
         assert f"\n- `{name}`: " in page
 
 
@@ -96,7 +96,7 @@ def test_api_reference_lists_every_label_annotation_and_taint(generator):
 
 def test_api_reference_describes_every_enum_value(generator):
     page = generator.api_page()
-    for words in sys.modules["reference_pages.api_reference"].ENUMS:
+    for words in importlib.import_module("reference_pages.api_reference").ENUMS:
         for entry in words:
             assert f"- `{entry.value}`: " in page, entry
 
