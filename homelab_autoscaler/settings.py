@@ -201,7 +201,11 @@ class Settings(BaseModel):
         )
 
     def effective_job_timeout(self, timeout_seconds: float | None = None) -> float:
-        """Return the seconds that a Job may run, given the slot's `timeoutSeconds`."""
+        """Return the seconds that a Job may run.
+
+        This is `job_timeout`, plus the amount by which the slot's `timeoutSeconds` exceeds `_BUDGETED_JOB_TIMEOUT`. A
+        smaller `timeoutSeconds`, or None, does not shorten it.
+        """
         return self.job_timeout + _extra_job_timeout(timeout_seconds)
 
     def extra_provision_time(self, max_node_provision_time: timedelta | None) -> float:

@@ -107,8 +107,7 @@ class ConditionType(StrEnum):
         known = next((member for member in cls if member == condition.type), None)
         if known is not None and condition.reason in known.problem_reasons:
             return Severity.PROBLEM
-        polarity = Polarity.NOTICE_IF_TRUE if known is None else known.polarity
-        if_true, otherwise = polarity.value
+        if_true, otherwise = Polarity.NOTICE_IF_TRUE.value if known is None else known.polarity.value
         return if_true if condition.status == "True" else otherwise
 
     @classmethod

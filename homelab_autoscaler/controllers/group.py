@@ -85,8 +85,8 @@ class GroupReconciler:
             "target": target,
             "health": _pool_health(slots, claims).value,
         }
-        if absences := self._deps.metering.operator_outages(group):
-            status["managerAway"] = [gap.to_json() for gap in absences]
+        if outages := self._deps.metering.operator_outages(group):
+            status["managerAway"] = [gap.to_json() for gap in outages]
         previous_target = group.status.target
         if previous_target is not None and previous_target != target:
             status["lastScaleAt"] = format_time(self._deps.clock.now())

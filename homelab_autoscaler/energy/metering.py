@@ -20,7 +20,7 @@ from homelab_autoscaler.phase import derive
 from homelab_autoscaler.phase.energy import (
     EnergyObservation,
     claim_energy,
-    manager_absences,
+    manager_outages,
     pool_tariff,
     power_unknown_since,
 )
@@ -63,7 +63,7 @@ class Metering:
             tariff=tariff,
             zone=zone_or_utc(tariff.time_zone),
             leader_since=self._leadership.since,
-            absences=self.operator_outages(snapshot.group),
+            outages=self.operator_outages(snapshot.group),
             running=snapshot.is_kubelet_running,
             unsuspended_at=_power_requested_at(snapshot),
             reading_due=slot.spec.may_have_meter and bool(snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP)),
@@ -85,7 +85,7 @@ class Metering:
 
         These are the periods in the Group's status, plus the gap before this leader started if it is not recorded yet.
         """
-        recorded = manager_absences(group)
+        recorded = manager_outages(group)
         start, until = self._leadership.vacant_since, self._leadership.since
         if start is None:
             return recorded

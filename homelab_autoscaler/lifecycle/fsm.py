@@ -1,4 +1,4 @@
-"""The node state machine. Its table lists every step of a startup and a shutdown, in order.
+"""The node state machine. `TRANSITIONS` lists every step of a startup and a shutdown, in order.
 
 | State          | Meaning                                                                        |
 |----------------|--------------------------------------------------------------------------------|
@@ -8,18 +8,19 @@
 | `shuttingdown` | A power-off command may have been sent, and its result is not recorded yet.    |
 
 The state is never stored. Each reconcile derives it from the cluster with `phase.state` and triggers one event. The
-first transition whose source and conditions match runs its `before` callbacks, and then the state changes. The next
-reconcile derives the state again. For example, it finds `ready` after a failed startup, or after a shutdown Job that
-succeeded without effect, because the machine may be on.
+first transition whose source and conditions match runs its `before` callbacks, and then the state changes. `dest` is
+only the expected state, because the next reconcile derives the state again. For example, it finds `ready` after a
+failed startup, because the machine may be on. After a shutdown Job, it finds `shuttingdown` for a settle time while the
+machine still appears to be on, and `ready` if the machine then has not gone off.
 
 A callback that cannot finish, such as a drain with pods left, raises `RequeueError`. The state then stays the same, and
 a later reconcile runs the callbacks again from the start. Every callback is idempotent, so this also recovers from a
 crash. Only `unsuspend_job` lets a power command leave the cluster.
 
 The slot controller triggers StartNode when a claim requests a machine that is off, and ShutdownNode when a machine is
-on, or may be on, without such a claim. The Job monitor triggers the events that end an operation. A startup ends only
-after the readiness gate, which waits until the Node can accept pods. Once the kubelet's heartbeat has stopped after a
-shutdown, the claim controller deletes the Node and removes the claim's finalizer.
+on, or may be on, without such a claim. The Job monitor triggers the events that end an operation. These cover the whole
+operation: a startup includes the readiness gate, which waits until the Node can accept pods. Once the kubelet's
+heartbeat has stopped after a shutdown, the claim controller deletes the Node and removes the claim's finalizer.
 
 See docs/design/state-machine.md and docs/design/crash-safety.md.
 """
@@ -63,7 +64,7 @@ class Transition:
 
 
 def guards_allow(ctx: TransitionContext) -> bool:
-    """Return whether every guard of the operation passes. See the two lists in `guards.py`."""
+    """Return whether every guard of the operation passes. Reading `ctx.blocked` evaluates the list in `guards.py`."""
     return ctx.blocked is None
 
 
@@ -84,7 +85,7 @@ TRANSITIONS: Final = (
         before=(
             stop_orphaned_pods,
             startup.reload_claim,
-            startup.lock_slot,
+            startup.lock_slot_and_record_pending_shutdown,
             startup.add_claim_finalizer,
             startup.record_takeover,
         ),
@@ -97,7 +98,7 @@ TRANSITIONS: Final = (
             startup.reload_claim,
             startup.wait_for_node_deletion,
             startup.check_job_name,
-            startup.lock_slot,
+            startup.lock_slot_and_record_pending_shutdown,
             startup.add_claim_finalizer,
             startup.delete_stale_node,
             startup.create_suspended_job,
@@ -154,7 +155,7 @@ TRANSITIONS: Final = (
         before=(
             stop_orphaned_pods,
             shutdown.check_guards_uncached,
-            shutdown.dry_run_job,
+            shutdown.check_job_is_allowed,
             shutdown.lock_slot,
             shutdown.cordon_and_drain_node,
             shutdown.wait_for_volumes,
@@ -207,7 +208,7 @@ class NodeFSM:
 
     def __init__(self, ctx: TransitionContext) -> None:
         self._ctx = ctx
-        self.state = phase.state(ctx.snapshot.decision_input(unsuspending=ctx.job.uid if ctx.job else ""))
+        self.state = phase.state(ctx.snapshot.decision_input(ignore_job_uid=ctx.job.uid if ctx.job else ""))
 
     def trigger(self, event: Operation | EndEvent) -> bool:
         """Run the event's transition. Return False if a guard blocks it.

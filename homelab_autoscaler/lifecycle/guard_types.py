@@ -169,7 +169,7 @@ class GuardInput:
         settings: The operator's settings.
         operator: What only the running operator knows.
         claim_uid: The claim that the operation is for, or "" for the shutdown of an unclaimed machine.
-        job: The operation's suspended Job, or None if it has none yet.
+        suspended_job: The operation's suspended Job, or None if it has none yet.
     """
 
     operation: Operation
@@ -177,7 +177,7 @@ class GuardInput:
     settings: Settings
     operator: OperatorState
     claim_uid: str
-    job: Job | None = None
+    suspended_job: Job | None = None
 
     def after(self, seconds: float) -> datetime:
         """Return the time that is this many seconds after the snapshot was read."""

@@ -3,6 +3,13 @@
 Each operation has one ordered list of guards, at the end of this file. The first guard that blocks decides. The slot
 controller, the uncached check before a Job is unsuspended, dry run, `explain` and the web UI all evaluate that list.
 
+`Blocked.unreported` is a block that sets no condition on the slot. `explain` and dry run still show it.
+A block's effect decides what happens to an operation that has begun but has not sent its power command:
+
+- `Effect.DELAY` deletes the suspended Job, which is created again later. A drained Node stays cordoned.
+- `Effect.PAUSE` leaves everything as it is, including the suspended Job.
+- `Effect.CANCEL` deletes the suspended Job and uncordons the Node.
+
 To add a guard, write a function that returns `Blocked` or None, add it to a list, and add a case to
 test/faults/slots/test_guards.py. A guard must not write anything. See docs/design/state-machine.md.
 """
@@ -11,7 +18,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from datetime import datetime, timedelta
+from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.control_plane import control_plane_marker
@@ -58,12 +65,15 @@ def invalid_slot(inputs: GuardInput) -> Blocked | None:
 
 def no_longer_requested(inputs: GuardInput) -> Blocked | None:
     """The decision table must still request this operation for the same claim."""
-    snapshot, claim = inputs.snapshot, inputs.snapshot.owning_claim
+    snapshot = inputs.snapshot
+    claim = snapshot.owning_claim
+    job = inputs.suspended_job
+    job_uid = job.uid if job else ""
     if (claim.uid if claim else "") != inputs.claim_uid:
         message = "another claim owns the slot"
-    elif inputs.operation is Operation.START_NODE and inputs.job and claim and claim.status.power_requested_at:
+    elif inputs.operation is Operation.START_NODE and job and claim and claim.status.power_requested_at:
         message = "the machine was asked to start already: one power-on per claim"
-    elif next_event(snapshot.decision_input(unsuspending=inputs.job.uid if inputs.job else "")) is not inputs.operation:
+    elif next_event(snapshot.decision_input(ignore_job_uid=job_uid)) is not inputs.operation:
         message = f"the law does not ask for {inputs.operation} any more"
     else:
         return None
@@ -78,7 +88,7 @@ def frozen(inputs: GuardInput) -> Blocked | None:
 
 def api_denied(inputs: GuardInput) -> Blocked | None:
     """Back off before creating another Job after the API server denied one, or its pod."""
-    until = inputs.operator.denied_until(inputs.snapshot) if inputs.job is None else None
+    until = inputs.operator.denied_until(inputs.snapshot) if inputs.suspended_job is None else None
     if until is None:
         return None
     return Blocked.unreported("Denied", "the API server denied the previous Job", Effect.DELAY, until)
@@ -92,7 +102,8 @@ def locked(inputs: GuardInput) -> Blocked | None:
 
 def device_cooling_down(inputs: GuardInput) -> Blocked | None:
     """Leave a pause between two Jobs that use the same power device."""
-    until = inputs.operator.cooldown_until(inputs.job, inputs.snapshot.now) if inputs.job else None
+    job = inputs.suspended_job
+    until = inputs.operator.cooldown_until(job, inputs.snapshot.now) if job else None
     if until is None:
         return None
     return Blocked.unreported(DEVICE_COOLDOWN, "the power device was used a moment ago", Effect.PAUSE, until)
@@ -107,7 +118,10 @@ def claim_expired(inputs: GuardInput) -> Blocked | None:
 
 
 def claim_not_admitted(inputs: GuardInput) -> Blocked | None:
-    """The claim controller acts first on a claim that has no attempt number, too many attempts or no time left."""
+    """Start a machine only for a claim that has an attempt number within the limit and is not past its deadline.
+
+    The claim controller assigns the attempt number, and ends a claim that is over either limit.
+    """
     claim, limit = inputs.snapshot.owning_claim, inputs.settings.max_attempts
     if claim is None or (0 < claim.status.attempt <= limit and not is_past_deadline(claim, inputs.snapshot.now)):
         return None
@@ -127,9 +141,10 @@ def schedule_closed(inputs: GuardInput) -> Blocked | None:
 
 
 def node_renamed(inputs: GuardInput) -> Blocked | None:
-    """Do not start a machine that runs under a Node name which no slot has.
+    """Do not start a machine that is already running under another Node name, unless a slot has that name.
 
-    The startup would fail, and the following shutdown would kill pods on a Node that was never drained.
+    The expected Node would never become ready, so the startup would fail. The shutdown after that failure would kill
+    the pods on the renamed Node, which was never drained.
     """
     snapshot, name = inputs.snapshot, inputs.snapshot.identity.other_node_name
     if not name or snapshot.node is None or snapshot.is_proven_off or inputs.operator.has_slot_for(name):
@@ -140,7 +155,7 @@ def node_renamed(inputs: GuardInput) -> Blocked | None:
 
 def startup_throttled(inputs: GuardInput) -> Blocked | None:
     """Respect the boot limit of the electrical circuit and the pool's `bootSpacing`."""
-    wait = inputs.operator.throttle(inputs.snapshot, inputs.job)
+    wait = inputs.operator.throttle(inputs.snapshot, inputs.suspended_job)
     return replace(Blocked.from_condition(wait.condition, wait.until), is_throttled=True) if wait else None
 
 
@@ -157,7 +172,7 @@ def adoptable(inputs: GuardInput) -> Blocked | None:
 def never_used(inputs: GuardInput) -> Blocked | None:
     """Give users time to react before the first shutdown of a machine that was never claimed."""
     snapshot = inputs.snapshot
-    if not _is_new(snapshot) or inputs.job is not None or snapshot.group is None:
+    if not _is_new(snapshot) or inputs.suspended_job is not None or snapshot.group is None:
         return None
     created = (entry.metadata.creation_timestamp for entry in (snapshot.slot, snapshot.group))
     since = max((at for at in (inputs.operator.started_at, *created) if at), default=None)
@@ -183,7 +198,7 @@ def mass_failure(inputs: GuardInput) -> Blocked | None:
     if claim is not None and claim.active:
         return None
     failure = detect_mass_failure(inputs.operator.pool_claims(snapshot.slot), inputs.settings)
-    until = delayed_until(failure, 0, snapshot.now, inputs.settings)
+    until = delayed_until(failure, position=0, now=snapshot.now, settings=inputs.settings)
     return Blocked.from_condition(conditions.mass_failure_suspected(until), until) if until else None
 
 
@@ -194,7 +209,10 @@ def return_grace(inputs: GuardInput) -> Blocked | None:
 
 
 def never_booted(inputs: GuardInput) -> Blocked | None:
-    """Try only one shutdown for a machine that never booted and cannot be reached. Its claim is about to end."""
+    """Do not retry a shutdown that could not reach a machine that never booted.
+
+    A retry would fail in the same way, and the machine's claim is about to end.
+    """
     claim = inputs.snapshot.owning_claim
     if claim is None or not inputs.snapshot.never_booted_and_unreachable(claim):
         return None
@@ -229,7 +247,7 @@ def flapping(inputs: GuardInput) -> Blocked | None:
     """Pause a slot that was shut down too often within the flapping window."""
     record = inputs.snapshot.shutdown_record
     until = record.flapping_until(inputs.snapshot.now, inputs.settings)
-    if until is None or _is_counted(inputs):
+    if until is None or _has_begun(inputs):
         return None
     window = format_duration(timedelta(seconds=inputs.settings.flapping_window))
     message = f"{len(record.start_times)} shutdowns within {window}: pausing until {format_time(until)}"
@@ -240,9 +258,12 @@ def flapping(inputs: GuardInput) -> Blocked | None:
 def attempts_exhausted(inputs: GuardInput) -> Blocked | None:
     """Pause after too many shutdown Jobs in a row have left the machine on."""
     slot, last_error = inputs.snapshot.slot, inputs.snapshot.shutdown_record.last_error
-    until = next_shutdown_attempt(inputs.snapshot, inputs.settings)
-    if not isinstance(until, datetime) or _is_counted(inputs):
+    attempt_or_retry_at = next_shutdown_attempt(inputs.snapshot, inputs.settings)
+    if isinstance(attempt_or_retry_at, int):
+        return None  # An attempt is left.
+    if _has_begun(inputs):
         return None
+    until = attempt_or_retry_at
     suspect = "the shutdown script" if slot.spec.shutdown_pod_spec else "what its slot says under power"
     message = (
         f"{inputs.settings.max_attempts} shutdown Jobs did not switch machine {slot.name} off"
@@ -253,9 +274,12 @@ def attempts_exhausted(inputs: GuardInput) -> Blocked | None:
     return Blocked(reason, message, until, condition_type=SlotCondition.NEEDS_HUMAN, warning=reason)
 
 
-def _is_counted(inputs: GuardInput) -> bool:
-    """Return whether this shutdown has passed the limits already. It must not be blocked by its own count."""
-    return inputs.job is not None or can_reuse_sequence(inputs.snapshot)
+def _has_begun(inputs: GuardInput) -> bool:
+    """Return whether this shutdown was allowed earlier and has begun.
+
+    The flapping and attempt counts may already include such a shutdown, and it must not be blocked by its own count.
+    """
+    return inputs.suspended_job is not None or can_reuse_sequence(inputs.snapshot)
 
 
 STARTUP_GUARDS: Final[tuple[Guard, ...]] = (

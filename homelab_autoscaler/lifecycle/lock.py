@@ -83,6 +83,7 @@ class SlotLocks:
     def unsuspend_token(self, requester_uid: str) -> str:
         """Return the token to write into a Job when unsuspending it.
 
+        The token is not part of the lock. It records which leader unsuspended the Job, and for which claim or slot.
         The format is `<Lease UID>/<leaseTransitions>/<UID of the claim or slot>`.
         """
         return f"{self._leadership.lease_uid}/{self._leadership.transitions}/{requester_uid}"
@@ -170,8 +171,8 @@ class SlotLocks:
             return slot
         metadata: dict[str, object] = {
             "resourceVersion": slot.metadata.resource_version,
-            # The first-seen annotation of a replaced lock stays until the unlock. If its author writes the same lock
-            # again, that lock has already expired.
+            # Keep the first-seen annotation of an expired lock that this one replaces. If another tool writes that
+            # expired lock again, the annotation prevents a second wait. `release` removes the annotation.
             "annotations": {
                 names.ANNOTATION_LOCK: kind.value,
                 **self._owner_annotations(),
@@ -221,7 +222,7 @@ class SlotLocks:
         )
 
     def release_and_annotate(self, slot: Node, annotations: Mapping[str, str | None]) -> None:
-        """Release the lock and write the annotations, even if this process does not hold the lock.
+        """Write the annotations in any case, and release the lock in the same patch if this process holds it.
 
         Raises:
             ConflictError: This process did not hold the lock and the slot changed since it was read. Nothing was
@@ -236,10 +237,13 @@ class SlotLocks:
             return
 
     def clear_stale(self, slot: Node) -> bool:
-        """Remove a leftover lock. Return True if there was one that this process may take.
+        """Try to remove a leftover lock that this process may take.
 
         The caller must have checked that no operation is running. If the slot changed since it was read, the lock stays
         and the reconcile triggered by that change decides again.
+
+        Returns:
+            True if the slot had such a lock, even if the removal failed for that reason.
         """
         lock = read_lock(slot)
         if lock is None or not self.can_take(lock):

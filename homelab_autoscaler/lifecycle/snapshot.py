@@ -475,16 +475,16 @@ class SlotSnapshot:
             return job if job is not None and job.failed and claim.in_boot_window else None
         return job if self._is_locked_for(LockKind.SCALE_UP) else None
 
-    def unrecorded_operation(self, unsuspending: str = "") -> Operation | None:
-        """Return the operation whose end is not recorded yet, or None. `unsuspending` is as in `decision_input`."""
-        job_names = [job.name for job in self.unfinished_jobs(names.JOB_TYPE_SHUTDOWN) if job.uid != unsuspending]
+    def unrecorded_operation(self, ignore_job_uid: str = "") -> Operation | None:
+        """Return the operation whose end is not recorded yet, or None. `ignore_job_uid` is as in `decision_input`."""
+        job_names = [job.name for job in self.unfinished_jobs(names.JOB_TYPE_SHUTDOWN) if job.uid != ignore_job_uid]
         is_open = self.shutdown_record.in_progress and self.shutdown_record.job_name in job_names
         shutdown_job = self.unrecorded_shutdown_job
-        has_unrecorded_job = shutdown_job is not None and shutdown_job.uid != unsuspending
+        has_unrecorded_job = shutdown_job is not None and shutdown_job.uid != ignore_job_uid
         if is_open or self.missing_shutdown_job or has_unrecorded_job:
             return Operation.SHUTDOWN_NODE
         startup_jobs = self.unfinished_jobs(names.JOB_TYPE_STARTUP)
-        is_running = any(not job.suspended and job.uid != unsuspending for job in startup_jobs)
+        is_running = any(not job.suspended and job.uid != ignore_job_uid for job in startup_jobs)
         return Operation.START_NODE if is_running or self.unrecorded_startup_job is not None else None
 
     def _is_locked_for(self, kind: LockKind) -> bool:
@@ -493,24 +493,24 @@ class SlotSnapshot:
 
     # The input of the decision table
 
-    def decision_input(self, *, unsuspending: str = "") -> Input:
+    def decision_input(self, *, ignore_job_uid: str = "") -> Input:
         """Build the input of the decision table.
 
         Without an owning claim, Ready=False alone does not trigger a shutdown. The machine may be booting, or may have
         lost power after reporting it. The kubelet's Lease decides in that case.
 
         Args:
-            unsuspending: UID of the suspended Job that is being checked. It is left out of the unfinished Jobs, and its
-                booting claim is treated as pending because no power command has been sent. The same applies to a
+            ignore_job_uid: UID of the suspended Job that is being checked. It is left out of the unfinished Jobs, and
+                its booting claim is treated as pending because no power command has been sent. The same applies to a
                 booting claim whose Job was rolled back.
         """
         claim = self.owning_claim
         claim_input = None
         if claim is not None:
             claim_input = ClaimInput.from_claim(claim)
-            if claim_input.phase is ClaimPhase.BOOTING and (unsuspending or awaits_startup_retry(claim)):
+            if claim_input.phase is ClaimPhase.BOOTING and (ignore_job_uid or awaits_startup_retry(claim)):
                 claim_input = replace(claim_input, phase=ClaimPhase.PENDING)
-        unfinished = [job for job in self.unfinished_jobs() if job.uid != unsuspending]
+        unfinished = [job for job in self.unfinished_jobs() if job.uid != ignore_job_uid]
         shutdown_job_unfinished = any(job_type(job) == names.JOB_TYPE_SHUTDOWN for job in unfinished)
         shutdown_in_flight = (
             shutdown_job_unfinished or bool(self.missing_shutdown_job) or self.settle_until() is not None
@@ -526,7 +526,7 @@ class SlotSnapshot:
             shutdown_pending=self.has_pending_shutdown,
             kubelet_alive=off and kubelet_alive,
             shutdown_in_flight=shutdown_in_flight,
-            unrecorded_operation=self.unrecorded_operation(unsuspending),
+            unrecorded_operation=self.unrecorded_operation(ignore_job_uid),
             has_duplicate_claims=has_duplicate_claims(self.claims),
             other_job_unfinished=any(job_type(job) != names.JOB_TYPE_SHUTDOWN for job in unfinished),
         )

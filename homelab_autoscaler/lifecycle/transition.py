@@ -81,7 +81,7 @@ class TransitionContext:
         slot: The latest version of the slot.
         claim: The latest version of the owning claim, or None.
         job: The operation's Job. It is set from the start if an interrupted transition left it suspended.
-        job_exists: False once it is known that the Job was never created.
+        job_may_exist: True until a check shows that the Job was never created.
         inherited: The startup of a superseded claim that this one takes over.
     """
 
@@ -93,14 +93,14 @@ class TransitionContext:
         self.slot = snapshot.slot
         self.claim = (end and end.claim) or snapshot.owning_claim
         self.job = job
-        self.job_exists = True
+        self.job_may_exist = True
         self.inherited: InheritedStartup | None = None
         self._end = end
 
     @cached_property
     def blocked(self) -> Blocked | None:
         """The result of the guards of the operation that is due. They are evaluated once."""
-        operation = next_event(self.snapshot.decision_input(unsuspending=self.job.uid if self.job else ""))
+        operation = next_event(self.snapshot.decision_input(ignore_job_uid=self.job.uid if self.job else ""))
         assert operation is not None
         state = RunningOperatorState(self.deps)
         return first_blocker(GuardInput(operation, self.snapshot, self.deps.settings, state, self.claim_uid, self.job))

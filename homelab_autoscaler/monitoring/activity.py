@@ -216,7 +216,7 @@ class ActivityRecorder:
             self._count_job(job)
 
     def on_slot_event(self, event: Event[Node]) -> None:
-        """Count a drain when the first shutdown attempt after it ends. Until then, the drain may resume."""
+        """Count a drain at the end of the first shutdown attempt. Before that, an interrupted drain may continue."""
         old, slot = _old_and_new(event)
         if old is None or slot is None or old.metadata.annotations == slot.metadata.annotations:
             return
@@ -228,12 +228,13 @@ class ActivityRecorder:
         if group is None or self._is_shutdown_retry(slot, record):
             return
         pool = self.label.for_group(group)
-        if record.ended_at is None:
+        if record.ended_at is None:  # The shutdown is no longer in progress but never finished, so it was aborted.
             self.activity.drains.labels(pool, DrainResult.ABORTED).inc()
             return
         job = self.jobs.get(record.job_name, slot.namespace)
         job_created_at = job.metadata.creation_timestamp if job is not None else None
-        # The drain ended when the next step of the shutdown began.
+        # The end of the drain is not recorded. Use the first later step that has a time: the wait for volumes to
+        # detach, the creation of the Job, or the end of the shutdown.
         drain_ended_at = record.detach_started_at or job_created_at or record.ended_at
         duration = drain_ended_at - record.drain_started_at
         limit = group.spec.drain.timeout if record.drain_timeout is None else record.drain_timeout
@@ -244,7 +245,9 @@ class ActivityRecorder:
     def _is_shutdown_retry(self, slot: Node, record: ShutdownRecord) -> bool:
         """Return whether an earlier shutdown attempt exists, in which case the drain is already counted."""
         claims = self.claims.by_index(INDEX_SLOT, f"{slot.namespace}/{slot.name}")
-        attempts = next((c.status.shutdown_attempts for c in claims if c.uid == record.claim_uid), record.attempts)
+        claim = next((claim for claim in claims if claim.uid == record.claim_uid), None)
+        # Attempts are counted on the claim, or in the slot's record if the shutdown has no claim.
+        attempts = record.attempts if claim is None else claim.status.shutdown_attempts
         if record.ended_at is not None:
             attempts -= 1  # The count includes the attempt that has just ended.
         return attempts > 0
@@ -252,7 +255,7 @@ class ActivityRecorder:
     def _count_job(self, job: Job) -> None:
         if job_identity := identify_job(job):
             operation, slot = job_identity.job_type, job_identity.slot
-        elif slot_key := next(iter(slot_of_probe(job)), ""):
+        elif slot_key := next(iter(slot_of_probe(job)), ""):  # The key is "<namespace>/<name>".
             operation, slot = names.JOB_TYPE_PROBE, slot_key.partition("/")[2]
         else:
             return

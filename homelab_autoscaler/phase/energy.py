@@ -2,7 +2,11 @@
 
 The record has one open interval, during which the machine is on, off or in an unknown state. When the state changes,
 `advance_energy_record` adds that interval to the daily totals and opens the next one. A *session* is an interval
-during which the machine is on. A *tally* is the `EnergyTotals` of some period.
+during which the machine is on. A *tally* is the `EnergyTotals` of some period. An *outage* is a period in which
+no manager was the leader, so the machine's state was not observed.
+
+The open interval is *provisional* from the time a slot is reported as booting until its startup has really begun and
+no meter reading is due. A provisional interval has no `source`, and is replaced once these values are known.
 
 Times are whole seconds since the epoch. The parts of an interval therefore add up exactly wherever it is split, and
 days with a daylight saving change get their real length.
@@ -42,7 +46,10 @@ _NO_TARIFF: Final = Tariff()
 _MICROS_PER_UNIT: Final = 1e6
 _SECONDS_PER_HOUR: Final = 3600
 _PARTIAL_RESET_RATIO: Final = 0.9
-"""A meter whose total drops to this fraction or more has lost unsaved data. A lower total means a reset to zero."""
+"""Tells apart the two reasons why a meter's total can drop.
+
+If the total is still at least 90% of the earlier reading, the meter lost unsaved data. Otherwise it was reset to zero.
+"""
 _MAX_PLAUSIBLE_WATTS: Final = 25_000
 """More than a three-phase 32 A circuit can supply.
 
@@ -70,8 +77,8 @@ def pool_tariff(group: Group | None) -> Tariff:
     return (group.spec.energy if group else None) or _NO_TARIFF
 
 
-def manager_absences(group: Group | None) -> list[ManagerOutage]:
-    """Return the periods without a running manager that are recorded in the Group's status."""
+def manager_outages(group: Group | None) -> list[ManagerOutage]:
+    """Return the outages that are recorded in the Group's `status.managerAway`."""
     return (group.status.manager_away if group else None) or []
 
 
@@ -123,7 +130,7 @@ class EnergyInterval:
 
     @classmethod
     def from_open(
-        cls, slot: Node, open_interval: OpenInterval, end: int, absences: Iterable[ManagerOutage] = ()
+        cls, slot: Node, open_interval: OpenInterval, end: int, outages: Iterable[ManagerOutage] = ()
     ) -> EnergyInterval:
         """Return the record's open interval, cut off at `end`.
 
@@ -133,7 +140,7 @@ class EnergyInterval:
             watts = estimated_watts(slot, open_interval.state)
         else:
             watts = EstimatedWatts(open_interval.watts, open_interval.saved_watts)
-        unobserved = [(epoch_seconds(gap.start), epoch_seconds(gap.until)) for gap in absences]
+        unobserved = [(epoch_seconds(gap.start), epoch_seconds(gap.until)) for gap in outages]
         if open_interval.state is EnergyState.OFF and (since := possibly_on_since(slot)):
             unobserved.append((epoch_seconds(since), end))
         return cls(
@@ -171,13 +178,15 @@ class EnergyInterval:
     def without_provisional(self, open_interval: OpenInterval) -> EnergyInterval:
         """Return the part of the open interval that a monotonic counter may include.
 
-        This leaves out values that a Job or a meter has yet to report. It also leaves out watts that are only in the
-        spec, because a user could still lower them.
+        This leaves out every value that could still decrease. Watts are taken from the record and never from the spec,
+        because a user could lower those.
         """
-        if open_interval.source is None:
+        if open_interval.is_provisional:
             return replace(self, end=self.start)
-        watts = None if open_interval.source is EnergySource.MEASURED else open_interval.watts
-        return replace(self, watts=watts, saved_watts=open_interval.saved_watts)
+        if open_interval.source is EnergySource.MEASURED:
+            # The meter's final reading will replace the estimate, and may be lower.
+            return replace(self, watts=None, saved_watts=open_interval.saved_watts)
+        return replace(self, watts=open_interval.watts, saved_watts=open_interval.saved_watts)
 
     def _unobserved_seconds(self, start: int, end: int) -> int:
         seconds = 0
@@ -250,7 +259,7 @@ def metered_joules(open_interval: OpenInterval, total: int | None, end: int) -> 
 
 
 def claim_energy(
-    claim: NodeClaim, slot: Node, absences: Sequence[ManagerOutage], now: datetime, meter_joules: int | None = None
+    claim: NodeClaim, slot: Node, outages: Sequence[ManagerOutage], now: datetime, meter_joules: int | None = None
 ) -> ClaimEnergy | None:
     """Return the energy used for an active claim, or None if it never had the machine or has no record.
 
@@ -259,7 +268,7 @@ def claim_energy(
     Args:
         claim: Counting starts when its startup Job was unsuspended, or when it took over a running machine.
         slot: The claim's slot.
-        absences: The periods without a leading manager.
+        outages: The periods without a leading manager.
         now: The end of the period to count.
         meter_joules: The meter's total after the shutdown, if there is one.
     """
@@ -269,7 +278,7 @@ def claim_energy(
         return None
     start = epoch_seconds(max(status.started_at, status.power_requested_at or status.started_at))
     record = slot.status.energy.without_days()
-    open_interval = EnergyInterval.from_open(slot, record.open, epoch_seconds(now), absences)
+    open_interval = EnergyInterval.from_open(slot, record.open, epoch_seconds(now), outages)
     parts = []
     if open_interval.state is EnergyState.ON:
         measured = metered_joules(record.open, meter_joules, open_interval.end)
@@ -286,11 +295,12 @@ def claim_energy(
             )
         )
     used = sum_tallies(part.tally(start) for part in parts)
-    if not used.joules and (used.unrated_seconds or not used.on_seconds):
-        return ClaimEnergy(on_seconds=used.on_seconds)
-    return ClaimEnergy(
-        on_seconds=used.on_seconds, joules=min(used.joules, MAX_ENERGY_VALUE), source=energy_source(used)
-    )
+    # Zero joules is a real result only if the machine was on, with a meter or known watts for all of that time.
+    is_fully_rated = used.on_seconds > 0 and used.unrated_seconds == 0
+    if used.joules or is_fully_rated:
+        joules = min(used.joules, MAX_ENERGY_VALUE)
+        return ClaimEnergy(on_seconds=used.on_seconds, joules=joules, source=energy_source(used))
+    return ClaimEnergy(on_seconds=used.on_seconds)
 
 
 @dataclass(frozen=True, slots=True)
@@ -300,7 +310,7 @@ class EnergyObservation:
     Attributes:
         state: The machine's state from `at` onwards.
         leader_since: When this manager became the leader.
-        absences: The periods without a leading manager.
+        outages: The periods without a leading manager.
         running: The machine's kubelet is running.
         unsuspended_at: When the latest startup Job was unsuspended.
         reading_due: A startup Job is running and may still report a meter reading.
@@ -313,7 +323,7 @@ class EnergyObservation:
     tariff: Tariff
     zone: tzinfo
     leader_since: datetime
-    absences: Sequence[ManagerOutage] = ()
+    outages: Sequence[ManagerOutage] = ()
     running: bool = False
     unsuspended_at: datetime | None = None
     reading_due: bool = False
@@ -334,41 +344,22 @@ def advance_energy_record(slot: Node, observation: EnergyObservation) -> EnergyR
             since=_from_epoch_seconds(now), open=_open_interval(slot, observation, observation.state, now)
         )
     record = stored.without_days()
-    if record.open.state is observation.state and record.open.source is not None:
+    if record.open.state is observation.state and not record.open.is_provisional:
         return None
-    last_session = record.last_session
-    unsuspended_at = observation.unsuspended_at
-    if unsuspended_at is not None and last_session is not None and unsuspended_at < last_session.until:
-        observation = replace(observation, unsuspended_at=None)  # That time belongs to an earlier startup.
+    observation = _without_earlier_startup(observation, record.last_session)
 
     current = record.open
-    start = max(0, min(epoch_seconds(current.start), now))
+    last_session = record.last_session
     closed: list[EnergyInterval] = []
-    if current.source is None:
-        # A slot is reported as booting before its Job is unsuspended, which may happen much later or never. Count the
-        # time until then as off.
-        began = _clamp_unsuspend_time(observation, start, now, default=start if observation.running else now)
-        before_startup = _open_interval(slot, observation, EnergyState.OFF, start)
-        closed.append(EnergyInterval.from_open(slot, before_startup, began, observation.absences))
-        current = _open_interval(slot, observation, EnergyState.ON, began)
-        start = began
-    measured = None
-    if observation.state is EnergyState.OFF:
-        measured = metered_joules(current, observation.shutdown_joules, now)
+    if current.is_provisional:
+        before_startup, current = _split_at_startup(slot, current, observation)
+        closed.append(before_startup)
     if current.state is not observation.state:
-        end = now
-        if observation.state is EnergyState.ON:
-            end = _clamp_unsuspend_time(observation, start, now, default=now)
-        closed.append(EnergyInterval.from_open(slot, current, end, observation.absences))
-        current = _open_interval(slot, observation, observation.state, end)
-    if closed[-1].state is EnergyState.ON:
-        closed[-1] = replace(closed[-1], measured_joules=measured)
-        last_session = PowerSession(
-            start=_from_epoch_seconds(start),
-            until=_from_epoch_seconds(now),
-            watts=closed[-1].watts,
-            measured_joules=measured,
-        )
+        finished = _close_interval(slot, current, observation)
+        closed.append(finished)
+        if finished.state is EnergyState.ON:
+            last_session = _to_session(finished)
+        current = _open_interval(slot, observation, observation.state, finished.end)
 
     # Metrics have already included the open interval, and counters must not drop below those published values.
     published = EnergyInterval.from_open(slot, record.open, now).without_provisional(record.open)
@@ -384,6 +375,55 @@ def advance_energy_record(slot: Node, observation: EnergyObservation) -> EnergyR
     )
 
 
+def _without_earlier_startup(observation: EnergyObservation, last_session: PowerSession | None) -> EnergyObservation:
+    """Drop `unsuspended_at` if it belongs to the startup of a session that has already ended."""
+    unsuspended_at = observation.unsuspended_at
+    if unsuspended_at is not None and last_session is not None and unsuspended_at < last_session.until:
+        return replace(observation, unsuspended_at=None)
+    return observation
+
+
+def _split_at_startup(
+    slot: Node, provisional: OpenInterval, observation: EnergyObservation
+) -> tuple[EnergyInterval, OpenInterval]:
+    """Split a provisional interval into the time before the startup, which counts as off, and a new open interval.
+
+    A slot is reported as booting before its Job is unsuspended, which may happen much later or never.
+    """
+    now = epoch_seconds(observation.at)
+    start = _clamped_start(provisional, now)
+    if observation.unsuspended_at is not None:
+        powered_on = _clamp(observation.unsuspended_at, start, now)
+    elif observation.running:
+        powered_on = start  # The machine runs without a known Job, so assume that it was on all the time.
+    else:
+        powered_on = now  # Nothing has powered the machine on so far.
+    off = _open_interval(slot, observation, EnergyState.OFF, start)
+    before_startup = EnergyInterval.from_open(slot, off, powered_on, observation.outages)
+    return before_startup, _open_interval(slot, observation, EnergyState.ON, powered_on)
+
+
+def _close_interval(slot: Node, current: OpenInterval, observation: EnergyObservation) -> EnergyInterval:
+    """End the open interval because the state has changed. A session that ends in off gets its metered energy."""
+    now = epoch_seconds(observation.at)
+    end = now
+    if observation.state is EnergyState.ON and observation.unsuspended_at is not None:
+        end = _clamp(observation.unsuspended_at, _clamped_start(current, now), now)
+    closed = EnergyInterval.from_open(slot, current, end, observation.outages)
+    if current.state is EnergyState.ON and observation.state is EnergyState.OFF:
+        return replace(closed, measured_joules=metered_joules(current, observation.shutdown_joules, now))
+    return closed
+
+
+def _to_session(interval: EnergyInterval) -> PowerSession:
+    return PowerSession(
+        start=_from_epoch_seconds(max(0, interval.start)),
+        until=_from_epoch_seconds(interval.end),
+        watts=interval.watts,
+        measured_joules=interval.measured_joules,
+    )
+
+
 def _advance_counters(
     record: EnergyRecord, published: EnergyInterval, closed: Sequence[EnergyInterval], observation: EnergyObservation
 ) -> EnergyCounters:
@@ -396,26 +436,29 @@ def _advance_counters(
     return EnergyCounters(since=_from_epoch_seconds(leader_start), **capped)
 
 
-def _clamp_unsuspend_time(observation: EnergyObservation, start: int, end: int, *, default: int) -> int:
-    """Return when the startup Job was unsuspended, limited to the range from `start` to `end`."""
-    if observation.unsuspended_at is None:
-        return default
-    return max(start, min(epoch_seconds(observation.unsuspended_at), end))
+def _clamp(timestamp: datetime, earliest: int, latest: int) -> int:
+    """Return the time in epoch seconds, limited to the range from `earliest` to `latest`."""
+    return max(earliest, min(epoch_seconds(timestamp), latest))
+
+
+def _clamped_start(open_interval: OpenInterval, now: int) -> int:
+    """Return the interval's start. A wrong clock may have stored a time before the epoch or in the future."""
+    return _clamp(open_interval.start, earliest=0, latest=now)
 
 
 def _open_interval(slot: Node, observation: EnergyObservation, state: EnergyState, start: int) -> OpenInterval:
-    """Return a new open interval. Its `source` is None until the startup has begun and no meter reading is due."""
+    """Return a new open interval. It is provisional until the startup has begun and no meter reading is due."""
     watts = estimated_watts(slot, state)
     meter = observation.startup_joules if state is EnergyState.ON else None
     source = EnergySource.DECLARED if meter is None else EnergySource.MEASURED
     startup_begun = observation.running or observation.unsuspended_at is not None
-    undecided = state is EnergyState.ON and (observation.reading_due or not startup_begun)
+    is_provisional = state is EnergyState.ON and (observation.reading_due or not startup_begun)
     return OpenInterval(
         start=_from_epoch_seconds(start),
         state=state,
         watts=watts.used,
         saved_watts=watts.saved,
-        source=None if undecided else source,
+        source=None if is_provisional else source,
         meter_joules=meter,
         price_per_kwh=observation.tariff.price_per_kwh,
     )
@@ -428,17 +471,18 @@ def _daily_totals(
     today = observation.at.astimezone(observation.zone).date()
     # A future date was written under another time zone. Add its tally to today.
     future_tallies = [tally for iso_date, tally in previous.items() if iso_date > today.isoformat()]
-    end = start_of_day(today + timedelta(days=1), observation.zone)
+    # The loop goes backwards from today, so the start of each day is the end of the day that is handled next.
+    day_end = start_of_day(today + timedelta(days=1), observation.zone)
     days = []
     for days_ago in range(MAX_ENERGY_DAYS):
         day = today - timedelta(days=days_ago)
         tallies = [previous.get(day.isoformat(), EnergyTotals())]
         if day == today:
             tallies += future_tallies
-        if end > intervals[0].start:
-            start = start_of_day(day, observation.zone)
-            tallies += [interval.tally(start, end) for interval in intervals]
-            end = start
+        if day_end > intervals[0].start:  # Earlier days cannot overlap the intervals.
+            day_start = start_of_day(day, observation.zone)
+            tallies += [interval.tally(day_start, day_end) for interval in intervals]
+            day_end = day_start
         if any(any(tally) for tally in tallies):
             days.append(EnergyTotals(*_capped(sum_tallies(tallies))).to_energy_day(day.isoformat()))
     return days[::-1]

@@ -32,9 +32,6 @@ class DeviceState(StrEnum):
     """The device cannot report the state, or does not know it."""
 
 
-"""The former name, which only `drivers/ipmi.py` still uses."""
-
-
 class ExitCode(IntEnum):
     """Exit code of a power Job. The operator acts on these codes. See the table in docs/power/ends.md."""
 

@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 def node_price(views: Iterable[GroupView], name: str, labels: Mapping[str, str], hours: float) -> float:
     """Return the price of running a node for `hours`.
 
-    A real node has the price of its slot. A template node has the price of the cheapest free slot in its group, or of
-    the cheapest slot if none is free.
+    A real node has the price of its slot. A template node has the price of the cheapest free slot in its group. If the
+    node's slot has no pricing, or no free slot has any, the price of the group's cheapest slot is used instead.
 
     Args:
         views: All groups.
@@ -48,7 +48,9 @@ def node_price(views: Iterable[GroupView], name: str, labels: Mapping[str, str],
 
 
 def pod_price(views: Iterable[GroupView], hours: float) -> float:
-    """Return the price of running a pod for `hours`, at the pool's lowest `podRate` since it can run anywhere.
+    """Return the price of running a pod for `hours`.
+
+    The pod could run in any group, so the lowest `podRate` among the slots of all groups applies.
 
     Raises:
         CallError: UNIMPLEMENTED if no slot has pricing.

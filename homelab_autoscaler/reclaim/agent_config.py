@@ -70,11 +70,11 @@ class AgentConfigWriter:
         return bool(enabled_by and self._watched_namespace) and enabled_by != self._watched_namespace
 
     def _remove(self, node: CoreNode) -> None:
-        """Remove the ConfigMap, then the label. After a crash, only the label shows that a ConfigMap may remain."""
+        """Remove the ConfigMap and the label. The label goes last, so that the next sync cleans up after a crash."""
         try:
             self.delete_config_map(node.name)
         except ApiError as error:
-            # An ejection starts with this call. Remove the label anyway, so that retries do not hit the same error.
+            # If the delete is denied, remove the label anyway. Otherwise every retry of an ejection would fail here.
             if error.status:  # The API server responded.
                 self._set_label(node, None)
             raise

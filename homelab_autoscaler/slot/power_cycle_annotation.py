@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call
-from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.slot import annotation_values
 
 if TYPE_CHECKING:
@@ -51,8 +50,7 @@ class PowerCycleTestAnnotation:
             return None
         if until is None:
             return None
-        restorable_calls = [call for call, source in SOURCES.items() if source.restored_after_power_cycle_test]
-        previous_call = Call(stored_call) if stored_call in restorable_calls else None
+        previous_call = next((call for call in Call if call == stored_call), None)
         return cls(until, previous_call, started_by)
 
     def serialize(self) -> str:

@@ -22,7 +22,7 @@ from homelab_autoscaler.phase.energy import (
     energy_source,
     epoch_seconds,
     estimated_watts,
-    manager_absences,
+    manager_outages,
     pool_tariff,
     possibly_on_since,
     start_of_day,
@@ -103,7 +103,7 @@ def slot_energy(
     record = stored.without_days()
     days = stored.days()
     today = now.astimezone(zone).date()
-    open_interval = EnergyInterval.from_open(slot, record.open, epoch_seconds(now), manager_absences(group))
+    open_interval = EnergyInterval.from_open(slot, record.open, epoch_seconds(now), manager_outages(group))
     has_estimate = estimated_watts(slot, EnergyState.ON).used is not None
     figures = {}
     for period in periods:
@@ -135,7 +135,7 @@ def sum_energy(machines: Sequence[EnergyUsage], periods: Iterable[EnergyPeriod] 
 def claim_figures(claim: NodeClaim, slot: Node | None, group: Group | None, now: datetime) -> Figures:
     """Return a claim's energy use so far, or its final use if it has ended. Claims have no savings."""
     if slot and claim.active:
-        return _usage_figures(claim_energy(claim, slot, manager_absences(group), now), group)
+        return _usage_figures(claim_energy(claim, slot, manager_outages(group), now), group)
     return _usage_figures(claim.status.energy, group)
 
 

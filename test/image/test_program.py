@@ -29,23 +29,28 @@ from kube_sandbox.net import free_port
 pytestmark = [pytest.mark.image, pytest.mark.timeout(590)]
 
 DEVICES = {kind.driver: kind for kind in (IpmiBmc, MqttPlug, Pdu, Proxmox, Redfish, Shelly, SshMachine, TalosMachine)}
-EVERY_HELP = """
+
+# The following scripts run in the Python interpreter of the installed program.
+
+# Prints `--help` of every command and subcommand that is not hidden.
+PRINT_ALL_HELP_SCRIPT = """
 import typer
 from homelab_autoscaler.cli.__main__ import main
 from homelab_autoscaler.cli.app import app
 
-def ask(command, *path):
+def print_help(command, *path):
     try:
         assert main([*path, "--help"]) == 0, path
     except SystemExit as end:
         assert not end.code, path
     for name in command.list_commands(None) if hasattr(command, "list_commands") else ():
         if not (found := command.get_command(None, name)).hidden:
-            ask(found, *path, name)
+            print_help(found, *path, name)
 
-ask(typer.main.get_command(app))
+print_help(typer.main.get_command(app))
 """
-EVERY_IMPORT = """
+# Imports every module, then runs and prints each import statement that is inside a function.
+IMPORT_ALL_SCRIPT = """
 import ast, importlib, pathlib, sysconfig
 
 packages = pathlib.Path(sysconfig.get_path("purelib"))
@@ -60,7 +65,8 @@ for path in packages.glob("homelab_*/**/*.py"):
                 exec(ast.unparse(node), dict(vars(module)))
                 print(ast.unparse(node))
 """
-FILES = """
+# Prints a JSON object that maps each installed file to its size in bytes.
+FILE_SIZES_SCRIPT = """
 import json, pathlib, sysconfig
 
 packages = pathlib.Path(sysconfig.get_path("purelib"))
@@ -76,13 +82,13 @@ def job_environment(driver, settings, action):
 
 
 def test_every_command_prints_help(program):
-    help_text = program.python(EVERY_HELP)
+    help_text = program.python(PRINT_ALL_HELP_SCRIPT)
     assert "manifests crds" in help_text
     assert "--alive-file" in help_text
 
 
 def test_all_imports_resolve_including_lazy_ones(program):
-    assert "from kubernetes." in program.python(EVERY_IMPORT)
+    assert "from kubernetes." in program.python(IMPORT_ALL_SCRIPT)
 
 
 def test_version_matches_pyproject(program):
@@ -101,7 +107,7 @@ def test_unavailable_command_fails_with_one_line_hint(program, command, code, hi
 
 
 def test_no_installer_or_large_unused_package_is_installed(program):
-    files = json.loads(program.python(FILES))
+    files = json.loads(program.python(FILE_SIZES_SCRIPT))
     top_level_packages = {name.partition("/")[0] for name in files}
     assert not top_level_packages & {"pip", "setuptools", "pkg_resources", "wheel", "aiohttp_retry", "kube_sandbox"}
     assert sum(size for name, size in files.items() if name.startswith("kubernetes/")) < 3e6
@@ -109,6 +115,7 @@ def test_no_installer_or_large_unused_package_is_installed(program):
 
 
 def test_library_bytecode_has_no_timestamp(program):
+    # In a .pyc file, the flags follow the four-byte magic number. 1 means hash-based and unchecked (PEP 552).
     flags = program.python("import urllib3; print(open(urllib3.__spec__.cached, 'rb').read()[4])")
     assert int(flags) == 1, "by hash, unchecked (PEP 552)"
 

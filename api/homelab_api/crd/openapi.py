@@ -204,7 +204,7 @@ def _type_schema(path: str, annotation: Any, *, defaults: bool) -> JsonObject:  
         schema = object_schema(annotation, defaults=defaults)
         schema.pop("description")
         return schema
-    raise SchemaError(f"{path}: {annotation} has no structural schema: use a model, or mark it with ShapeOf")
+    raise SchemaError(f"{path}: {annotation} has no structural schema: use a model, or mark it with SchemaFrom")
 
 
 def _validations(rules: list[CelRule], existing: list[JsonObject] | None = None) -> JsonObject:

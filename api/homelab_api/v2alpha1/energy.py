@@ -102,6 +102,11 @@ class OpenInterval(KubeModel):
     price_per_kwh: Rate | None = Field(default=None, alias="pricePerKWh")
     """The pool's price at the start of the interval, for the cost counter."""
 
+    @property
+    def is_provisional(self) -> bool:
+        """Whether the interval's real start or its meter reading is still unknown, because a startup is under way."""
+        return self.source is None
+
 
 class PowerSession(KubeModel):
     """A finished period in which the machine was on."""

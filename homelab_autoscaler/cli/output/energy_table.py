@@ -52,24 +52,30 @@ def _figures_table(titles: Sequence[str], rows: Sequence[tuple[Sequence[str], Fi
     table = Table(box=SIMPLE_HEAD, pad_edge=False, show_edge=False, collapse_padding=True, header_style="bold")
     currencies = {figures.currency for _, figures in rows if figures.currency}
     common_currency = currencies.pop() if len(currencies) == 1 else None
-    cells = [_figure_cells(figures, show_currency=not common_currency) for _, figures in rows]
+    # A currency that all rows share goes in the column headers. Otherwise each cell shows its own.
+    cells = [_figure_cells(figures, currency_in_cells=not common_currency) for _, figures in rows]
     # The first column is always shown. The others are shown if they have at least one known value.
     visible_columns = [
-        index for index in range(len(_FIGURE_COLUMNS)) if index == 0 or any(row[index].strip(_UNKNOWN) for row in cells)
+        index for index in range(len(_FIGURE_COLUMNS)) if index == 0 or any(_has_value(row[index]) for row in cells)
     ]
     for title in titles:
         table.add_column(title, overflow="fold")
     for title in (_FIGURE_COLUMNS[index] for index in visible_columns):
-        show_currency = common_currency and title in {"COST", "SAVED"}
-        table.add_column(f"{title}\n{common_currency}" if show_currency else title, justify="right", no_wrap=True)
+        currency_in_header = common_currency and title in {"COST", "SAVED"}
+        header = f"{title}\n{common_currency}" if currency_in_header else title
+        table.add_column(header, justify="right", no_wrap=True)
     for (names, _), row in zip(rows, cells, strict=True):
         table.add_row(*map(Text, names), *(row[index] for index in visible_columns))
     return table
 
 
-def _figure_cells(figures: Figures, *, show_currency: bool) -> tuple[str, ...]:
+def _has_value(cell: str) -> bool:
+    return cell not in {"", _UNKNOWN}
+
+
+def _figure_cells(figures: Figures, *, currency_in_cells: bool) -> tuple[str, ...]:
     """Return one cell for each of `_FIGURE_COLUMNS`."""
-    currency = f" {figures.currency}" if show_currency else ""
+    currency = f" {figures.currency}" if currency_in_cells else ""
     return (
         _format_number(figures.on_hours, digits=2),
         _format_number(figures.unknown_hours, digits=2) if figures.unknown_hours else "",

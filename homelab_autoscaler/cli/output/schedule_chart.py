@@ -114,7 +114,10 @@ class ScheduleChart:
         return self.now.astimezone(self.calendar.zone).date()
 
     def _exception_note(self, day: date) -> str:
-        """Return the reason of the exception on this day, or "". Following days refer to the first row."""
+        """Return the note next to a day's row: the reason of the schedule exception on that day, or "".
+
+        If an exception covers several days, only its first row shows the reason. The others show "as above".
+        """
         exception = self.calendar.exception_on(day.toordinal())
         if exception is None:
             return ""
@@ -160,7 +163,8 @@ def _cell_durations(chart: ScheduleChart, cell_minutes: int) -> tuple[_CellDurat
     open_time = _CellDurations()
     total_time = _CellDurations()
     for start, end, window_open in _segments(chart):
-        # The UTC offset is constant within a segment.
+        # The UTC offset is constant within a segment. Adding it gives local wall-clock times that are still labelled
+        # UTC, so that the arithmetic below is not affected by clock changes. `cell_end` is labelled the same way.
         zone_offset = utc_offset(chart.calendar.zone, start)
         local, local_end = start + zone_offset, end + zone_offset
         while local < local_end:
@@ -210,9 +214,10 @@ def _markers_by_day(chart: ScheduleChart) -> dict[date, list[tuple[int, str]]]:
     markers[local.date()].append((_minute_of_day(local), label))
     start, end = _midnight(chart.today, zone), _midnight(chart.today + chart.days * _DAY, zone)
     while (shift := next_offset_change(zone, start, end)) is not None:
-        before = shift + utc_offset(zone, start)
+        before = shift + utc_offset(zone, start)  # The wall-clock time just before the change, labelled UTC.
         after = shift.astimezone(zone)
-        again = " again" if after.replace(tzinfo=UTC) < before else ""
+        clocks_go_back = after.replace(tzinfo=UTC) < before
+        again = " again" if clocks_go_back else ""
         # If a time zone change skips a whole day, only the weekday differs.
         time_format = "%a %H:%M" if before.time() == after.time() else "%H:%M"
         text = f"{before.strftime(time_format)} becomes {after.strftime(time_format)}{again}"

@@ -15,7 +15,7 @@ from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import identity_annotations
-from homelab_autoscaler.lifecycle.node.patches import undrain_patch
+from homelab_autoscaler.lifecycle.node.patches import has_drain_changes
 from homelab_autoscaler.lifecycle.power_status.probes import probe_power
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
@@ -82,10 +82,10 @@ def abort_obsolete_drain(deps: ControllerDependencies, snapshot: SlotSnapshot) -
 
 def clear_stale_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Remove a lock that has no operation, or wait until it expires if it is someone else's."""
-    claim, node, settle_until = snapshot.owning_claim, snapshot.node, snapshot.settle_until()
+    claim, settle_until = snapshot.owning_claim, snapshot.settle_until()
     result = StepResult(settle_until)
     error = deps.locks.conflict(snapshot.slot)
-    if error is not None and node is not None and undrain_patch(node) and _is_drain_obsolete(snapshot):
+    if error is not None and has_drain_changes(snapshot.node) and _is_drain_obsolete(snapshot):
         result |= StepResult(conditions=(conditions.locked(error),))  # The lock prevents `abort_obsolete_drain`.
     # A machine with a ready claim has no operation in progress, even if its last shutdown ended very recently.
     is_serving = claim is not None and claim.wants_machine and claim.phase is ClaimPhase.READY

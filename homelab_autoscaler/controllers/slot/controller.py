@@ -37,7 +37,7 @@ REPAIR_STEPS: Final[tuple[Step, ...]] = (
     cleanup.finish_missed_return,
     cleanup.delete_tampered_jobs,
 )
-"""These run for every slot. If one of them changes something, the reconcile starts again."""
+"""These run for every slot. A step that changes something stops the reconcile and requeues the slot."""
 
 POWER_STEPS: Final[tuple[Step, ...]] = (
     status.report_last_job_failure,
@@ -81,7 +81,7 @@ class SlotReconciler:
         if snapshot.slot.deleting:
             snapshot = _with_group(snapshot)
             if finalizer.finalize(deps, snapshot):
-                return Result()
+                return Result()  # The slot is about to disappear.
         for step in REPAIR_STEPS:
             if (result := step(deps, snapshot)).stop:
                 return self._requeue(snapshot, result)

@@ -1,6 +1,7 @@
 """The steps that start, resume and end a startup or a shutdown, by triggering the state machine in `lifecycle/fsm.py`.
 
-Each step returns a `StepResult`. `a | b` merges two results: the earlier requeue time wins and the conditions add up.
+Each step returns a `StepResult`. `CONTINUE` goes on to the next step, `STOP` skips the remaining steps, and `restart`
+also requeues the slot. `a | b` merges two results: the earlier requeue time wins and the conditions add up.
 """
 
 from __future__ import annotations
@@ -21,13 +22,13 @@ from homelab_autoscaler.lifecycle.guards import ADOPTING, POWERED_ON_BY_OWNER
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.lock import LockHeldError, LockKind, read_lock
 from homelab_autoscaler.lifecycle.monitor import end_if_finished, needs_monitor
-from homelab_autoscaler.lifecycle.node.patches import undrain_patch
+from homelab_autoscaler.lifecycle.node.patches import has_drain_changes
 from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.startup import launch as startup
 from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
-from homelab_autoscaler.phase import MachineState, Operation, next_event
+from homelab_autoscaler.phase import Operation, next_event
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by, job_type
 
@@ -61,7 +62,7 @@ def resume_suspended_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) 
             continue
         operation = Operation.START_NODE if job_type(job) == names.JOB_TYPE_STARTUP else Operation.SHUTDOWN_NODE
         # Would the operation be due if this Job did not exist?
-        is_due = next_event(snapshot.decision_input(unsuspending=job.uid)) is operation
+        is_due = next_event(snapshot.decision_input(ignore_job_uid=job.uid)) is operation
         if is_due and is_requested_by(job, requester.uid):
             result |= _trigger(deps, TransitionContext(deps, snapshot, job), operation) | STOP
         else:
@@ -128,17 +129,16 @@ def _trigger(deps: ControllerDependencies, ctx: TransitionContext, operation: Op
     Startups wait for the boot throttle in a queue. A slot that waits for anything else must leave that queue, or it
     would hold up the slots behind it.
     """
-    fsm = NodeFSM(ctx)
     stays_in_queue = False
     try:
-        if fsm.trigger(operation):
+        if NodeFSM(ctx).trigger(operation):
             stays_in_queue = True  # Until the cache shows the Job, so that other startups count this one.
-            return StepResult(monitor=fsm.state in {MachineState.STARTINGUP, MachineState.SHUTTINGDOWN})
+            return StepResult(monitor=True)
         assert ctx.blocked is not None
         stays_in_queue = ctx.blocked.is_throttled
         return _handle_blocked(deps, ctx, operation, ctx.blocked)
     except RequeueError as wait:
-        stays_in_queue = not wait.conditions  # Only a long wait is reported as a condition.
+        stays_in_queue = not wait.conditions  # A wait without a condition is brief, so the slot keeps its place.
         return StepResult(wait.requeue_at, wait.conditions)
     except LockHeldError as error:
         return _report_lock(deps, ctx.snapshot, error)
@@ -156,10 +156,10 @@ def _handle_blocked(
     if blocked.condition_type == SlotCondition.LOCKED:
         return result | _report_deferred(deps, snapshot, blocked.message)  # Undo nothing without the lock.
 
-    if ctx.job is None:
-        if operation is Operation.SHUTDOWN_NODE:
-            _interrupt_drain(deps, snapshot, blocked)
-    elif blocked.effect is not Effect.PAUSE:
+    if ctx.job is None and operation is Operation.SHUTDOWN_NODE:
+        _interrupt_drain(deps, snapshot, blocked)
+    elif ctx.job is not None and blocked.effect is not Effect.PAUSE:
+        # An earlier reconcile has left a suspended Job.
         if not _may_discard(deps, snapshot, ctx.job):
             return StepResult(deps.soon(snapshot.now), monitor=True)
         discard_job = startup.discard_job if operation is Operation.START_NODE else rollback.discard_job
@@ -174,7 +174,7 @@ def _interrupt_drain(deps: ControllerDependencies, snapshot: SlotSnapshot, block
     """Pause or abort the drain, if one has begun. After `Effect.DELAY`, the Node stays cordoned."""
     if blocked.effect is Effect.PAUSE:
         rollback.pause_drain(deps, snapshot)
-    elif blocked.effect is Effect.CANCEL and snapshot.node and undrain_patch(snapshot.node):
+    elif blocked.effect is Effect.CANCEL and has_drain_changes(snapshot.node):
         rollback.abort(deps, snapshot, blocked.message)
 
 
@@ -212,7 +212,8 @@ def _may_discard(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job)
 def _adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Create a claim for a running machine whose slot was never used."""
     if snapshot.power is PowerState.OFF:
-        return CONTINUE  # The Node is not Ready, which counts as off. A claim would send a power-on command.
+        # Its kubelet runs but is not Ready. That counts as off, so a claim would send a power-on command.
+        return CONTINUE
     try:
         # Adoption is rare, so always have the slot read again.
         claim = deps.claim_factory.create(snapshot.slot, ClaimRequest(ADOPTION), read_at=None)

@@ -64,7 +64,7 @@ def check_guards_uncached(ctx: TransitionContext) -> None:
         raise RequeueError(deps.soon(snapshot.now))
 
 
-def dry_run_job(ctx: TransitionContext) -> None:
+def check_job_is_allowed(ctx: TransitionContext) -> None:
     """Create the Job with server-side dry run, so that no Node is drained for a Job that would be denied."""
     sequence = shutdown_sequence(ctx.slot)
     if not can_reuse_sequence(ctx.snapshot):

@@ -83,7 +83,7 @@ class StartupRequest:
     spacing: timedelta | None
 
     @property
-    def is_throttled(self) -> bool:
+    def has_limits(self) -> bool:
         """Whether a circuit limit or boot spacing applies."""
         return bool(self.circuit or self.spacing)
 
@@ -178,8 +178,10 @@ class StartupsInProgress:
     def _slot_power_ons(self, slot: Node) -> Iterable[_PowerOn]:
         """Yield each known power-on of the slot.
 
-        A suspended Job may start at any moment and counts as a request made now. If both the claim and the Job are
-        gone, the pending shutdown on the slot gives a time just before the request.
+        A suspended Job may start at any moment and counts as a request made now.
+
+        The slot's pending shutdown annotation is written just before each power-on command, to record that the machine
+        must be shut down later. Its time therefore stands in for the power-on, even if the claim and the Job are gone.
         """
         claims_with_time = set()
         for claim in self._source.claims_of(slot):

@@ -85,13 +85,14 @@ def wait_for_node_deletion(ctx: TransitionContext) -> None:
 def check_job_name(ctx: TransitionContext) -> None:
     """Make sure that no other Job has the name of the startup Job, before anything is written."""
     claim = ctx.require_claim()
+    job_name = startup_job_name(claim.name, claim.uid)
     try:
-        ctx.job_exists = ctx.deps.jobs.check_name(startup_job_name(claim.name, claim.uid), claim.namespace, claim.uid)
+        ctx.job_may_exist = ctx.deps.jobs.check_name(job_name, claim.namespace, claim.uid)
     except JobNameConflictError as error:
         raise job_name_conflict(ctx, error) from error
 
 
-def lock_slot(ctx: TransitionContext) -> None:
+def lock_slot_and_record_pending_shutdown(ctx: TransitionContext) -> None:
     """Write the lock, the pending shutdown and the slot's finalizer in one patch, before any power command."""
     deps, snapshot = ctx.deps, ctx.snapshot
     if ctx.inherited is not None:
@@ -99,7 +100,7 @@ def lock_slot(ctx: TransitionContext) -> None:
     pending = pending_shutdown.pending_annotation(ctx.slot, ctx.claim_uid, snapshot.now)
     finalizers = pending_shutdown.with_finalizer(ctx.slot)
     ctx.slot = deps.locks.acquire(ctx.slot, LockKind.SCALE_UP, pending, finalizers=finalizers)
-    if pending and not ctx.job_exists:
+    if pending and not ctx.job_may_exist:
         deps.unlaunched.add(snapshot.key, ctx.claim_uid)
 
 

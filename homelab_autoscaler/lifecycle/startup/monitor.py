@@ -302,7 +302,7 @@ def _commit_to_running_machine(deps: Dependencies, snapshot: SlotSnapshot, claim
     """Lock the slot and add the claim's finalizer, as a startup does, but create no Job."""
     ctx = TransitionContext(deps, snapshot)
     try:
-        launch.lock_slot(ctx)
+        launch.lock_slot_and_record_pending_shutdown(ctx)
     except LockHeldError as error:
         deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, str(error))
         raise

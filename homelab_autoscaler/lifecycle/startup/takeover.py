@@ -4,8 +4,13 @@ A claim is superseded when a new claim for the same slot replaces it. Both claim
 command is enough. The superseded claim's Job is allowed to finish. If it succeeds, the new claim creates no Job and
 just waits for the Node.
 
-In case of doubt, the new claim sends its own command. That happens if the Job failed or is gone, if the registration
-timeout has passed, or if since the command the heartbeat stopped, a shutdown began or a claim ended for another reason.
+In case of doubt, the new claim sends its own power command. That happens in these cases:
+
+- The earlier Job failed or is gone.
+- The Node has not registered in time.
+- The machine may have been powered off since the earlier command: its heartbeat stopped, a shutdown began, or a claim
+  ended without being superseded.
+
 All functions here are pure.
 """
 
@@ -55,9 +60,11 @@ def running_predecessor_job(snapshot: SlotSnapshot) -> Job | None:
 
 
 def find_inherited_startup(snapshot: SlotSnapshot, settings: Settings) -> InheritedStartup | None:
-    """Return the startup that the owning claim can take over, or None if it must launch its own."""
-    if not _can_inherit(snapshot) or snapshot.power is PowerState.ON:
+    """Return the startup that the owning claim can take over, or None if there is none."""
+    if not _can_inherit(snapshot):
         return None
+    if snapshot.power is PowerState.ON:
+        return None  # The machine has finished booting, so no startup is left to take over.
     group = snapshot.group
     registration_timeout = (
         settings.effective_job_timeout(snapshot.slot.spec.startup_timeout) + settings.registration_wait
@@ -75,12 +82,15 @@ def find_inherited_startup(snapshot: SlotSnapshot, settings: Settings) -> Inheri
 
 
 def has_predecessor_job(snapshot: SlotSnapshot) -> bool:
-    """Return whether a superseded claim had a startup Job, whose result needs an uncached read."""
+    """Return whether a superseded claim had a startup Job that the owning claim might take over.
+
+    This is a cheap first check. If it is true, the caller reads the Job's result from the API server.
+    """
     return _can_inherit(snapshot) and any(claim.status.job_name for claim in _superseded_claims(snapshot))
 
 
 def _can_inherit(snapshot: SlotSnapshot) -> bool:
-    """Return whether the owning claim wants the machine and has not sent a power command yet."""
+    """Return whether the owning claim still requests the machine, which is not reclaimed, and has no startup yet."""
     claim = snapshot.owning_claim
     if claim is None or not claim.wants_machine or snapshot.reclaim is not None:
         return False

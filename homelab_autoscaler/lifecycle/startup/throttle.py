@@ -160,7 +160,7 @@ class StartupThrottle:
             group = self._groups.get(slot.group, slot.namespace) if slot.group else None
             for claim in self._cached.claims_of(slot):
                 request = _startup_request(slot, group, claim)
-                if request.is_throttled:
+                if request.has_limits:
                     self._queue[request.slot] = _QueueEntry(request, expires_at)
 
     def _is_still_waiting(self, queued: _QueueEntry, now: datetime) -> bool:
@@ -177,7 +177,7 @@ def _throttled_request(snapshot: SlotSnapshot) -> StartupRequest | None:
     if snapshot.owning_claim is None:
         return None
     request = _startup_request(snapshot.slot, snapshot.group, snapshot.owning_claim)
-    return request if request.is_throttled else None
+    return request if request.has_limits else None
 
 
 def _queue_order(request: StartupRequest) -> tuple[datetime, str]:

@@ -142,7 +142,7 @@ class Reflector:
         self._backoff = Backoff(clock, self._rng)
         self._version = ""
         self._version_unusable = False  # If True, the next list must be a consistent read.
-        self._paginated = False
+        self._has_watch_cache = True  # Assumed of the API server until a list shows otherwise.
         self._streaming_list = self._options.streaming_list
         self._last_contact = clock.monotonic()
         self.skipped = 0
@@ -168,8 +168,8 @@ class Reflector:
         self._version = version
         self._version_unusable = False
 
-    def check_not_ahead(self, version: str) -> None:
-        """Check that the version of a bookmark is not older than the last applied one.
+    def raise_if_server_is_behind(self, version: str) -> None:
+        """Raise an error if the version of a bookmark is older than the last applied one.
 
         After a restore from a backup, a watch from a future version would otherwise stay silent without any error.
 
@@ -208,29 +208,31 @@ class Reflector:
             self._on_error(error)
 
     def _list_and_watch(self, stop: StopSignal) -> None:
-        if self._streaming_list:
-            try:
-                can_resume = self._watch_once(stop, initial_events=True)
-            except (BadRequestError, InvalidError, ForbiddenError) as error:
-                # An older server or a proxy does not support streaming lists, so do not try again.
-                self._streaming_list = False
-                _log.info(
-                    "streaming list not supported, using a normal list",
-                    resource=self.resource.group_resource,
-                    error=str(error),
-                )
-            except _StreamingListFailed as failure:
-                # Fall back to a normal list. If the stream stalled, the next one would probably stall as well.
-                if isinstance(failure.cause, StallError):
-                    self._streaming_list = False
-            else:
-                if can_resume:
-                    self._watch_loop(stop)
-                return
+        has_listed = self._streaming_list and self._try_streaming_list(stop)
         if stop.is_set():
             return
-        self._list()
+        if not has_listed:
+            self._list()
         self._watch_loop(stop)
+
+    def _try_streaming_list(self, stop: StopSignal) -> bool:
+        """Run a watch that begins with a streaming list, until it ends. Return False if a normal list is needed."""
+        try:
+            self._watch_once(stop, initial_events=True)
+        except (BadRequestError, InvalidError, ForbiddenError) as error:
+            # An older server or a proxy does not support streaming lists, so do not try again.
+            self._streaming_list = False
+            _log.info(
+                "streaming list not supported, using a normal list",
+                resource=self.resource.group_resource,
+                error=str(error),
+            )
+            return False
+        except _StreamingListFailed as failure:
+            if isinstance(failure.cause, StallError):
+                self._streaming_list = False  # The next stream would probably stall as well.
+            return False
+        return True
 
     def _relist_version(self) -> str:
         if self._version_unusable:
@@ -258,7 +260,7 @@ class Reflector:
     def _list_pages(self, version: str) -> tuple[dict[str, bytes], str]:
         # The API server can serve a list at a specific version from its watch cache only if the list is not paginated.
         is_specific_version = version not in {_MOST_RECENT, _ANY_VERSION}
-        limit = 0 if is_specific_version and not self._paginated else self._options.page_size  # 0 means no limit.
+        limit = 0 if is_specific_version and self._has_watch_cache else self._options.page_size  # 0 means no limit.
         items: dict[str, bytes] = {}
         token = ""
         while True:
@@ -275,7 +277,7 @@ class Reflector:
             if not token:
                 return items, page.resource_version
             if version == _ANY_VERSION:
-                self._paginated = True  # A watch cache would have ignored the limit, so this server has none.
+                self._has_watch_cache = False  # A watch cache would have ignored the limit and sent a single page.
 
     def _serialize_page(self, page: Collection[JsonObject]) -> dict[str, bytes]:
         valid_items = [item for item in page if self.is_expected_kind(item)]
@@ -312,8 +314,8 @@ class Reflector:
                     raise
                 self._backoff.wait(stop)
 
-    def _watch_once(self, stop: StopSignal, *, initial_events: bool) -> bool:
-        """Run one watch to its end. Return True if the next watch can resume from the last version."""
+    def _watch_once(self, stop: StopSignal, *, initial_events: bool) -> None:
+        """Run one watch to its end. With `initial_events`, the watch begins with a streaming list."""
         version = self._relist_version() if initial_events else self._version
         if initial_events and version == _ANY_VERSION:
             version = _MOST_RECENT
@@ -321,20 +323,17 @@ class Reflector:
         try:
             self._run_session(session, version, stop)
         except (BadRequestError, InvalidError, ForbiddenError):
-            raise
+            raise  # Not wrapped, because `_try_streaming_list` treats these as "not supported".
         except ApiError as error:
-            if session.collecting is None:
+            if not session.is_listing:
                 raise
             if isinstance(error, GoneError):
                 self._version_unusable = True
             raise _StreamingListFailed(error) from error
-        return not stop.is_set()
 
     def _run_session(self, session: _WatchSession, version: str, stop: StopSignal) -> None:
         seconds = int(self._options.watch_timeout * (1 + self._rng.random()))
-        watch = self._source.watch(
-            resource_version=version, timeout_seconds=seconds, initial_events=session.collecting is not None
-        )
+        watch = self._source.watch(resource_version=version, timeout_seconds=seconds, initial_events=session.is_listing)
         opened = self._clock.monotonic()
         self._last_contact = opened
         unsubscribe = stop.on_set(watch.close)
@@ -344,7 +343,7 @@ class Reflector:
                 session.handle(event)
         except TransportError as error:
             # Treat a broken connection like a normal end of the watch, unless the streaming list is incomplete.
-            if session.collecting is not None:
+            if session.is_listing:
                 raise
             # Not every server sends bookmarks, so inactivity is no error. If the server is down, the next watch fails.
             if not stop.is_set() and not isinstance(error, StallError):
@@ -354,7 +353,7 @@ class Reflector:
             watch.close()
         if stop.is_set():
             return
-        if session.collecting is not None:
+        if session.is_listing:
             raise TransportError("the stream ended before the list was complete")
         if self._clock.monotonic() - opened >= _SHORT_WATCH:
             return
@@ -383,6 +382,8 @@ def key_of(obj: JsonObject) -> str:
 
 
 class _StreamingListFailed(Exception):  # noqa: N818 - control flow inside this module
+    """A watch failed before its streaming list was complete."""
+
     def __init__(self, cause: ApiError) -> None:
         super().__init__(str(cause))
         self.cause = cause
@@ -391,16 +392,24 @@ class _StreamingListFailed(Exception):  # noqa: N818 - control flow inside this 
 class _WatchSession:
     """Processes the events of one watch.
 
-    `collecting` holds the serialized objects of a streaming list until its final bookmark. `replaying` is true while
-    a watch without a start version sends the existing objects. They are unordered, so they do not advance the version.
+    Args:
+        reflector: The reflector that opened the watch.
+        streaming_list: The watch begins with a streaming list. Its objects are collected until its final bookmark.
+        replaying: The watch has no start version, so the server first replays the existing objects as ADDED events.
+            They are unordered, so they do not advance the version.
     """
 
     def __init__(self, reflector: Reflector, *, streaming_list: bool, replaying: bool) -> None:
         self._reflector = reflector
-        self.collecting: dict[str, bytes] | None = {} if streaming_list else None
+        self._collected: dict[str, bytes] | None = {} if streaming_list else None
         self._replaying = replaying
         self.event_count = 0
         self.saw_change = False
+
+    @property
+    def is_listing(self) -> bool:
+        """Whether the watch began with a streaming list that is not complete yet."""
+        return self._collected is not None
 
     def handle(self, event: WatchEvent) -> None:
         """Process one event. An ERROR event is raised as an ApiError."""
@@ -421,19 +430,19 @@ class _WatchSession:
             _log.warning("skipping malformed watch event", resource=reflector.resource.group_resource, type=event.type)
             return
         self.event_count += 1
-        if self.collecting is not None:
+        if self._collected is not None:
             key = key_of(obj)
             if event.type == "DELETED":
-                self.collecting.pop(key, None)
+                self._collected.pop(key, None)
             else:
-                self.collecting[key] = reflector.serialize(obj)
+                self._collected[key] = reflector.serialize(obj)
             return
         if event.type == "DELETED":
             sink.remove(obj)
         else:
             sink.upsert(obj)
         if event.type != "ADDED":
-            self._replaying = False
+            self._replaying = False  # A replay has only ADDED events, so this event is a live change.
         if version and not self._replaying:
             self.saw_change = self.saw_change or reflector.is_newer(version)
             reflector.advance(version)
@@ -443,13 +452,13 @@ class _WatchSession:
         self.event_count += 1
         if not version:
             return
-        if self.collecting is not None:
+        if self._collected is not None:
             if (metadata.get("annotations") or {}).get(INITIAL_EVENTS_END) != "true":
                 return
-            collected, self.collecting = self.collecting, None
+            collected, self._collected = self._collected, None
             reflector.apply_list(collected, version)
         else:
-            reflector.check_not_ahead(version)
+            reflector.raise_if_server_is_behind(version)
             reflector.sink.bookmark(version)
             reflector.advance(version)
         self._replaying = False

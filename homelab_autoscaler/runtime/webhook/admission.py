@@ -16,7 +16,11 @@ T = TypeVar("T", bound=KubeObject)
 Operation = Literal["CREATE", "UPDATE", "DELETE", "CONNECT"]
 API_VERSION = "admission.k8s.io/v1"
 _MAX_CAUSES = 100
-"""Beyond this number, errors are only counted. Describing an error takes far more memory than causing it."""
+"""The most field errors, and the most warnings, in one response.
+
+If an object has more invalid fields, only their number is reported. Otherwise a small request with many invalid fields
+could use a lot of memory for error messages.
+"""
 _MAX_TEXT = 1024
 """Characters of one field path, message or warning in a response. Each may repeat a value from the request."""
 _REASONS = {403: "Forbidden", 422: "Invalid", 500: "InternalError"}

@@ -409,12 +409,14 @@ def test_every_guard_has_scenario():
     assert set(SCENARIOS) == {*guards.STARTUP_GUARDS, *guards.SHUTDOWN_GUARDS}
 
 
+@pytest.mark.requirement("CHANGE-16")
 @pytest.mark.parametrize(("operation", "guard"), OPERATIONS_AND_GUARDS)
 def test_scenario_passes_with_all_guards(operation, guard):
     run_scenario(SCENARIOS[guard], operation)
 
 
 @pytest.mark.slow
+@pytest.mark.requirement("CHANGE-16")
 @pytest.mark.parametrize(("operation", "guard"), OPERATIONS_AND_GUARDS)
 def test_scenario_fails_without_its_guard(operation, guard, monkeypatch):
     scenario = SCENARIOS[guard]

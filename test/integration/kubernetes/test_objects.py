@@ -260,7 +260,7 @@ def test_crd_deletion_removes_objects_and_waits_for_finalizers(api, define, name
     api.create(dooms, {**type_meta, "metadata": {"name": "held", "finalizers": [FINALIZER]}})
     api.delete(crd)
     eventually(lambda: [item["metadata"]["name"] for item in api.list(dooms)["items"]] == ["held"], 60)
-    assert "deletionTimestamp" in api.get(f"{dooms}/held")["metadata"]
+    eventually(lambda: "deletionTimestamp" in api.get(f"{dooms}/held")["metadata"], 60)
     api.patch(f"{dooms}/held", {"metadata": {"finalizers": None}})
     eventually(lambda: api.request("GET", crd).status == 404, 60, what="the CRD is gone")
 

@@ -1,7 +1,10 @@
-"""Mutations that each disable one safety check of the operator. The search must detect all of them.
+"""Mutations that each disable one check of the operator, to prove that the model tests would notice.
 
-If a mutation gives no counterexample, either the search does not cover that check or the check is unnecessary. Each key
-of `MUTATIONS` names the check that is disabled.
+The search in search.py runs the operator's code through every ordering of a few disturbances, and checks invariants in
+each state. With a mutation applied, it must find a counterexample: a sequence of steps that violates an invariant. If
+it finds none, either the search does not cover that check or the check is unnecessary.
+
+Each key of `MUTATIONS` states the behaviour that the mutation breaks.
 """
 
 from __future__ import annotations
@@ -35,12 +38,14 @@ from homelab_autoscaler.schedule import snapshot as schedule_snapshot
 from homelab_autoscaler.schedule.backend import slot as slot_backend
 from homelab_autoscaler.schedule.backend.base import BackendResult
 from homelab_autoscaler.schedule.backend.slot import SlotBackend
+from homelab_autoscaler.schedule.table import ScheduleAction
 from homelab_autoscaler.slot import job_identity
 from slotmodel import state
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+# The names of initial states. They are lookup keys for `scenarios.start` and must match scenarios.py exactly.
 OFF = "a claim for a machine that is off"
 READY = "a ready machine"
 UNWANTED = "an unwanted machine"
@@ -56,6 +61,9 @@ TWO_SCHEDULES = "two schedules of one slot"
 WINDOW_CLOSED = "a window that closed on a new claim"
 FAILING = "a schedule of a machine that never joins"
 
+ANY_VIOLATION = ""
+"""An `expected_violation` that accepts every counterexample."""
+
 
 @dataclass(frozen=True)
 class Mutation:
@@ -64,8 +72,11 @@ class Mutation:
     Attributes:
         apply: Function that takes pytest's monkeypatch and disables the check.
         start: Name of the initial state.
-        intents, faults, manual_changes: Search budgets for user actions, failures and manual changes.
-        expected_violation: Substring of the expected invariant violation.
+        intents: The most normal user actions in one run, such as creating or deleting a claim.
+        faults: The most failures, crashes and pauses in one run.
+        expected_violation: Substring of the message of the invariant that must be violated.
+        manual_changes: The most edits in one run to objects that only the operator should change, such as deleting a
+            Job or removing a finalizer. See chaos.py.
     """
 
     apply: Callable
@@ -88,7 +99,7 @@ def _override_input(**fields):
         patch.setattr(
             SlotSnapshot,
             "decision_input",
-            lambda self, *, unsuspending="": replace(original(self, unsuspending=unsuspending), **fields),
+            lambda self, *, ignore_job_uid="": replace(original(self, ignore_job_uid=ignore_job_uid), **fields),
         )
 
     return apply
@@ -125,6 +136,7 @@ def _replace_callback(callback, *replacements):
 
 
 def _always_requeue(ctx):
+    """Stall a transition forever. This removes no safety check. It tests that the search notices missing progress."""
     raise RequeueError(ctx.deps.soon(ctx.snapshot.now))
 
 
@@ -227,10 +239,10 @@ def _skip_template_precondition(patch):
     )
 
 
-def _remove_schedule_rule(number):
-    """Return a mutation that removes one rule from the schedule decision table."""
+def _remove_schedule_rule(action):
+    """Return a mutation that removes the rule with this action from the schedule decision table."""
     return lambda patch: patch.setattr(
-        table, "SCHEDULE_RULES", tuple(entry for entry in table.SCHEDULE_RULES if entry.number != number)
+        table, "SCHEDULE_RULES", tuple(entry for entry in table.SCHEDULE_RULES if entry.action is not action)
     )
 
 
@@ -269,23 +281,23 @@ def _end_foreign_claims(patch):
 
 
 MUTATIONS = {
-    "uncached check": Mutation(
+    "guards are checked with uncached reads before a Job is unsuspended": Mutation(
         _override(unsuspend, "first_blocker", lambda _: None),
         UNWANTED,
         intents=1,
         faults=1,
         expected_violation="wants the machine",
     ),
-    "claim UID in the uncached check": Mutation(
+    "the uncached check verifies that the same claim still owns the slot": Mutation(
         _ignore_claim_uid_in_uncached_check, OFF, intents=1, faults=1, expected_violation="does not want the machine"
     ),
-    "reclaim in the uncached check": Mutation(
+    "the uncached check blocks Jobs for a reclaimed machine": Mutation(
         _ignore_reclaim_in_uncached_check, OFF, intents=1, faults=1, expected_violation="machine is reclaimed"
     ),
-    "decision rule for reclaimed machines": Mutation(
+    "the decision table and the guards block operations on a reclaimed machine": Mutation(
         _ignore_reclaim_in_decisions, UNWANTED, intents=1, faults=1, expected_violation="machine is reclaimed"
     ),
-    "recheck after unsuspending": Mutation(
+    "a Job is checked again after it is unsuspended": Mutation(
         _override(unsuspend, "_obsolete_reason", lambda *_: ""),
         UNWANTED,
         intents=1,
@@ -296,19 +308,19 @@ MUTATIONS = {
         _create_jobs_unsuspended, OFF, intents=1, faults=1, expected_violation="two claims are active"
     ),
     "Jobs have deterministic names": Mutation(
-        _use_per_leader_job_names, OFF, intents=0, faults=1, expected_violation=""
+        _use_per_leader_job_names, OFF, intents=0, faults=1, expected_violation=ANY_VIOLATION
     ),
-    "leftover suspended Jobs are resolved": Mutation(
+    "leftover suspended Jobs are resumed or deleted": Mutation(
         _remove_power_step(operations.resume_suspended_jobs),
         UNWANTED,
         intents=0,
         faults=1,
         expected_violation="stays forever",
     ),
-    "one operation at a time": Mutation(
+    "a slot runs only one operation at a time": Mutation(
         _allow_concurrent_operations, OFF, intents=1, faults=1, expected_violation="while Job a-startup runs"
     ),
-    "cancelled startups are ended": Mutation(
+    "a startup that is no longer requested is cancelled": Mutation(
         _remove_power_step(operations.cancel_unwanted_startup),
         OFF,
         intents=1,
@@ -336,27 +348,27 @@ MUTATIONS = {
         faults=1,
         expected_violation="stays locked",
     ),
-    "the finalizer comes before the Job": Mutation(
+    "a claim gets its finalizer before its startup Job is created": Mutation(
         _replace_callback(launch.add_claim_finalizer), OFF, intents=1, faults=0, expected_violation="has no finalizer"
     ),
-    "claims are written at the version that was read": Mutation(
+    "claim status is written with optimistic locking": Mutation(
         _disable_optimistic_locking, OFF, intents=1, faults=1, expected_violation="moves from"
     ),
-    "pending shutdown": Mutation(
+    "a machine that may have been powered on is shut down when its claim ends": Mutation(
         _override(snapshot, "needs_shutdown", lambda *_, **__: False),
         OFF,
         intents=1,
         faults=1,
         expected_violation="a machine that is on",
     ),
-    "missing heartbeat must be observed": Mutation(
+    "a heartbeat counts as stopped only after that was observed": Mutation(
         _override(HeartbeatTracker, "read", lambda *_, **__: Heartbeat.STOPPED),
         KUBELET_NOT_READY,
         intents=1,
         faults=0,
         expected_violation="a machine that is on",
     ),
-    "off has to be confirmed": Mutation(
+    "a claim is finalized only after its machine is confirmed off": Mutation(
         _override(
             claim_cleanup,
             "can_finalize_claim",
@@ -367,7 +379,7 @@ MUTATIONS = {
         faults=1,
         expected_violation="that is on",
     ),
-    "unknown heartbeat does not count as missing": Mutation(
+    "an unknown heartbeat does not count as stopped": Mutation(
         _override(SlotSnapshot, "is_kubelet_stopped", True),
         FALSE_SHUTDOWN,
         intents=0,
@@ -381,7 +393,7 @@ MUTATIONS = {
         faults=1,
         expected_violation="no condition reports it",
     ),
-    "no transition while two claims are active": Mutation(
+    "no operation begins while two claims are active": Mutation(
         _ignore_competing_claims, TWO_CLAIMS, intents=0, faults=1, expected_violation="two claims are active"
     ),
     "a machine is given time to shut down": Mutation(
@@ -391,31 +403,31 @@ MUTATIONS = {
         faults=0,
         expected_violation="just powered",
     ),
-    "a shutdown in flight": Mutation(
+    "the decision table waits for a shutdown that is in progress": Mutation(
         _override_input(shutdown_in_flight=False), READY, intents=1, faults=0, expected_violation="just powered"
     ),
-    "a shutdown's Job is counted before unsuspending": Mutation(
+    "a shutdown attempt is counted before its Job is unsuspended": Mutation(
         _override(ClaimStatusWriter, "record_shutdown_attempt", lambda self, owner, *_: owner),
         READY,
         intents=1,
         faults=0,
         expected_violation="without being counted",
     ),
-    "shutdown attempts have a bound": Mutation(
+    "the number of shutdown attempts in a row is limited": Mutation(
         _override(attempts, "next_attempt_or_retry_at", lambda count, *_: count + 1),
         READY,
         intents=1,
         faults=1,
         expected_violation="in a row",
     ),
-    "boots have a deadline": Mutation(
+    "a claim fails if it is not ready by its deadline": Mutation(
         _override(active_claim, "is_past_deadline", lambda *_: False),
         NEVER_JOINS,
         intents=0,
         faults=1,
         expected_violation="past its deadline",
     ),
-    "a ready claim's machine is watched": Mutation(
+    "a ready claim fails when its machine's heartbeat stops": Mutation(
         _override(active_claim, "check_heartbeat", lambda *_: None),
         READY,
         intents=0,
@@ -425,7 +437,7 @@ MUTATIONS = {
     "Nodes of powered-off machines are deleted": Mutation(
         _override(NodeWriter, "delete", lambda *_: None), READY, intents=1, faults=0, expected_violation="node object"
     ),
-    "pending shutdown stored on the slot": Mutation(
+    "the slot's pending shutdown is carried out after its claim is force-deleted": Mutation(
         _override(snapshot, "find_orphaned_shutdown", lambda *_: None),
         NEVER_JOINS,
         intents=0,
@@ -436,7 +448,7 @@ MUTATIONS = {
     "Jobs are identified by immutable fields": Mutation(
         _identify_jobs_by_labels, OFF, intents=1, faults=1, expected_violation="while Job", manual_changes=1
     ),
-    "the claim's finalizer is put back": Mutation(
+    "a finalizer that was removed from a claim is restored": Mutation(
         _override(active_claim, "_is_finalizer_missing", lambda *_: False),
         READY,
         intents=0,
@@ -444,7 +456,7 @@ MUTATIONS = {
         expected_violation="without its finalizer",
         manual_changes=1,
     ),
-    "the slot's finalizer is put back": Mutation(
+    "a finalizer that was removed from a slot is restored": Mutation(
         _override(pending_shutdown, "_needs_finalizer", lambda *_: False),
         READY,
         intents=0,
@@ -452,7 +464,7 @@ MUTATIONS = {
         expected_violation="without its finalizer",
         manual_changes=1,
     ),
-    "Jobs that were tampered with are ended": Mutation(
+    "Jobs that were tampered with are deleted": Mutation(
         _remove_from(slot_controller, "REPAIR_STEPS", slot_cleanup.delete_tampered_jobs),
         UNWANTED,
         intents=0,
@@ -460,7 +472,7 @@ MUTATIONS = {
         expected_violation="stays forever",
         manual_changes=1,
     ),
-    "a shutdown Job that is gone is given time": Mutation(
+    "a machine is given time to shut down even if its shutdown Job was deleted": Mutation(
         _override(SlotSnapshot, "missing_shutdown_job", ""),
         UNWANTED,
         intents=0,
@@ -468,7 +480,7 @@ MUTATIONS = {
         expected_violation="just powered",
         manual_changes=1,
     ),
-    "a Job is unsuspended once": Mutation(
+    "a Job is unsuspended at most once": Mutation(
         _skip_template_precondition, OFF, intents=0, faults=1, expected_violation="a second power-on", manual_changes=1
     ),
     "a missing shutdown record is restored": Mutation(
@@ -480,28 +492,44 @@ MUTATIONS = {
         manual_changes=1,
     ),
     "a deleted schedule releases its claim": Mutation(
-        _remove_schedule_rule("2"), SCHEDULED, intents=1, faults=0, expected_violation="stays forever"
+        _remove_schedule_rule(ScheduleAction.REMOVE), SCHEDULED, intents=1, faults=0, expected_violation="stays forever"
     ),
-    "the kill switch": Mutation(
-        _remove_schedule_rule("3"), SCHEDULED, intents=1, faults=0, expected_violation="though the kill switch is on"
+    "the kill switch removes the machine": Mutation(
+        _remove_schedule_rule(ScheduleAction.KILL),
+        SCHEDULED,
+        intents=1,
+        faults=0,
+        expected_violation="though the kill switch is on",
     ),
-    "a schedule that cannot be read ends nothing": Mutation(
-        _remove_schedule_rule("4"), SCHEDULED, intents=1, faults=0, expected_violation="without a reason"
+    "an invalid schedule does not release its claim": Mutation(
+        _remove_schedule_rule(ScheduleAction.REPORT_INVALID),
+        SCHEDULED,
+        intents=1,
+        faults=0,
+        expected_violation="without a reason",
     ),
-    "a window's end": Mutation(
-        _remove_schedule_rule("6"), SCHEDULED, intents=1, faults=0, expected_violation="long after its window"
+    "a schedule releases its claim when the window closes": Mutation(
+        _remove_schedule_rule(ScheduleAction.END),
+        SCHEDULED,
+        intents=1,
+        faults=0,
+        expected_violation="long after its window",
     ),
-    "a machine goes off with its claim's end": Mutation(
+    "a machine is powered off after its claim is released": Mutation(
         _replace_callback(shutdown.check_guards_uncached, _always_requeue),
         SCHEDULED,
         intents=1,
         faults=0,
         expected_violation="runs on long after",
     ),
-    "an open window claims the machine": Mutation(
-        _remove_schedule_rule("7"), WINDOW_OPENS, intents=0, faults=0, expected_violation="no claim requests"
+    "a schedule claims its machine when the window opens": Mutation(
+        _remove_schedule_rule(ScheduleAction.CREATE),
+        WINDOW_OPENS,
+        intents=0,
+        faults=0,
+        expected_violation="no claim requests",
     ),
-    "a schedule skips a reclaimed machine": Mutation(
+    "a schedule does not claim a reclaimed machine": Mutation(
         _ignore_reclaim_in_schedule, SCHEDULED, intents=1, faults=0, expected_violation="machine is reclaimed"
     ),
     "on-demand mode creates no claim": Mutation(
@@ -528,41 +556,41 @@ MUTATIONS = {
         faults=0,
         expected_violation="long after",
     ),
-    "a claim's end is recorded first": Mutation(
+    "a schedule records a shutdown in its status before it continues": Mutation(
         _override(schedule_snapshot.ScheduleSnapshot, "has_unrecorded_shutdown", False),
         WINDOW_CLOSED,
         intents=1,
         faults=1,
         expected_violation="no claim requests",
     ),
-    "forced claims outside the window are kept": Mutation(
+    "a schedule keeps a claim that was forced outside its window": Mutation(
         _override(slot_backend, "_ignores_schedule", lambda _: False),
         WINDOW_OPENS,
         intents=2,
         faults=0,
         expected_violation="forced it outside",
     ),
-    "a schedule ends no claims of others": Mutation(
+    "a deleted schedule releases only its own claims": Mutation(
         _end_foreign_claims, NEW_SCHEDULE, intents=1, faults=0, expected_violation="without a reason"
     ),
-    "a slot follows one schedule": Mutation(
+    "only one schedule controls a slot": Mutation(
         _override(SlotBackend, "_slot_conflict", lambda *_: None),
         TWO_SCHEDULES,
         intents=0,
         faults=0,
         expected_violation="without a reason",
     ),
-    "repeated boot failures pause the slot": Mutation(
+    "a schedule stops claiming a machine after repeated boot failures": Mutation(
         _ignore_obstacle(ObstacleKind.EXHAUSTED), FAILING, intents=0, faults=0, expected_violation="whose boots fail"
     ),
-    "the autoscaler leaves scheduled machines": Mutation(
+    "a scheduled machine is protected from scale-down": Mutation(
         _override(SlotBackend, "maintain", lambda *_: BackendResult()),
         NEW_SCHEDULE,
         intents=0,
         faults=0,
         expected_violation="the autoscaler may take",
     ),
-    "the autoscaler may remove unscheduled machines": Mutation(
+    "scale-down protection is removed when the schedule is deleted": Mutation(
         _override(SlotBackend, "clean_up", lambda *_: BackendResult()),
         NEW_SCHEDULE,
         intents=1,

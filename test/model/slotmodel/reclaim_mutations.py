@@ -1,4 +1,8 @@
-"""Mutations that disable the safety checks for reclaimed machines. See mutations.py."""
+"""Mutations that disable the safety checks for reclaimed machines. mutations.py explains how they are used.
+
+A *request* is the Node annotation with which an owner asks for a reclaim. Each key of `RECLAIM_MUTATIONS` states the
+behaviour that the mutation breaks.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +23,7 @@ from homelab_autoscaler.reclaim.restore import Restorer
 from homelab_autoscaler.schedule.backend import slot as slot_backend
 from slotmodel.mutations import Mutation
 
+# The names of initial states. They are lookup keys for `scenarios.start` and must match scenarios.py exactly.
 OWNED = "an owner's machine"
 OFF = "an owner's machine that is off"
 IN_USE = "an owner's machine in use"
@@ -89,7 +94,7 @@ def _require_ready_node(patch):
 
 
 RECLAIM_MUTATIONS = {
-    "returns are spaced": Mutation(
+    "an automatic return is delayed after a recent return": Mutation(
         lambda patch: patch.setattr(auto_return, "_return_delay", lambda _: timedelta()),
         JUST_RETURNED,
         intents=2,
@@ -104,26 +109,26 @@ RECLAIM_MUTATIONS = {
         expected_violation="reclaim taint",
         manual_changes=1,
     ),
-    "one attempt at a time of the Job that leaves the cluster": Mutation(
+    "only one Job at a time removes a machine from the cluster": Mutation(
         lambda patch: patch.setattr(LeaveJobRunner, "_is_current_attempt", lambda *_: True),
         OWNED_AND_RECLAIMED,
         intents=1,
         faults=1,
         expected_violation="while Job",
     ),
-    "a request counts once it is written": Mutation(
+    "a request counts as a reclaim before its NodeReclaim exists": Mutation(
         _ignore_requests, OWNED, intents=2, faults=0, expected_violation="machine is reclaimed"
     ),
-    "request in the uncached check": Mutation(
+    "the uncached check blocks Jobs for a machine with a request": Mutation(
         _ignore_request_in_uncached_check, OWNED, intents=2, faults=1, expected_violation="machine is reclaimed"
     ),
-    "handled requests are cleared": Mutation(
+    "a handled request is removed from the Node": Mutation(
         _keep_handled_requests, OWNED, intents=1, faults=0, expected_violation="stays on its node"
     ),
-    "a schedule is disabled once for each request": Mutation(
+    "a schedule is disabled only once for each request": Mutation(
         _ignore_disabled_annotation, SCHEDULED, intents=2, faults=0, expected_violation="a second time"
     ),
-    "GitOps does not end a manual reclaim": Mutation(
+    "re-enabling a schedule does not end a manual reclaim": Mutation(
         _auto_return(was_reenabled), SCHEDULED, intents=2, faults=0, expected_violation="a manual reclaim ends"
     ),
     "automatic return requires an enabled schedule": Mutation(
@@ -139,7 +144,7 @@ RECLAIM_MUTATIONS = {
     "manual power-on is detected on a NotReady node": Mutation(
         _require_ready_node, OFF, intents=1, faults=1, expected_violation="works at the machine"
     ),
-    "a window leaves a machine on that was on before": Mutation(
+    "a machine that its owner powered on before a window stays on after it": Mutation(
         lambda patch: patch.setattr(slot_backend, "_was_powered_on_by_owner", lambda *_: False),
         IN_USE,
         intents=2,

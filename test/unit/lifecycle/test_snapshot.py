@@ -43,7 +43,7 @@ def test_suspended_startup_job_is_still_required_by_its_booting_claim(make):
     job = make.job("startup", suspended=True)
     snapshot = make.snapshot(make.claim(phase="booting", committed=True, attempt=1), jobs=[job])
     assert next_event(snapshot.decision_input()) is None
-    assert next_event(snapshot.decision_input(unsuspending=job.uid)) is Operation.START_NODE
+    assert next_event(snapshot.decision_input(ignore_job_uid=job.uid)) is Operation.START_NODE
     assert rejection_reason(snapshot, Operation.START_NODE, "uid-worker-01-7f4b9c00", job) == ""
 
 

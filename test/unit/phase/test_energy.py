@@ -314,7 +314,7 @@ def test_time_without_a_leader_is_recorded_as_unknown():
         record_state(new_slot(idle=10), EnergyState.ON, NOON),
         EnergyState.OFF,
         at(100),
-        absences=[ManagerOutage(start=at(10), until=at(40))],
+        outages=[ManagerOutage(start=at(10), until=at(40))],
     )
     assert recorded_days(off) == [
         {"date": "2026-03-04", "onSeconds": 70, "joules": 700, "measured": False, "unknownSeconds": 30}

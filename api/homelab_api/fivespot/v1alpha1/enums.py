@@ -62,14 +62,21 @@ class MachineReason(StrEnum):
     WINDOW_OPEN = "WindowOpen"
     OUTSIDE_WINDOW = "OutsideWindow"
     EXCEPTION_DAY = "ExceptionDay"
+    """An entry in `spec.schedule.exceptions` keeps the window closed today."""
     SCHEDULE_DISABLED = "ScheduleDisabled"
     RECLAIM_DISABLED_SCHEDULE = "EmergencyReclaimDisabledSchedule"
+    """The schedule was disabled because the owner reclaimed the machine."""
     ENDED_BY_HAND = "EndedByHand"
+    """A user or the autoscaler ended the claim, so the schedule skips the rest of the window."""
     WAITING_FOR_CLAIMS = "WaitingForClaims"
+    """An `OnDemand` window is open, and nothing has claimed the machine."""
     HELD_BY_HAND = "HeldByHand"
+    """A window is open, but the machine is reclaimed."""
     RETURN_SPACED = "ReturnSpaced"
+    """The return of a reclaimed machine is delayed, because it was reclaimed a short time ago."""
     KILL_SWITCH = "KillSwitch"
     OVERRIDDEN = "Overridden"
+    """A window is open because of the override annotation."""
 
     # Phase changes and other events
     SCHEDULE_ACTIVE = "ScheduleActive"
@@ -82,14 +89,19 @@ class MachineReason(StrEnum):
     DELETED = "Deleted"
     EMERGENCY_RECLAIM = "EmergencyReclaim"
     WINDOW_CLOSES = "WindowCloses"
+    """The window closes within ten minutes."""
 
     # SpecValid condition and errors
     VALID = "Valid"
     INVALID_SPEC = "InvalidSpec"
     BACKEND_NOT_INSTALLED = "BackendNotInstalled"
+    """The schedule needs Cluster API, which is not installed or not enabled in the operator."""
     KIND_NOT_SERVED = "KindNotServed"
+    """The API server does not serve the kind in `spec.bootstrapSpec` or `spec.infrastructureSpec`."""
     ANOTHER_CONTROLLER = "AnotherController"
+    """The upstream 5-spot controller is running, so this operator ignores all schedules."""
     FOREIGN_OBJECT = "ForeignObject"
+    """An object that the machine needs already exists and has another owner."""
 
     # MachineReady condition
     MACHINE_READY = "MachineReady"
@@ -97,12 +109,16 @@ class MachineReason(StrEnum):
     NO_MACHINE = "NoMachine"
     SLOT_PAUSED = "SlotPaused"
     SLOT_EXHAUSTED = "SlotExhausted"
+    """Too many boots in a row have failed."""
     SLOT_BUSY = "SlotBusy"
+    """The slot cannot be claimed yet, for example because an earlier claim or Job has not finished."""
     SLOT_INVALID = "SlotInvalid"
     SLOT_NOT_FOUND = "SlotNotFound"
     SLOT_TAKEN = "SlotTaken"
+    """An older ScheduledMachine already uses the slot."""
     DELETION_STUCK = "DeletionStuck"
     WORKLOAD_CLUSTER = "WorkloadCluster"
+    """The Machine's node is in another cluster, so the operator does not drain or taint it."""
 
     # NodeTainted condition
     APPLIED = "Applied"
@@ -110,3 +126,4 @@ class MachineReason(StrEnum):
     PATCH_FAILED = "PatchFailed"
     NO_NODE_YET = "NoNodeYet"
     TAINT_OWNERSHIP_CONFLICT = "TaintOwnershipConflict"
+    """The node has a taint from another source with the same key and effect, and a different value."""

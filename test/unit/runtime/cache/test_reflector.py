@@ -1,4 +1,8 @@
-"""Tests how the reflector reacts to each behavior of a list/watch source."""
+"""Tests how the reflector reacts to each behavior of a list/watch source.
+
+`FakeSource` starts at resourceVersion "10" and adds one for each change. Its `lists` and `watches` record the version
+that each request asked for. There, "0" means any version and "" means a consistent read.
+"""
 
 import random
 import threading
@@ -10,6 +14,7 @@ from structlog.testing import CapturingLogger
 from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import StopSignal
 from homelab_autoscaler.runtime.cache import Backoff, Reflector, ReflectorOptions, WatchEvent
+from homelab_autoscaler.runtime.cache.listwatch import INACTIVITY_TIMEOUT
 from homelab_autoscaler.runtime.cache.reflector import key_of
 from homelab_autoscaler.runtime.errors import (
     ApiError,
@@ -21,6 +26,9 @@ from homelab_autoscaler.runtime.errors import (
     TransportError,
 )
 from homelab_autoscaler.runtime.testing import FakeClock, FakeSource, eventually
+
+NORMAL_WATCH_SECONDS = 1
+"""The reflector resumes a watch that lasted this long at once. After a shorter watch, it pauses first."""
 
 
 class NoJitter(random.Random):
@@ -56,7 +64,13 @@ class RecordingSink:
 
 
 class Harness:
-    def __init__(self, *, streaming=False, offered=False, **options):
+    """A reflector with a fake source and clock.
+
+    With `streaming`, both sides use streaming lists. With `client_tries_streaming`, the reflector requests a streaming
+    list and the source rejects it.
+    """
+
+    def __init__(self, *, streaming=False, client_tries_streaming=False, **options):
         self.clock = FakeClock()
         self.source = FakeSource(CoreNode.resource, streaming_list=streaming)
         self.sink = RecordingSink()
@@ -66,7 +80,7 @@ class Harness:
             self.sink,
             CoreNode.resource,
             self.clock,
-            options=ReflectorOptions(streaming_list=streaming or offered, **options),
+            options=ReflectorOptions(streaming_list=streaming or client_tries_streaming, **options),
             on_error=self.errors.append,
             rng=NoJitter(),
         )
@@ -147,7 +161,7 @@ def test_watch_timeout_is_random_between_five_and_ten_minutes():
     for number in range(30):
         eventually(lambda number=number: len(source.timeouts) > number and source.open_watches)
         source.bookmark()
-        clock.step(1)
+        clock.step(NORMAL_WATCH_SECONDS)
         source.cut()
     stop.set()
     thread.join(10)
@@ -161,7 +175,7 @@ def test_ended_watch_resumes_from_the_last_event_without_a_relist(world):
     w = world().start().watching()
     w.source.add(node("n1"))
     eventually(lambda: w.sink.calls == ["list@10", "put n1"])
-    w.clock.step(1)
+    w.clock.step(NORMAL_WATCH_SECONDS)
     w.source.cut()
     eventually(lambda: w.source.watches == ["10", "11"])
     assert len(w.source.lists) == 1
@@ -174,7 +188,7 @@ def test_bookmark_advances_the_version_without_adding_an_object(world):
     w.source.touch()
     version = w.source.bookmark()
     eventually(lambda: w.sink.calls == ["list@10", f"bookmark@{version}"])
-    w.clock.step(1)
+    w.clock.step(NORMAL_WATCH_SECONDS)
     w.source.cut()
     eventually(lambda: w.source.watches == ["10", version])
     assert w.sink.objects == {}
@@ -191,7 +205,7 @@ def test_410_on_opening_a_watch_relists_at_the_last_version(world):
     w.source.hold()
     w.source.add(node("n2"))
     w.source.compact()
-    w.clock.step(1)
+    w.clock.step(NORMAL_WATCH_SECONDS)
     w.source.cut()
     w.source.release()
     assert w.backoff() == pytest.approx(0.8)
@@ -266,7 +280,7 @@ def test_older_duplicate_event_does_not_lower_the_version(world):
     w.source.emit(WatchEvent("MODIFIED", first))
     w.source.add(node("n3"))
     eventually(lambda: "n3" in w.sink.objects)
-    w.clock.step(1)
+    w.clock.step(NORMAL_WATCH_SECONDS)
     w.source.cut()
     eventually(lambda: w.source.watches == ["10", "13"])
 
@@ -315,7 +329,7 @@ def test_broken_connection_resumes_the_watch_without_a_relist(world):
     w = world().start().watching()
     w.source.add(node("n1"))
     eventually(lambda: w.sink.objects)
-    w.clock.step(1)
+    w.clock.step(NORMAL_WATCH_SECONDS)
     w.source.cut(TransportError("reset"))
     eventually(lambda: w.source.watches == ["10", "11"])
     assert len(w.source.lists) == 1
@@ -325,7 +339,7 @@ def test_broken_connection_resumes_the_watch_without_a_relist(world):
 @pytest.mark.requirement("RUNTIME-17")
 def test_inactive_watch_resumes_from_the_last_version(world):
     w = world().start().watching()
-    w.clock.step(75)
+    w.clock.step(INACTIVITY_TIMEOUT)
     w.source.cut(StallError("silent"))
     eventually(lambda: w.source.watches == ["10", "10"])
     assert len(w.source.lists) == 1
@@ -585,7 +599,7 @@ def test_failed_streaming_list_falls_back_to_a_normal_list(world):
 
 @pytest.mark.requirement("RUNTIME-16")
 def test_unsupported_streaming_list_is_tried_only_once(world):
-    w = world(offered=True)
+    w = world(client_tries_streaming=True)
     w.start().watching()
     assert w.source.lists == ["0"]
     w.source.emit(WatchEvent("ERROR", {"code": 410, "reason": "Expired"}))
@@ -632,7 +646,7 @@ def test_inactivity_and_expiry_are_not_warnings_but_a_connection_error_is(world,
     for answer in (GoneError("too old", status=410), TransportError("no route")):
         w.watching().source.add(node(name := f"n{answer.status}"))
         eventually(lambda name=name: name in w.sink.objects)
-        w.clock.step(75)
+        w.clock.step(INACTIVITY_TIMEOUT)
         w.source.watch_errors.append(answer)
         w.source.cut(StallError("silent"))
         w.backoff()
