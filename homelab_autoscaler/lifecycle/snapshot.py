@@ -114,7 +114,7 @@ class SlotSnapshot:
             status.last_claim is not None
             or status.activations_total
             or self.claims
-            or self.slot_pending_shutdown is not None
+            or self.orphaned_shutdown is not None
         )
         return not used
 
@@ -220,7 +220,7 @@ class SlotSnapshot:
     # Reclaim and return
 
     @cached_property
-    def has_machine_owner(self) -> bool:
+    def is_reclaimable(self) -> bool:
         """Whether a person uses this machine and is allowed to reclaim it."""
         return is_reclaimable(self.slot, self.schedules)
 
@@ -248,7 +248,7 @@ class SlotSnapshot:
         The Node does not have to be Ready. If it is NotReady with a live kubelet, its creation time is used as the time
         the machine came up.
         """
-        if not self.has_machine_owner or self.owning_claim is not None or self.has_pending_shutdown:
+        if not self.is_reclaimable or self.owning_claim is not None or self.has_pending_shutdown:
             return False
         ready = self.node_ready_condition
         if self.node is None or ready is None:
@@ -302,12 +302,12 @@ class SlotSnapshot:
     @cached_property
     def has_pending_shutdown(self) -> bool:
         """Whether the owning claim or the slot still requires a shutdown of the machine."""
-        if self.slot_pending_shutdown is not None:
+        if self.orphaned_shutdown is not None:
             return True
         return self.owning_claim is not None and self.claim_needs_shutdown(self.owning_claim)
 
     @cached_property
-    def slot_pending_shutdown(self) -> PendingShutdown | None:
+    def orphaned_shutdown(self) -> PendingShutdown | None:
         """The pending shutdown that only the slot records, because its claim is gone or lost its finalizer."""
         return find_orphaned_shutdown(self.slot, self.claims, self.jobs)
 

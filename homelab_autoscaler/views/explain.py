@@ -122,7 +122,7 @@ def suggested_commands(snapshot: SlotSnapshot, closure: ClosedSchedule | None) -
     slot = snapshot.slot
     rule = matching_rule(snapshot.decision_input())
     commands = _COMMAND_IN_TEXT.findall(_suggested_action(snapshot, rule.name, closure))
-    if snapshot.has_machine_owner and not snapshot.is_reclaimed and not slot.deleting:
+    if snapshot.is_reclaimable and not snapshot.is_reclaimed and not slot.deleting:
         commands.append(f"homelab-autoscaler reclaim {slot.name}")
     commands.append(f"homelab-autoscaler explain {slot.name}")
     return tuple(f"{command} -n {slot.namespace}" for command in commands)

@@ -77,7 +77,7 @@ def _desired_patterns(
 
     A slot takes precedence over a ScheduledMachine that uses Cluster API.
     """
-    if snapshot is not None and (snapshot.has_machine_owner or snapshot.is_reclaimed):
+    if snapshot is not None and (snapshot.is_reclaimable or snapshot.is_reclaimed):
         patterns = reclaim_patterns(snapshot) if _should_run_agent(snapshot) else ()
         return snapshot.slot, patterns
     machine_uid = node.metadata.annotations.get(ANNOTATION_MACHINE_UID)
@@ -97,7 +97,7 @@ def reclaim_patterns(snapshot: SlotSnapshot) -> tuple[str, ...]:
 
 def _should_run_agent(snapshot: SlotSnapshot) -> bool:
     """Return whether the machine is reclaimable and is in its pool or returning to it."""
-    if not snapshot.has_machine_owner or snapshot.slot.deleting:
+    if not snapshot.is_reclaimable or snapshot.slot.deleting:
         return False
     return not snapshot.is_reclaimed or snapshot.is_returning
 

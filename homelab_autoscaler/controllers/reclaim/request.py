@@ -53,12 +53,14 @@ class ReclaimRequestReconciler:
         # If several slots name the node, the oldest one counts.
         slot = next((slot for slot in node_slots if find_older_slot(slot, node_slots) is None), None)
         snapshot = self._deps.snapshots.read(slot.namespace, slot.name) if slot is not None else None
-        if snapshot is None or not snapshot.has_machine_owner:
-            machines = self._deps.cluster_api_schedules(node.name)
-            if not machines:
+        if snapshot is None or not snapshot.is_reclaimable:
+            # The node has no slot, or neither the slot nor its schedules enable reclaim with `killIfCommands`. If it is
+            # a Cluster API machine, the schedule controller handles the request unless it is rejected here.
+            cluster_api_schedules = self._deps.cluster_api_schedules(node.name)
+            if not cluster_api_schedules:
                 self._warn_unhandled(node, reclaim_request)
             elif protection_reason := self._deps.protection.protection_reason(node):
-                self._reject(node, reclaim_request, protection_reason, machines)
+                self._reject(node, reclaim_request, protection_reason, cluster_api_schedules)
             return Result()
         if is_already_handled(reclaim_request, snapshot.slot):
             clear_request(self._deps.client, node)

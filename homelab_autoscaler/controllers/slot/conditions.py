@@ -192,7 +192,7 @@ def machine_identity_conditions(snapshot: SlotSnapshot) -> list[Condition]:
         message = f"{snapshot.identity.wrong_machine_message}. {WRONG_MACHINE_HINT}"
         changes.append(new_condition(SlotCondition.WRONG_MACHINE, True, "OfAnotherSlot", message))
     if snapshot.identity.shared_ids_message:
-        if snapshot.identity.machine_id_shared and snapshot.has_machine_owner:
+        if snapshot.identity.machine_id_shared and snapshot.is_reclaimable:
             message = (
                 f"{snapshot.identity.shared_ids_message}: an agent that is told the wrong one's name would ask for "
                 "that machine. Give each system an id of its own"
@@ -249,7 +249,7 @@ def _with_stable_message(snapshot: SlotSnapshot, change: Condition) -> Condition
 def pending_shutdown_conditions(snapshot: SlotSnapshot) -> list[Condition]:
     """Return the conditions for a pending shutdown whose claim is gone, and for a lost shutdown Job."""
     changes = []
-    orphaned, record = snapshot.slot_pending_shutdown, snapshot.shutdown_record
+    orphaned, record = snapshot.orphaned_shutdown, snapshot.shutdown_record
     if orphaned is not None:
         since = f" at {format_time(orphaned.committed_at)}" if orphaned.committed_at else ""
         claim = (

@@ -40,9 +40,12 @@ def sync(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     record = PendingShutdown.read(slot)
     if record is not None and record.is_pending:
         if snapshot.reclaim is not None:
+            # The owner now controls the power. OFF only means that the Node is not Ready, so the real state is unknown.
             warning = _RECLAIMED_WARNING if snapshot.power is PowerState.OFF else ""
             return _drop_pending_shutdown(deps, snapshot, warning)
-        if snapshot.slot_pending_shutdown is not None and conditions.is_abandoned(slot) and not slot.deleting:
+        # `orphaned_shutdown` is set only if the claim is gone or has lost its finalizer. Otherwise, the claim
+        # controller handles `abandon`. For a slot that is being deleted, `finalizer.py` does.
+        if snapshot.orphaned_shutdown is not None and conditions.is_abandoned(slot) and not slot.deleting:
             return _drop_pending_shutdown(deps, snapshot, warning="")
     finalizers = pending_shutdown.with_finalizer(slot)
     if finalizers is None or not _needs_finalizer(snapshot, record):
@@ -58,7 +61,7 @@ def give_up_if_unconfirmed(deps: Dependencies, snapshot: SlotSnapshot) -> StepRe
     """
     if next_event(snapshot.decision_input()) is not Operation.SHUTDOWN_NODE:
         return CONTINUE
-    if snapshot.owning_claim is not None or snapshot.slot_pending_shutdown is None:
+    if snapshot.owning_claim is not None or snapshot.orphaned_shutdown is None:
         return CONTINUE
     if snapshot.shutdown_record.attempts < deps.settings.max_attempts:
         return CONTINUE

@@ -28,6 +28,8 @@ def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
     """If an operation is in progress, make sure that it is monitored, report what it waits for and stop."""
     if not needs_monitor(snapshot):
         return CONTINUE
+    # If the API server denied the pod of an earlier Job, keep that denial until the current Job shows whether it still
+    # applies. A denial is otherwise dropped once reconciles stop making the denied request.
     deps.denials.keep_pod_denial()
     result = StepResult(rollback.roll_back_if_pod_denied(deps, snapshot), stop=True, monitor=True)
     if (predecessor_job := takeover.running_predecessor_job(snapshot)) is not None:
@@ -40,7 +42,8 @@ def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
 def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Report the wait of a pending claim whose machine is already on.
 
-    The claim first waits one lock timeout, in case a shutdown is still in progress, and then for any lock.
+    An earlier power-off command may still take effect even though its Job is gone. The claim waits for the duration of
+    `lock_timeout` to rule that out. After that, it waits for as long as another operation holds the slot lock.
     """
     claim = snapshot.owning_claim
     if claim is None or claim.phase is not ClaimPhase.PENDING or claim.committed or snapshot.power is PowerState.OFF:
@@ -57,6 +60,7 @@ def _fail_stuck_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
     claim = snapshot.owning_claim
     if claim is None or claim.phase is not ClaimPhase.BOOTING or claim.status.started_at is None or claim.deleting:
         return CONTINUE
+    # The timeout cannot expire during a freeze, and it restarts when the freeze ends.
     stuck_at = snapshot.timeout_start(claim.status.started_at) + stuck_timeout(claim, snapshot.slot, deps.settings)
     if snapshot.now < stuck_at:
         return StepResult(stuck_at)

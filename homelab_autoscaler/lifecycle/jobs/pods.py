@@ -191,7 +191,8 @@ class JobPodInspector:
                     status_is_final=_is_status_final(pod, self.pod_timeout),
                     driver_exit=read_driver_exit(job, pod) or previous.driver_exit,
                 )
-                # The status of a terminating pod soon shows only that it was killed.
+                # Keep the earlier problem for a terminating pod, whose status soon shows only that it was killed.
+                # Clear it if the pod has started and no longer shows a problem.
                 problem = "" if pod.deleting else problem_from_status(pod)
                 if problem or (pod.ever_ran and not pod.deleting):
                     observation.problem = problem
@@ -284,10 +285,11 @@ class JobPodInspector:
 
 
 def _is_status_final(pod: Pod, pod_timeout: timedelta) -> bool:
-    """Return whether the pod's status is certain to show every container that ever starts.
+    """Return whether this status can be trusted as the pod's last one, if the pod is gone at the next inspection.
 
-    The kubelet reports a start within a second or two, so a pod deleted just as it was starting may have run unnoticed.
-    That is ruled out if the pod was unscheduled, stuck on a lasting error or pending for a long time.
+    That is true for a finished pod. A terminating pod may have started a container that the kubelet has not reported
+    yet, which takes a second or two. Its status is trusted only if it was not about to start: it was unscheduled, stuck
+    on an error such as ImagePullBackOff, or at least `pod_timeout` old. Any other pod can still start a container.
     """
     if pod.ended:
         return True
@@ -324,7 +326,10 @@ _IGNORED_WARNINGS: Final = frozenset(
 )
 """Warning events that do not stop a pod from starting, or whose problem also shows in the pod's status."""
 _COMMAND_LINE_AS_EXECUTABLE: Final = re.compile(r"""(exec: \\?"|executable file `)[^\s"`\\=]*(?=[\s=]|\\+[nt])""")
-"""Matches the "executable not found" error of runc or crun up to the first word, if more words follow in the name."""
+"""Matches the "executable not found" error of runc or crun when a whole command line was given as the executable.
+
+The match ends after the first word. For example, in `exec: "tool -P secret": not found` it is `exec: "tool`.
+"""
 _MAX_PROBLEM_LENGTH: Final = 600
 
 

@@ -7,9 +7,9 @@ reinstall, and are accepted.
 For example, slot A's Node reports the pair that slot B recorded. That Node is the wrong machine if B's machine is not
 running under its own name, that is, if B's Node is missing, has no heartbeat or is yet another slot's machine.
 
-An ID is ignored if it is empty, a single repeated digit, a known vendor placeholder, or reported by two Ready Nodes. A
-pair recorded by two slots is ignored too, so pools of clones work. However, two clones that share both IDs and have
-never run at the same time look like one machine with two names.
+An ID is ignored if it is empty, a single repeated digit or a known vendor placeholder. To support pools of clones, a
+Node is never the wrong machine if another Ready Node reports one of its IDs, or if two slots recorded its pair.
+However, two clones that share both IDs and have never run at the same time look like one machine with two names.
 """
 
 from __future__ import annotations
@@ -98,7 +98,8 @@ class IdentityCheck:
 
     Attributes:
         wrong_machine_message: Set if the Node is another slot's machine. Names that slot.
-        maybe_wrong_message: Set if the IDs match another slot whose own Node still appears to be alive.
+        maybe_wrong_message: Set if the IDs match another slot whose own Node still appears to be alive. The readiness
+            gate then waits, because that Node may be about to become Unknown.
         shared_ids_message: Set if another Ready Node reports some of the same IDs. Lists those IDs.
         machine_id_shared: Whether `machineID` is a shared ID. The reclaim agent relies on it to identify its Node.
         other_node_name: The only Ready Node with this slot's recorded IDs, while the slot's own Node is missing or has
@@ -225,6 +226,14 @@ class IdentityChecker:
         return ""
 
     def _check_node(self, slot: Node, node: CoreNode) -> IdentityCheck:
+        """Accept the Node as the slot's machine, unless it reports the pair that another slot recorded.
+
+        In that case, the other slot's own Node decides the result:
+
+        - It is missing, has no heartbeat or is a different slot's machine: wrong machine, unless an ID is shared.
+        - It has a heartbeat and reports the same pair: accepted, but marked as maybe wrong.
+        - It has a heartbeat and reports other IDs: accepted.
+        """
         reported = reported_identity(node)
         shared_ids = [id_key for id_key in reported.id_keys if self.ready_nodes_with_id(id_key, exclude=node.name)]
         accepted = _accepted_result(node, shared_ids)
@@ -232,7 +241,6 @@ class IdentityChecker:
         if other_slot is None:
             return accepted
 
-        # The Node has the IDs of another slot. What that means depends on the other slot's own Node.
         other_node = self.get_node(other_slot.spec.kubernetes_node_name)
         message = (
             f"node {node.name} is the machine of slot {other_slot.namespace}/{other_slot.name}, by "

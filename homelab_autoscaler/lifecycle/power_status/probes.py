@@ -132,6 +132,8 @@ def probe_power(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
     """
     slot = snapshot.slot
     record = ProbeRecord.read(slot)
+    # `power_status` keeps the device's latest answer in memory, for the slot's `Power` condition. After a restart,
+    # recover that answer from the last lifecycle Job, unless a probe has started since that Job ended.
     deps.power_status.catch_up(snapshot, record.started_at)
     probe_jobs = deps.cache.lister(Job).by_index(INDEX_PROBE_SLOT, f"{slot.namespace}/{slot.name}")
     job = next(iter(probe_jobs), None)

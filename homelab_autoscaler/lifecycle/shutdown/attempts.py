@@ -33,10 +33,11 @@ def next_shutdown_attempt(snapshot: SlotSnapshot, settings: Settings) -> int | d
 
 
 def can_reuse_sequence(snapshot: SlotSnapshot) -> bool:
-    """Return whether the current sequence number belongs to the shutdown that is due and has no Job yet.
+    """Return whether a shutdown that has locked the slot can continue with its current sequence number.
 
-    A Job is counted only after it exists. A Job that was counted and is now missing may have sent its command, so
-    it is not created again.
+    A shutdown takes the lock and a new number, drains the Node, creates a suspended Job, counts it as an attempt and
+    then unsuspends it. This can take several reconciles. The number is reused as long as its Job does not exist and
+    was not counted. A counted Job that is now missing may have sent its command, so the next Job gets a new number.
     """
     claim = snapshot.owning_claim
     record = snapshot.shutdown_record
@@ -50,6 +51,7 @@ def can_reuse_sequence(snapshot: SlotSnapshot) -> bool:
         return False
     if any(job.name == name for job in snapshot.jobs):
         return False
+    # Counting an attempt stores the Job's name on the claim, or in the shutdown record if there is no claim.
     if claim is not None:
         return claim.status.shutdown_job_name != name
     return record.counted_job != name

@@ -6,7 +6,7 @@ minimum time between power-ons.
 
 The counts come from claims and Jobs, so they survive a restart. A machine counts as booting from the creation of its
 suspended Job until its claim is ready or terminal. If the claim is deleted, it counts until the Job ends. A stuck
-startup stops counting after the stuck threshold, so it cannot block others forever.
+startup stops counting after `Settings.stuck_threshold`, so it cannot block others forever.
 """
 
 from __future__ import annotations
@@ -176,12 +176,14 @@ class StartupsInProgress:
         return self._power_ons_by_pool[pool]
 
     def _slot_power_ons(self, slot: Node) -> Iterable[_PowerOn]:
-        """Yield each known power-on of the slot.
+        """Yield each known power-on of the slot. One can appear more than once, since only the latest time matters.
 
-        A suspended Job may start at any moment and counts as a request made now.
+        The times come from three places:
 
-        The slot's pending shutdown annotation is written just before each power-on command, to record that the machine
-        must be shut down later. Its time therefore stands in for the power-on, even if the claim and the Job are gone.
+        - Claims that have `powerRequestedAt`.
+        - Startup Jobs. A suspended Job may start at any moment, so it counts as a power-on now.
+        - The slot's pending shutdown annotation, which remains after the claim and the Job are deleted. It is written
+          before the power-on command, so its `committed_at` approximates the time of that command.
         """
         claims_with_time = set()
         for claim in self._source.claims_of(slot):
@@ -194,6 +196,7 @@ class StartupsInProgress:
             elif not self._is_stuck_suspended(job):
                 yield _PowerOn(claim_uid, self._now)
         pending = PendingShutdown.read(slot)
+        # Skip the annotation if no command was sent (`cancelled`), or if its claim has already provided a time.
         if pending is None or pending.cancelled or pending.claim_uid in claims_with_time:
             return
         if pending.committed_at is not None:

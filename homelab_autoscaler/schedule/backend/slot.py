@@ -304,7 +304,7 @@ def _was_powered_on_by_owner(snapshot: SlotSnapshot, machine: ScheduledMachine) 
     A claim that took over during a shutdown does not count, because it inherited the pending shutdown.
     """
     owning_claim = snapshot.owning_claim
-    if not snapshot.has_machine_owner or not snapshot.is_kubelet_running:
+    if not snapshot.is_reclaimable or not snapshot.is_kubelet_running:
         return False
     if owning_claim is None or not _should_delete(owning_claim, machine, RemovalCause.WINDOW):
         return False
