@@ -55,7 +55,7 @@ class ChaosCluster(FaultyCluster):
     def record_target_size(self):
         """Record the target size that Cluster Autoscaler would read now."""
         with contextlib.suppress(CallError):
-            self.targets.append(TargetRead(self.clock.now(), self.target(), settled=False))
+            self.targets.append(TargetRead(self.clock.now(), self.target_size(), settled=False))
 
     def _record_write(self, write):
         change = change_from_write(write)
