@@ -31,5 +31,7 @@ def test_search_finds_counterexample_when_safety_check_is_disabled(monkeypatch, 
     result = search.run([scenarios.start(mutation.start, mutation.intents, mutation.faults, mutation.manual_changes)])
     clear_caches()
     print(f"\nwithout: {name}: {result.report()}")
+    # A patch with an outdated signature breaks the operator, which could look like the expected violation.
+    assert not [error for error in result.unexpected_errors if "TypeError" in error or "AttributeError" in error]
     assert mutation.expected_violation in result.rule, result.report()
     assert result.counterexample, result.report()

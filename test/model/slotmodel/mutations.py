@@ -181,10 +181,10 @@ def _disable_optimistic_locking(patch):
     """Write claim status without optimistic locking."""
     original = ClaimStatusWriter._write
 
-    def write(self, claim, fields, changes, **kwargs):
+    def write(self, *args, **kwargs):
         client, self._client = self._client, _UnconditionalClient(self._client)
         try:
-            return original(self, claim, fields, changes, **kwargs)
+            return original(self, *args, **kwargs)
         finally:
             self._client = client
 
