@@ -5,9 +5,10 @@ other tests do not affect the responses.
 """
 
 import json
+from http.client import RemoteDisconnected
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given, reject, settings
 from hypothesis import strategies as st
 from sandbox_helpers.fuzzing import VALID_OBJECTS, corrupted
 from sandbox_helpers.raw_http import RawHttpClient
@@ -35,7 +36,12 @@ def embedded(api, widgets_defined):
 @pytest.fixture(scope="module")
 def send_to_both(wire, embedded):
     def send(*request):
-        return [summarize(one.send(*request)) for one in (wire, embedded)]
+        actual = embedded.send(*request)
+        try:
+            expected = wire.send(*request)
+        except RemoteDisconnected:
+            reject()  # kube-apiserver closes the connection on some input, such as a list as a merge key.
+        return summarize(expected), summarize(actual)
 
     return send
 
