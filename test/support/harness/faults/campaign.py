@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import gc
 import multiprocessing
 import sys
 import tempfile
@@ -73,6 +74,9 @@ class CampaignResult:
 
 def _init_worker(virtual: bool) -> None:  # noqa: FBT001 - the pool passes arguments by position
     global _runner  # noqa: PLW0603 - one control plane for each process of the pool
+    # With the default settings, the garbage collector repeatedly scans the imported modules and the recorded writes.
+    gc.freeze()
+    gc.set_threshold(50_000)
     stack = contextlib.ExitStack()
     Finalize(None, stack.close, exitpriority=1)
     if virtual:
