@@ -1,7 +1,7 @@
-"""Restrict the ServiceAccounts, Secrets and images that a slot's Jobs may use.
+"""Restrict the ServiceAccounts, Secrets and images that a slot's Jobs may use, and their use of the host network.
 
 This keeps a user who can edit a slot from gaining the operator's own permissions. The validating webhook checks the
-policy. It is checked again before a Job is built, for slots that the webhook did not see.
+policy. The operator checks it again before building a Job, for slots that the webhook did not see.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _WAKE_ON_LAN_DISABLED: Final = (
 
 
 def token_not_mounted_reason(pod: MinimalPodSpec, patterns: Sequence[str]) -> str | None:
-    """Return why the pod does not get its ServiceAccount token. None if it does or names no account.
+    """Return why the pod does not get its ServiceAccount token. None if it gets one or names no ServiceAccount.
 
     Tokens are mounted only for ServiceAccounts that the installation allows explicitly. Otherwise any user who can edit
     a slot could act as any ServiceAccount in its namespace.
@@ -54,12 +54,13 @@ def token_not_mounted_reason(pod: MinimalPodSpec, patterns: Sequence[str]) -> st
 class PodPolicy:
     """What the Jobs of slots may use in this installation.
 
-    Patterns are shell globs. None allows everything that is not explicitly forbidden.
+    Patterns are shell globs. None instead of patterns allows everything that is not explicitly forbidden.
 
     Attributes:
         forbidden_service_accounts: The operator's own ServiceAccounts.
         forbidden_secrets: The operator's own Secrets.
-        service_accounts: Patterns of allowed ServiceAccounts. Only accounts that match get their token mounted.
+        service_accounts: Patterns of allowed ServiceAccounts. A token is mounted only if a pattern matches, so
+            with None a pod may name a ServiceAccount but gets no token.
         secrets: Patterns of allowed Secrets.
         images: Patterns of allowed images.
         allow_wake_on_lan: Whether Jobs may use the host network, which Wake-on-LAN requires.

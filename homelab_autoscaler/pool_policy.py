@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import Group, Node
 
-_KUBERNETES_TAINTS: Final = frozenset(
+_NOT_READY_TAINTS: Final = frozenset(
     {
         names.TAINT_NOT_READY,
         names.TAINT_UNREACHABLE,
@@ -56,7 +56,7 @@ def missing_capacity_message(group: Group, slots: Sequence[Node]) -> str | None:
 def conflicting_taints(slot: Node, group: Group) -> Iterator[tuple[str, str]]:
     """Yield (field path, message) for each configured taint that would block the readiness gate forever.
 
-    The slot's taints come first, then those of its Group.
+    The slot's taints come first, and their paths begin with `spec.`. The Group's paths begin with `Group`.
     """
     readiness_taints = {(taint.key, taint.effect) for taint in group.spec.node_readiness_taints}
     configured = [
@@ -73,5 +73,5 @@ def conflicting_taints(slot: Node, group: Group) -> Iterator[tuple[str, str]]:
                     "ready, take it out of one of the two"
                 ),
             )
-        elif taint.key in _KUBERNETES_TAINTS:
+        elif taint.key in _NOT_READY_TAINTS:
             yield path, f"{quoted} is Kubernetes' own and says that a node is not ready: take it out"

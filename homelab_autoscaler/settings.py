@@ -2,8 +2,8 @@
 
 Each field can be set by a flag of the manager or by an environment variable, for example
 `HOMELAB_AUTOSCALER_JOB_TIMEOUT=6m`. Times are stored as seconds and can be given as a number or as a duration with
-units. `Settings.scaled` does not affect times set on objects, such as a slot's `timeoutSeconds` or a Group's
-`maxNodeProvisionTime`.
+units. `--time-factor` divides all of them (see `Settings.scaled`). It does not affect times set on objects, such as a
+slot's `timeoutSeconds` or a Group's `maxNodeProvisionTime`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,10 @@ from homelab_api.meta import parse_duration
 ENV_PREFIX: Final = "HOMELAB_AUTOSCALER_"
 """Prefix of the environment variables. Their names are case-insensitive."""
 _BUDGETED_JOB_TIMEOUT: Final = 300.0
-"""The Job `timeoutSeconds` that `Settings.boot_budget` allows for. A slot's excess over it is added on top."""
+"""The largest `timeoutSeconds` of a slot's Job that `Settings.job_timeout` already covers.
+
+If a slot sets more, the difference is added to the Job's timeout and, for a startup, to the boot window.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -190,7 +193,7 @@ class Settings(BaseModel):
 
     @property
     def boot_budget(self) -> float:
-        """Seconds that a startup may take: all its timeouts, one poll interval and the slack. 730 by default."""
+        """The minimum boot window in seconds, which is the sum of all waits in a startup. 730 by default."""
         return (
             self.job_timeout
             + self.monitor_poll
@@ -209,7 +212,7 @@ class Settings(BaseModel):
         return self.job_timeout + _extra_job_timeout(timeout_seconds)
 
     def extra_provision_time(self, max_node_provision_time: timedelta | None) -> float:
-        """Return the seconds by which a pool's `maxNodeProvisionTime` exceeds the boot budget, or 0."""
+        """Return the seconds by which a pool's `maxNodeProvisionTime` exceeds `boot_budget`, or 0."""
         seconds = max_node_provision_time.total_seconds() if max_node_provision_time else 0.0
         return max(0.0, seconds - self.boot_budget)
 
@@ -218,17 +221,18 @@ class Settings(BaseModel):
     ) -> float:
         """Return the seconds that a claim has to become ready.
 
-        This is the larger of the boot budget and `max_node_provision_time`, plus any Job timeout above the default. It
-        determines `deadlineAt`, the MachineGone grace period, the mass failure delay and `stuck_threshold`.
+        This is the larger of `boot_budget` and `max_node_provision_time`, plus the amount by which `timeout_seconds`
+        exceeds `_BUDGETED_JOB_TIMEOUT`. Besides the claim's `deadlineAt`, it determines how long a ready claim may have
+        no heartbeat before it fails as MachineGone, how long a mass failure delays shutdowns, and `stuck_threshold`.
 
         Args:
             max_node_provision_time: The claim's `spec.maxNodeProvisionTime`, or None if it is unset.
             timeout_seconds: The slot's `startupPodSpec.timeoutSeconds`, or None if it is unknown.
         """
-        floor = max_node_provision_time or 0.0
-        if isinstance(floor, timedelta):
-            floor = floor.total_seconds()
-        return max(self.boot_budget, floor) + _extra_job_timeout(timeout_seconds)
+        provision_time = max_node_provision_time or 0.0
+        if isinstance(provision_time, timedelta):
+            provision_time = provision_time.total_seconds()
+        return max(self.boot_budget, provision_time) + _extra_job_timeout(timeout_seconds)
 
     def stuck_threshold(
         self, max_node_provision_time: timedelta | float | None = None, timeout_seconds: float | None = None

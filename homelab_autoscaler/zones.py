@@ -64,15 +64,15 @@ def next_offset_change(tz: ZoneInfo, start: datetime, end: datetime) -> datetime
     """
     old_offset = utc_offset(tz, start)
     while start < end:
-        probe = min(start + _SEARCH_STEP, end)
-        if utc_offset(tz, probe) != old_offset:
-            return _bisect(tz, start, probe, old_offset)
-        start = probe
+        step_end = min(start + _SEARCH_STEP, end)
+        if utc_offset(tz, step_end) != old_offset:
+            return _bisect(tz, start, step_end, old_offset)
+        start = step_end
     return None
 
 
 def _bisect(tz: ZoneInfo, low: datetime, high: datetime, old_offset: timedelta) -> datetime:
-    """Return the second in (low, high] at which the offset changes. It must differ at `high`."""
+    """Return the second in (low, high] at which the offset changes. It must have changed by `high`."""
     first, last = 0, math.ceil((high - low) / _SECOND)  # Seconds after `low`.
     while last - first > 1:
         middle = (first + last) // 2

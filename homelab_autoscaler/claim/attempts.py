@@ -26,14 +26,14 @@ def is_exhausted(last_claim: LastClaim | None, now: datetime, settings: Settings
     if last_claim is None or last_claim.streak_at is None or last_claim.attempt < settings.max_attempts:
         return False
     cooldown = settings.exhausted_after
-    if cooldown <= 0:
+    if cooldown <= 0:  # There is no cooldown, so the slot stays exhausted until a manual claim.
         return True
     # Ignore a failure time in the future. It came from a wrong clock, and the cooldown could last for years.
     return last_claim.streak_at <= now < last_claim.streak_at + timedelta(seconds=cooldown)
 
 
 def exhausted_until(last_claim: LastClaim | None, settings: Settings) -> datetime | None:
-    """Return when the cooldown ends, or None if there is no streak or only a manual claim can end it."""
+    """Return when the cooldown ends. Return None if there is no streak, or if the slot stays exhausted indefinitely."""
     if last_claim is None or last_claim.streak_at is None or settings.exhausted_after <= 0:
         return None
     return last_claim.streak_at + timedelta(seconds=settings.exhausted_after)
@@ -55,7 +55,8 @@ def next_attempt(last_claim: LastClaim | None, call: Call, now: datetime, settin
 def _was_startup_attempted(claim: NodeClaim) -> bool:
     """Return whether a power-on was requested, or the claim took over a machine that was already on.
 
-    Only DeadlineExceeded leaves this open. The other startup failures occur in the Job or after it.
+    Only a claim that failed with DeadlineExceeded may have failed before that point. The other startup failures occur
+    in the Job or after it.
     """
     status = claim.status
     if status.reason is not Reason.DEADLINE_EXCEEDED:
@@ -91,15 +92,15 @@ def summarize_claim(claim: NodeClaim, previous: LastClaim | None, *, recently_re
     Args:
         claim: The finished claim.
         previous: The summary of the claim before it.
-        recently_returned: The owner had just returned the machine. It may still have been running something else, so a
-            node timeout does not count as a failure.
+        recently_returned: The owner had just returned the machine. It may still have been running something else, so
+            it does not count as a failure if the node did not become usable in time.
     """
     status = claim.status
-    exempt = recently_returned and status.reason in _NODE_TIMEOUT_REASONS
+    excused_by_return = recently_returned and status.reason in _NODE_TIMEOUT_REASONS
     startup_failed = claim.phase is ClaimPhase.FAILED and status.reason in STARTUP_FAILURE_REASONS
     if status.ready_at is not None:
         attempt, streak_at = status.attempt, None
-    elif startup_failed and _was_startup_attempted(claim) and not exempt:
+    elif startup_failed and _was_startup_attempted(claim) and not excused_by_return:
         attempt, streak_at = status.attempt, status.finished_at
     elif previous is not None:
         attempt, streak_at = previous.attempt, previous.streak_at

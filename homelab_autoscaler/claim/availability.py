@@ -32,6 +32,7 @@ class ObstacleKind(StrEnum):
     PAUSED = "paused"
     SHARED_NODE = "shared-node"
     NEWER_SCHEMA = "too-new"
+    """The slot uses a setting or driver that only a newer version of the operator knows."""
     EXHAUSTED = "exhausted"
     ON = "on"
     KUBELET_ALIVE = "speaks"
@@ -76,7 +77,7 @@ class AvailabilityInput:
 def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings) -> Iterator[Obstacle]:
     """Yield every reason why the slot cannot be claimed, the most obvious first.
 
-    Evaluation is lazy, because most unavailable slots simply have a claim.
+    A caller that needs only the first reason skips the later checks. Most unavailable slots simply have a claim.
     """
     slot = inputs.slot
     if slot.deleting:

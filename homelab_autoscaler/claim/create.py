@@ -3,14 +3,15 @@
 The provider, schedules, adoption and the CLI all create claims, possibly from different processes. They coordinate only
 through the API server:
 
-1. A claim's name is derived from the slot and its last finished claim. If two creators read the same slot, they choose
-   the same name and one of them gets AlreadyExists.
-2. A creator reads the slot again if its copy is old, or if a finished claim still has the name.
+1. A claim's name is derived from the slot and its `status.lastClaim`, the summary of its last finished claim. If two
+   creators read the same slot, they choose the same name and one of them gets AlreadyExists.
+2. A creator reads the slot again if its copy is old, or if the name is taken by a finished claim that is not in
+   `status.lastClaim` yet.
 3. After creating a claim, the creator lists the slot's claims. If two are active, the newer one is deleted.
 
 When `ClaimFactory.create` returns, the claim is stored and had no active competitor in that list. Claims applied
 directly by a user bypass this protocol. The validating webhook rejects duplicates among those, and the claim controller
-fails any that remain. See docs/design/claims.md.
+fails any duplicate that gets through. See docs/design/claims.md.
 """
 
 from __future__ import annotations
@@ -49,7 +50,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T", bound=KubeObject)
 
-_SUMMARY_POLL_INTERVAL: Final = 0.05
+_LAST_CLAIM_POLL_INTERVAL: Final = 0.05
 """Seconds between reads of a slot while waiting for its `status.lastClaim` to be updated."""
 _MAX_TRIES: Final = 3
 """Maximum tries for a conditional delete that conflicts, or a create whose response is lost."""
@@ -134,16 +135,17 @@ class ClaimFactory:
     def build(self, slot: Node, request: ClaimRequest) -> NodeClaim:
         """Return the claim that would be created for the slot now.
 
-        The attempt number is left unset. The claim controller assigns it.
+        The attempt number is left unset. The claim controller assigns it. A random request ID in the annotations lets
+        the creator recognize its own claim if the response to the create request is lost.
         """
         now = self._clock.now()
-        window = self._settings.boot_window(request.max_node_provision_time, slot.spec.startup_timeout)
+        boot_window = self._settings.boot_window(request.max_node_provision_time, slot.spec.startup_timeout)
         spec = NodeClaimSpec(
             slot_ref=SlotRef(name=slot.name),
             call=request.source.call,
             group=slot.group,
             requested_at=now,
-            deadline_at=now + timedelta(seconds=window),
+            deadline_at=now + timedelta(seconds=boot_window),
             max_node_provision_time=request.max_node_provision_time,
             expires_at=request.expires_at,
         )
@@ -201,7 +203,7 @@ class ClaimFactory:
     def verify(self, new_claims: Sequence[NodeClaim]) -> dict[str, SlotTakenError]:
         """Check new claims for other active claims on the same slots, and delete the newer of each pair.
 
-        If the other claim is newer but is already being processed, the caller's claim is released instead.
+        If the other claim is newer but changes before it can be deleted, the caller's claim is released instead.
 
         Args:
             new_claims: Claims from `create_unverified`, all in one namespace and each for a different slot.
@@ -214,6 +216,7 @@ class ClaimFactory:
         """
         if not new_claims:
             return {}
+        # Duplicates have no end reason of their own, so they get that of a request that the autoscaler cancelled.
         try:
             rejections = self._resolve_duplicates(new_claims)
         except ApiError:
@@ -224,6 +227,7 @@ class ClaimFactory:
         return rejections
 
     def _resolve_duplicates(self, new_claims: Sequence[NodeClaim]) -> dict[str, SlotTakenError]:
+        """Delete newer competitors. Return an error, keyed by UID, for each new claim whose competitor remains."""
         active_by_slot: dict[str, list[NodeClaim]] = {}
         slot_names = {ours.slot_name for ours in new_claims}
         for claim in list_claims_for_slots(self._store, new_claims[0].namespace, slot_names):
@@ -262,8 +266,8 @@ class ClaimFactory:
     ) -> bool:
         """Delete an active claim and record the reason it will complete with. This is idempotent.
 
-        The reason is written first, and the delete requires the resulting resourceVersion. A later delete by another
-        client can therefore only pick up this reason if the process crashes between the two writes.
+        The reason is written first, and the delete requires the resulting resourceVersion. If the process crashes
+        between the two writes, the claim stays active, and a later delete by another client ends it with this reason.
 
         A claim that is already being deleted or has finished keeps its reason. If its machine may still be on, this
         call can shorten its drain timeout but never extends it.
@@ -284,7 +288,7 @@ class ClaimFactory:
         failure: ApiError | None = None
         current: NodeClaim | None = claim
         for _ in range(_MAX_TRIES):
-            if current is None or current.uid != claim.uid or _is_released(current, drain_timeout):
+            if current is None or current.uid != claim.uid or _is_release_done(current, drain_timeout):
                 return True
             already_ending = not current.wants_machine
             startup_begun = current.committed or current.phase is not ClaimPhase.PENDING
@@ -308,7 +312,8 @@ class ClaimFactory:
             else:
                 return True
             current = self._get_claim(claim.name, claim.namespace)
-        if current is None or current.uid != claim.uid or _is_released(current, drain_timeout):
+        # The last try may have taken effect although it returned an error.
+        if current is None or current.uid != claim.uid or _is_release_done(current, drain_timeout):
             return True
         assert failure is not None
         raise failure
@@ -316,12 +321,13 @@ class ClaimFactory:
     def expire(self, claim: NodeClaim) -> None:
         """Delete an expired claim, provided that it has not changed since it was read.
 
-        After a crash between the two writes, the claim is still expired and the next reconcile retries.
+        The reason is written before the delete. After a crash in between, the claim is still expired and the next
+        reconcile retries.
 
         Raises:
             ConflictError: The claim has changed. A user may have extended it.
         """
-        annotated = self._record_release(claim, Reason.EXPIRED, None)
+        annotated = self._record_release(claim, Reason.EXPIRED, drain_timeout=None)
         version = annotated.metadata.resource_version
         with suppress(NotFoundError):
             self._store.delete(
@@ -329,7 +335,7 @@ class ClaimFactory:
             )
 
     def _record_release(self, claim: NodeClaim, reason: Reason, drain_timeout: timedelta | None) -> NodeClaim:
-        """Set the end reason, unless the claim is already ending, and the drain timeout in one patch."""
+        """Write the end reason and the drain timeout in one patch. A claim that is already ending keeps its reason."""
         body: JsonObject = {}
         if claim.wants_machine and claim.metadata.annotations.get(names.ANNOTATION_END_REASON) != reason:
             body["metadata"] = {"annotations": {names.ANNOTATION_END_REASON: str(reason)}}
@@ -367,9 +373,9 @@ class ClaimFactory:
                 failure = error
                 existing = self._get_claim(claim.name, claim.namespace)
             except AlreadyExistsError:
-                if failure is None:
+                if failure is None:  # This is the first try, so the existing claim is not ours.
                     raise
-                existing = self._get_claim(claim.name, claim.namespace)  # The first try may have been stored late.
+                existing = self._get_claim(claim.name, claim.namespace)  # An earlier try may have been stored late.
                 if existing is None or not _has_same_request_id(existing, claim):
                     raise
             if existing is not None:
@@ -382,10 +388,11 @@ class ClaimFactory:
     def _wait_for_free_name(self, slot: Node) -> Node:
         """Wait until the slot's next claim name is free, and return the refreshed slot.
 
-        A finished claim blocks the name until it is summarized in `status.lastClaim`, which changes the name.
+        A finished claim blocks the name until it is summarized in the slot's `status.lastClaim`. The slot's next
+        claim then gets a different name.
 
         Raises:
-            SlotTakenError: The claim with that name is active, or was not summarized within `name_wait`.
+            SlotTakenError: The claim with that name is active, or was not summarized within the `name_wait` setting.
         """
         name = next_claim_name(slot)
         deadline = self._clock.monotonic() + self._settings.name_wait
@@ -398,7 +405,7 @@ class ClaimFactory:
                 return slot
             if holder.active or self._clock.monotonic() >= deadline:
                 raise self._name_conflict_error(slot, holder)
-            self._clock.sleep(min(_SUMMARY_POLL_INTERVAL, self._settings.name_wait))
+            self._clock.sleep(min(_LAST_CLAIM_POLL_INTERVAL, self._settings.name_wait))
 
     def _name_conflict_error(self, slot: Node, holder: NodeClaim | None = None) -> SlotUnavailableError:
         holder = holder or self._get_claim(next_claim_name(slot), slot.namespace)
@@ -432,10 +439,11 @@ def _shortened_drain_timeout(claim: NodeClaim, requested: timedelta | None) -> t
     return capped if current is None or capped < current else None
 
 
-def _is_released(claim: NodeClaim, drain_timeout: timedelta | None) -> bool:
-    """Return whether the claim no longer requests its machine and needs no shorter drain timeout."""
+def _is_release_done(claim: NodeClaim, drain_timeout: timedelta | None) -> bool:
+    """Return whether the claim no longer wants its machine and needs no shorter drain timeout."""
     if claim.wants_machine:
         return False
+    # Only a committed claim can have a machine to drain.
     return not claim.committed or _shortened_drain_timeout(claim, drain_timeout) is None
 
 
@@ -452,18 +460,18 @@ def _which_is_newer(ours: NodeClaim, other: NodeClaim) -> Literal["ours", "other
 
     Creation timestamps have a resolution of one second, so ties are broken by resourceVersion. `ours` still has the
     version of its creation. A lower version on `other` proves that it is older. A higher version proves nothing if
-    `other` has been modified since, so it then counts as the older claim.
+    `other` was modified after its creation, so a modified `other` counts as the older claim.
     """
     ours_created, other_created = ours.metadata.creation_timestamp, other.metadata.creation_timestamp
     if ours_created is not None and other_created is not None and ours_created != other_created:
         return "ours" if ours_created > other_created else "other"
-    has_status = other.status.phase is not None or bool(other.status.attempt)
-    untouched = not (has_status or other.committed or other.deleting)
+    other_has_status = other.status.phase is not None or bool(other.status.attempt)
+    other_is_unmodified = not (other_has_status or other.committed or other.deleting)
     try:
         other_is_later = int(other.metadata.resource_version) > int(ours.metadata.resource_version)
     except ValueError:  # Kubernetes does not guarantee that a resourceVersion is a number.
         other_is_later = other.uid > ours.uid
-    return "other" if untouched and other_is_later else "ours"
+    return "other" if other_is_unmodified and other_is_later else "ours"
 
 
 def _has_same_request_id(existing: NodeClaim, claim: NodeClaim) -> bool:

@@ -1,6 +1,7 @@
 """A claim's time limits: its startup deadline, its expiry and the threshold for a stuck startup.
 
-The *boot window* is the time that a claim has to become ready. See docs/design/claims.md.
+The *boot window* is the time that a claim has to become ready. This module also recognizes a claim whose startup must
+be retried. See docs/design/claims.md.
 """
 
 from __future__ import annotations
@@ -16,12 +17,18 @@ if TYPE_CHECKING:
 
 
 def awaits_startup_retry(claim: NodeClaim) -> bool:
-    """Return whether the claim's startup was rolled back before any power command was sent."""
+    """Return whether the claim's startup Job was removed before it ran, so that the claim needs a new one.
+
+    Such a claim is still `booting`, because a claim's phase never goes backwards.
+    """
     return claim.phase is ClaimPhase.BOOTING and not claim.status.job_name and claim.status.power_requested_at is None
 
 
 def boot_window(claim: NodeClaim, slot: Node | None, settings: Settings) -> timedelta:
-    """Return the claim's boot window. It is also the grace period before a ready claim fails as MachineGone."""
+    """Return the claim's boot window.
+
+    It is also how long the heartbeat of a ready claim's node may be missing before the claim fails as MachineGone.
+    """
     job_timeout = slot.spec.startup_timeout if slot else None
     return timedelta(seconds=settings.boot_window(claim.spec.max_node_provision_time, job_timeout))
 

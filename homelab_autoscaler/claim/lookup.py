@@ -43,7 +43,7 @@ def list_claims_for_slots(reader: ClaimReader, namespace: str, slots: Collection
     Args:
         reader: Called once, or twice if the server does not support the field selector.
         namespace: The namespace of the claims and slots.
-        slots: Slot names. For more than one, a single unfiltered list gives a consistent result.
+        slots: Slot names. With more than one, all claims are listed in one request, so that the result is consistent.
 
     Raises:
         ApiError: The request failed.
@@ -52,7 +52,7 @@ def list_claims_for_slots(reader: ClaimReader, namespace: str, slots: Collection
         (slot,) = slots
         try:
             claims = reader.list(NodeClaim, namespace, field_selector=f"{SLOT_FIELD}={slot}").items
-        except BadRequestError:
+        except BadRequestError:  # The server does not support the field selector.
             claims = reader.list(NodeClaim, namespace).items
     else:
         claims = reader.list(NodeClaim, namespace).items

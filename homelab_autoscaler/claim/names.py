@@ -63,15 +63,16 @@ def job_name(base: str, suffix: str, uid: str) -> str:
 
 def slot_labels(slot: Node) -> dict[str, str]:
     """Return the labels that identify an object's slot and pool. They are informational only."""
-    group = {names.LABEL_GROUP: slot.group} if slot.group else {}
-    return {**group, names.LABEL_NODE: label_value(slot.name, slot.uid)}
+    group_label = {names.LABEL_GROUP: slot.group} if slot.group else {}
+    return {**group_label, names.LABEL_NODE: label_value(slot.name, slot.uid)}
 
 
 def claim_provider_id(claim: NodeClaim) -> str:
     """Return the claim's provider ID: `homelab://<namespace>/<slot>/<claim uid>`.
 
-    It is the instance ID until the machine's node has a providerID. The operator writes the same value to a node that
-    has none, so the ID does not change. It is unique across pools and never reused.
+    Cluster Autoscaler identifies the machine by this ID until its Node has a `spec.providerID`. If the Node registers
+    without one, the operator writes this value to it, so the ID does not change. The ID is unique across pools and
+    never reused.
     """
     return f"{names.PROVIDER_ID_SCHEME}{claim.namespace}/{claim.slot_name}/{claim.uid}"
 

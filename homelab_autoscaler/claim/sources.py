@@ -29,14 +29,14 @@ class ClaimSource:
 
     Attributes:
         call: The source's name in the API, stored in `spec.call` of its claims.
-        description: The requester as shown to users, after the word "by".
+        description: The requester as shown to users, after the word "by", as in "by a schedule".
         machine_already_running: Its claims take over a running machine instead of powering it on.
         protects_from_scale_down: Cluster Autoscaler must not remove the node while the claim is active.
-        resets_attempts: Its claims may start a machine whose recent startups all failed. They restart at attempt 1.
+        resets_attempts: Its claims may start a machine whose recent startups all failed, and count as attempt 1.
         manager_only: The webhook rejects its claims unless the manager creates them.
         cancelled_first: Its claims are released before others when Cluster Autoscaler lowers the target size.
-        early_deletion_is_deliberate: If one of its claims disappears before the startup begins, a schedule assumes that
-            a user deleted the claim, and skips the rest of its window.
+        early_deletion_is_deliberate: If one of its claims is deleted before the startup begins, the machine's schedule
+            assumes that a user wants the machine off, and skips the rest of its window.
         cancels_schedule_skip: One of its claims makes a schedule stop skipping the current window.
         restored_after_power_cycle_test: The operator recreates its claim after `rehearse` has tested the machine. If
             False, `rehearse` does not test a machine that has such a claim.

@@ -5,6 +5,8 @@ since, the write fails with a conflict and the caller reconciles again.
 
 An illegal transition never reaches the API server. A transition's event is published only after its write succeeds. A
 crash in between loses the event, so conditions are the durable record.
+
+`publish_condition_warnings` is also used for slots. Its warnings are published before the write.
 """
 
 from __future__ import annotations
@@ -30,7 +32,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 _MAX_TRIES: Final = 5
-"""Maximum tries for a write that reads the claim again after a conflict."""
+"""How often `reset_startup` tries its write. After each conflict, it reads the claim again."""
 
 
 class ClaimStatusWriter:
@@ -99,7 +101,7 @@ class ClaimStatusWriter:
                 status["energy"] = energy.to_json()
         ready = new_condition(ClaimCondition.READY, to is ClaimPhase.READY, reason, message)
         cleared = cleared_wait_conditions(claim) if not to.terminal else []
-        # Clearing the deadline below increments the generation. Include that in observedGeneration now.
+        # `clear_deadline` changes the spec, which increments the generation. Count that in observedGeneration now.
         spec_writes = int(to is ClaimPhase.READY and claim.spec.deadline_at is not None)
         updated = self._write(claim, status, [ready, *cleared, *conditions], spec_writes=spec_writes)
         publish_transition_event(self._events, updated)
@@ -122,9 +124,10 @@ class ClaimStatusWriter:
         return self._client.patch(NodeClaim, claim.name, claim.namespace, patch)
 
     def extend_deadline(self, claim: NodeClaim, slot: Node, settings: Settings) -> None:
-        """Keep the deadline of a throttled startup about one boot window in the future.
+        """Keep the deadline about one boot window in the future while the boot throttle delays the startup.
 
-        The new deadline includes a margin, so that a write is needed only every few minutes.
+        The deadline may fall short by `deadline_slack`, and a new one is `idle_resync` later than necessary. With these
+        margins, a write is needed only every few minutes.
 
         Raises:
             ConflictError: The claim has changed since it was read.
@@ -142,18 +145,20 @@ class ClaimStatusWriter:
     def set_conditions(self, claim: NodeClaim, *changes: Condition) -> NodeClaim:
         """Merge conditions into the status. Nothing is written if they are unchanged."""
         publish_condition_warnings(self._events, claim, changes)
-        return self._write(claim, {}, changes)
+        return self._write(claim, fields={}, changes=changes)
 
     def record_commit(
         self, claim: NodeClaim, message: str, *, power_requested: bool, at: datetime | None = None
     ) -> NodeClaim:
-        """Set the MachineCommitted condition, and `startedAt` if it is not set yet.
+        """Record that the machine may be on for this claim: set MachineCommitted, and `startedAt` if it is missing.
 
         Args:
             claim: The claim as read.
             message: The message of the condition.
-            power_requested: A startup Job was unsuspended. `powerRequestedAt` records the first time only.
-            at: When another process unsuspended the Job. None means now.
+            power_requested: True if a startup Job was unsuspended, and False if the machine was already on.
+                `powerRequestedAt` records only the first request.
+            at: When the Job was unsuspended, if that is recorded late, for example after a crash. None means now. A
+                time before the claim's `startedAt` is recorded as `startedAt`.
         """
         now = format_time(self._clock.now())
         fields: JsonObject = {} if claim.status.started_at else {"startedAt": now}
@@ -179,11 +184,11 @@ class ClaimStatusWriter:
                 return
             if current.uid != claim.uid or current.phase is not ClaimPhase.BOOTING:
                 return
-            change = new_condition(ClaimCondition.MACHINE_COMMITTED, False, "PowerNotRequested", message)
-            existing = current.condition(ClaimCondition.MACHINE_COMMITTED)
-            fields: JsonObject = dict.fromkeys(("jobName", "startedAt", "powerRequestedAt"))
+            not_committed = new_condition(ClaimCondition.MACHINE_COMMITTED, False, "PowerNotRequested", message)
+            has_condition = current.condition(ClaimCondition.MACHINE_COMMITTED) is not None
+            fields_to_remove: JsonObject = dict.fromkeys(("jobName", "startedAt", "powerRequestedAt"))
             try:
-                self._write(current, fields, [change] if existing is not None else [])
+                self._write(current, fields_to_remove, [not_committed] if has_condition else [])
             except ConflictError:
                 continue
             return
@@ -263,7 +268,7 @@ class ClaimStatusWriter:
 
 
 def cleared_wait_conditions(claim: NodeClaim) -> list[Condition]:
-    """Return a False condition for each of the claim's Locked and Waiting conditions that is true."""
+    """Return the changes that set the claim's Locked and Waiting conditions to False, if they are True now."""
     cleared = []
     for condition_type in (ClaimCondition.LOCKED, ClaimCondition.WAITING):
         current = claim.condition(condition_type)
@@ -314,7 +319,7 @@ def _event_reason_and_type(claim: NodeClaim) -> tuple[str, Literal["Normal", "Wa
             if claim.status.reason is Reason.SUPERSEDED:
                 return CLAIM_SUPERSEDED, "Warning"
             return CLAIM_FAILED, "Warning"
-        case _:
+        case _:  # Completed. No transition leads to pending.
             if claim.status.reason is Reason.CANCELLED_BY_DECREASE:
                 return CLAIM_CANCELLED, "Normal"
             return CLAIM_COMPLETED, "Normal"
@@ -349,4 +354,5 @@ def publish_condition_warnings(recorder: EventRecorder, obj: Node | NodeClaim, c
         if change.type not in WARNING_CONDITIONS or change.status != "True":
             continue
         if not any(existing.type == change.type and existing.status == "True" for existing in obj.status.conditions):
+            # With `dedupe=()`, a repeat after a failed write is dropped even if its message differs.
             recorder.event(obj, "Warning", change.type, change.message, dedupe=())

@@ -58,7 +58,7 @@ LEGAL_TRANSITIONS: Final[dict[ClaimPhase, dict[ClaimPhase, frozenset[Reason]]]] 
     ClaimPhase.FAILED: {},
     ClaimPhase.COMPLETED: {},
 }
-"""The allowed reasons, indexed by current phase and then by new phase. Finished phases are final."""
+"""The allowed reasons, indexed by current phase and then by new phase. A terminal claim has no transitions."""
 
 
 class IllegalTransitionError(Exception):
@@ -82,6 +82,9 @@ def check_transition(name: str, origin: ClaimPhase, to: ClaimPhase, reason: Reas
 
 
 def end_reason(claim: NodeClaim) -> Reason:
-    """Return the reason in the claim's `end-reason` annotation, or DeletedByHand if it has no valid one."""
+    """Return why the claim was released, as recorded in its `end-reason` annotation.
+
+    Without a valid annotation, a user is assumed to have deleted the claim, and the reason is DeletedByHand.
+    """
     value = claim.metadata.annotations.get(names.ANNOTATION_END_REASON, "")
     return Reason(value) if value in RELEASE_REASONS else Reason.DELETED_BY_HAND

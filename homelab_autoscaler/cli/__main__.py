@@ -19,7 +19,7 @@ def main(arguments: list[str] | None = None) -> int:
 
         return agent(argv[1:])
     if argv[:2] in (["power", "run"], ["power", "probe"]):
-        # These two commands run in power Jobs. They bypass Typer so that the machine is not kept waiting.
+        # These two commands run in lifecycle Jobs and probes. They bypass Typer, whose import would delay each Job.
         from homelab_autoscaler.power.run import main as power_run  # noqa: PLC0415
 
         return power_run(os.environ, query_only=argv[1] == "probe")
@@ -35,7 +35,7 @@ def _run_typer_app(arguments: list[str] | None) -> int:
     )
 
     try:
-        app(args=arguments, standalone_mode=True)
+        app(args=arguments, standalone_mode=True)  # In this mode, Typer raises SystemExit even after a success.
     except SystemExit as exit_request:
         if isinstance(exit_request.code, int):
             return exit_request.code
@@ -46,7 +46,7 @@ def _run_typer_app(arguments: list[str] | None) -> int:
     except KeyboardInterrupt:
         return ExitCode.INTERRUPTED
     except BrokenPipeError:  # The reader of the output has exited, for example a pager.
-        sys.stderr.close()
+        sys.stderr.close()  # Otherwise Python prints the error again when it flushes stdout at exit.
         return ExitCode.OK
     return ExitCode.OK
 

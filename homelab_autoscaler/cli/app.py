@@ -56,7 +56,7 @@ COMMANDS: Final = {
 STANDALONE_COMMANDS: Final = {
     "agent": CommandEntry("commands.agent", "Notice when a machine's owner needs it, and ask for it on its node.")
 }
-"""Commands that must be able to start without Typer. Each module has a `main(arguments)` function."""
+"""Commands that `__main__` starts without loading Typer, to save memory. Each module has `main(arguments)`."""
 
 
 class LazyCommandGroup(TyperGroup):
@@ -129,20 +129,20 @@ def _root(
 
 def single_command_app(function: Callable[..., None]) -> typer.Typer:
     """Return a Typer app that runs `function` as its only command."""
-    command = typer.Typer(
+    command_app = typer.Typer(
         add_completion=False, rich_markup_mode="markdown", context_settings={"help_option_names": ["-h", "--help"]}
     )
-    command.command()(function)
-    return command
+    command_app.command()(function)
+    return command_app
 
 
 def _passthrough_app(module: Any, summary: str) -> typer.Typer:
     """Return a Typer app that passes all arguments, unparsed, to `module.main`."""
-    command = typer.Typer(add_completion=False)
+    command_app = typer.Typer(add_completion=False)
     settings = {"allow_extra_args": True, "ignore_unknown_options": True, "help_option_names": []}
 
-    @command.command(help=summary, context_settings=settings)
+    @command_app.command(help=summary, context_settings=settings)
     def _run(context: typer.Context) -> None:
         raise typer.Exit(module.main(context.args))
 
-    return command
+    return command_app

@@ -1,7 +1,7 @@
 """Connects commands to a cluster.
 
 This module defines the kubectl-style connection flags, loads the kubeconfig, checks that the API server is usable, and
-converts API errors to messages for the user.
+converts API errors to messages for the user. It also parses `--autoscaler` and looks up a slot by name.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ def cluster_config(kubeconfig: str | None, context: str | None = None) -> Client
 
 
 def parse_autoscaler_flag(text: str) -> tuple[str, str]:
-    """Return the namespace and name in the value of `--autoscaler`.
+    """Return the namespace and name of Cluster Autoscaler's Deployment from the value of `--autoscaler`.
 
     Raises:
         UsageError: The value does not have the form NAMESPACE/NAME.
@@ -89,7 +89,7 @@ def check_cluster(config: ClientConfig, namespace: str | None) -> None:
         for kind in CUSTOM_RESOURCES:
             source = ApiListWatch(transport, clock, kind.resource, namespace=namespace, list_timeout=CHECK_TIMEOUT)
             try:
-                # One object is enough for this check. A full list would permanently grow the operator's heap.
+                # The operator also runs this check at startup, where a full list would permanently grow its heap.
                 source.list(resource_version="", limit=1, continue_token="")
             except KindNotServedError as error:
                 raise CommandError(
@@ -141,8 +141,8 @@ def connected(
 ) -> Iterator[tuple[Client, str, ServerClock]]:
     """Yield a client, the selected namespace and a clock that follows the API server's time.
 
-    Timestamps that a command writes are compared with the server's time, and the user's computer may be off by hours.
-    The clock is accurate once the first response has arrived.
+    The operator compares the timestamps that a command writes with the server's time, and the user's own clock may be
+    wrong by hours. The yielded clock is accurate once the first response has arrived.
 
     Raises:
         UsageError: There is no usable client configuration.

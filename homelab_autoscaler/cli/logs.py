@@ -33,10 +33,10 @@ def configure_logs(level: LogLevel = LogLevel.INFO, log_format: LogFormat = LogF
         level: Messages below this severity are dropped before they are formatted.
         log_format: AUTO selects CONSOLE on a terminal and JSON otherwise.
     """
-    console = log_format is LogFormat.CONSOLE or (log_format is LogFormat.AUTO and sys.stderr.isatty())
+    use_console = log_format is LogFormat.CONSOLE or (log_format is LogFormat.AUTO and sys.stderr.isatty())
     level_number = getattr(logging, level.value.upper())
     renderers: list[structlog.types.Processor]
-    if console:
+    if use_console:
         timestamper = structlog.processors.TimeStamper(fmt="%H:%M:%S.%f", utc=False, key="time")
         renderers = [
             structlog.dev.ConsoleRenderer(colors=sys.stderr.isatty(), exception_formatter=structlog.dev.plain_traceback)

@@ -30,6 +30,8 @@ _SCHEDULED_MACHINE_ALIASES: Final = frozenset({"sm", "scheduledmachine", "schedu
 def find_slot_or_scheduled_machine(client: Client, name: str, namespace: str) -> Node | ScheduledMachine:
     """Resolve `NAME` or `sm/NAME` to a slot, or to a ScheduledMachine that has no slot (Cluster API).
 
+    `NAME` names a slot. `sm/NAME` names a ScheduledMachine, and resolves to its slot if it has one.
+
     Raises:
         CommandError: The name is malformed, or the object does not exist.
     """
@@ -42,8 +44,8 @@ def find_slot_or_scheduled_machine(client: Client, name: str, namespace: str) ->
         machine = client.get(ScheduledMachine, machine_name, namespace)
     except NotFoundError:
         raise CommandError(f'no scheduledmachine "{machine_name}" in namespace {namespace}') from None
-    slot = machine.spec.slot_ref
-    return machine if slot is None else find_slot(client, slot.name, namespace)
+    slot_ref = machine.spec.slot_ref
+    return machine if slot_ref is None else find_slot(client, slot_ref.name, namespace)
 
 
 def list_slot_schedules(client: Client, slot: Node) -> list[ScheduledMachine]:
@@ -56,7 +58,8 @@ def list_slot_schedules(client: Client, slot: Node) -> list[ScheduledMachine]:
         machines = client.list(ScheduledMachine, slot.namespace).items
     except KindNotServedError:
         return []
-    return [machine for machine in machines if f"{slot.namespace}/{slot.name}" in slot_of_scheduled_machine(machine)]
+    slot_key = f"{slot.namespace}/{slot.name}"
+    return [machine for machine in machines if slot_key in slot_of_scheduled_machine(machine)]
 
 
 def check_schedule_window(client: Client, slot: Node, now: datetime) -> ClosedSchedule | None:
@@ -71,9 +74,9 @@ def check_schedule_window(client: Client, slot: Node, now: datetime) -> ClosedSc
 def unreconciled_slots_warning(client: Client, slots: Iterable[Node], namespace: str) -> str:
     """Return a warning about slots that the operator has never reconciled, or "" if there are none.
 
-    Without it, the user would wait for a machine that nothing controls. The namespaces that the operator watches are
-    inferred from the slots that it has reconciled. That hint is left out if the user may not list slots in all
-    namespaces.
+    Without the warning, the user would wait for a machine that nothing controls. It includes a hint about the
+    namespaces that the operator watches. These are inferred from the slots that the operator has reconciled, which
+    requires permission to list slots in all namespaces.
     """
     unreconciled = [slot for slot in slots if is_unreconciled(slot)]
     if not unreconciled:
@@ -82,6 +85,7 @@ def unreconciled_slots_warning(client: Client, slots: Iterable[Node], namespace:
         watched_namespaces = sorted({slot.namespace for slot in client.list(Node).items if not is_unreconciled(slot)})
     except ApiError:
         watched_namespaces = None
+    # In the hints, "one" and "none" refer to a manager.
     if watched_namespaces is None:
         hint = "Which namespaces one serves cannot be read as this user"
     elif namespace in watched_namespaces:

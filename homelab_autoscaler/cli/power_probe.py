@@ -58,7 +58,8 @@ def probe_devices(
         clock: The clock to wait on.
         slots: The slots to probe concurrently. They must be in the same namespace.
         timeout: Seconds to wait for all results.
-        request_prefix: "" to probe the power state, or `MAC_PROBE_PREFIX` to find the network card.
+        request_prefix: Selects the type of probe: "" to probe the power state, or `MAC_PROBE_PREFIX` to look up the
+            machine's MAC address.
 
     Returns:
         The result for each slot name, or "" if none arrived in time.
@@ -72,6 +73,7 @@ def probe_devices(
     while not all(results.values()) and clock.monotonic() < deadline:
         clock.sleep(_POLL_INTERVAL)
         probes = {slot.name: ProbeRecord.read(slot) for slot in client.list(Node, slots[0].namespace).items}
+        # The operator copies the request ID to `trigger` when it starts the probe. `answer` is "" until the probe ends.
         results |= {name: probe.answer for name, probe in probes.items() if probe.trigger == request_id}
     return results
 

@@ -62,6 +62,8 @@ def _settings_parameters() -> Iterator[inspect.Parameter]:
 def read_settings(flag_values: Mapping[str, str | None], time_factor: float = 1.0) -> Settings:
     """Return the settings from flags, environment and defaults, with all durations divided by `time_factor`.
 
+    `Settings` reads the environment itself. `flag_values` has None for each flag that was not given.
+
     Raises:
         UsageError: A value is invalid. The message names the flag or variable, the value and the reason.
     """
@@ -70,11 +72,12 @@ def read_settings(flag_values: Mapping[str, str | None], time_factor: float = 1.
         return Settings(**given).scaled(time_factor)
     except ValidationError as error:
         raise UsageError("\n".join(_describe_invalid_value(entry, given) for entry in error.errors())) from error
-    except ValueError as error:
+    except ValueError as error:  # Raised by `scaled`.
         raise UsageError(f"--time-factor: {error}") from error
 
 
 def _describe_invalid_value(entry: Any, given: Mapping[str, str | None]) -> str:
+    """Return the message for one entry of pydantic's `ValidationError.errors()`."""
     name = str(entry["loc"][0]).lower()
     source = flag_name(name) if name in given else env_var_name(name)
     value = given.get(name) or os.environ.get(env_var_name(name)) or entry["input"]

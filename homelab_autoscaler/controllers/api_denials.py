@@ -1,11 +1,12 @@
-"""Report requests that the API server denies, and retry them with backoff.
+"""Reports requests that the API server denies, and retries them with backoff.
 
 Every reconciler is wrapped in `DenialReportingReconciler`. A denial, for example by RBAC, a quota or a webhook, is not
 transient, so the reconcile is not retried immediately. After each reconcile, the slot and its claim get a `Refused`
 condition with the server's message, and each new denial is published as an event. If the status write is denied too,
 the event, the log and the metric still show the problem.
 
-See docs/design/crash-safety.md.
+Denials are stored under a `SlotKey`. The functions at the end of this module build that key for slots and for other
+objects. See docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
@@ -72,7 +73,7 @@ class DenialReporter:
         denials = self._denials.for_slot(key)
         slot = self._slots.get(key.name, key.namespace)
         claim = responsible_claim(find_owning_claim(self._claims.by_index(INDEX_SLOT, f"{key.namespace}/{key.name}")))
-        if denials or key in self._published:
+        if denials or key in self._published:  # With no denials left, the call only resets `_published`.
             self._publish_new_denials(key, denials, slot, claim)
         oldest = denials[0] if denials else None
         message = self._denials.summary(key)
@@ -89,12 +90,13 @@ class DenialReporter:
         return _MIN_RETRY_DELAY if needs_retry else None
 
     def _condition_update(self, existing: Condition | None, oldest: ApiDenial | None, message: str) -> Condition | None:
-        """Return the condition to write, or None if the existing one is up to date."""
+        """Return the `Refused` condition to write, or None if `existing` can stay. `oldest` is the oldest denial."""
         active = existing if existing is not None and existing.status == "True" else None
         if oldest is not None:
             change = new_condition(SlotCondition.REFUSED, True, oldest.reason, message)
             unchanged = active is not None and (active.reason, active.message) == (change.reason, change.message)
             return None if unchanged else change
+        # Denials are kept in memory only. Just after a restart, having none does not prove that the problem is gone.
         if active is not None and self._denials.is_warmed_up:
             return new_condition(SlotCondition.REFUSED, False, "Accepted", "the API server takes our requests again")
         return None
@@ -182,9 +184,12 @@ class DenialReportingReconciler:
             return Result(requeue_after=max(_MIN_RETRY_DELAY, (retry_at - self._clock.now()).total_seconds()))
 
     def _denial_retry_delay(self, key: SlotKey) -> float | None:
-        """Return the seconds until a denied request should be retried or found unnecessary, or None."""
+        """Return the seconds until this controller's next retry of a denied request, or None.
+
+        That reconcile either repeats the request or, if the request is no longer needed, clears the denial.
+        """
         if key == GLOBAL_KEY:
-            return None
+            return None  # These denials belong to no particular object, so there is nothing to requeue.
         retry_at = self._denials.next_retry_at(key, self._controller)
         if retry_at is None:
             return None
@@ -194,6 +199,8 @@ class DenialReportingReconciler:
     def _report(self, key: SlotKey) -> float | None:
         if key == GLOBAL_KEY or "/" in key.name:
             return None  # The key is not that of a slot. See the key functions below.
+        # The status writes can be denied too. They are tracked as if "teller" were another controller, which keeps
+        # them apart from the requests of the wrapped reconciler.
         with self._denials.tracking(key, "teller"):
             return self._reporter.report(key)
 

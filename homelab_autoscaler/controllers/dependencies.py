@@ -1,4 +1,4 @@
-"""The options and objects that the controllers share, in addition to those of the lifecycle."""
+"""The options and objects that the controllers share. They extend those in `lifecycle.dependencies`."""
 
 from __future__ import annotations
 
@@ -38,13 +38,13 @@ class ControllerOptions(LifecycleOptions):
     """Installation-specific options for the controllers. Timeouts and limits are in `Settings`.
 
     Attributes:
-        policy: What the Jobs of slots may use.
+        policy: Restricts what a slot may put into the pods of its lifecycle Jobs.
         workers: The number of concurrent reconciles per controller.
         cluster_api: Also manage ScheduledMachines backed by Cluster API, in all namespaces. This needs additional RBAC
             permissions.
         agent_namespace: The namespace of the reclaim agents.
         own_pod: This manager's pod as `<namespace>/<name>`, or "" if unknown.
-        autoscaler_heartbeat: Tracks whether Cluster Autoscaler calls the provider. None if it cannot call.
+        autoscaler_heartbeat: Tracks whether Cluster Autoscaler calls the provider. None if the provider is disabled.
         describe_unknown_taints: Returns a message about a Group's readiness taints that are missing from Cluster
             Autoscaler's flags. None if the flags are unknown.
     """
@@ -74,8 +74,8 @@ class ControllerDependencies(Dependencies):
         client, recorder = self.client, self.recorder
         self.options = options
         self.groups, self.reclaims = self.cache.lister(Group), self.cache.lister(NodeReclaim)
-        duplicate_nodes = IdentityChangeTracker(self.identities, self.slots_for_node)
-        self.mappers = EventMappers(self.slots, self.claims, self.scheduled_machines, duplicate_nodes)
+        identity_tracker = IdentityChangeTracker(self.identities, self.slots_for_node)
+        self.mappers = EventMappers(self.slots, self.claims, self.scheduled_machines, identity_tracker)
         self.claim_factory = ClaimFactory(client, self.clock, settings)
         self.slot_conditions = SlotConditionWriter(client, self.clock, recorder)
         self._denial_reporter = DenialReporter(
@@ -108,7 +108,10 @@ class ControllerDependencies(Dependencies):
         )
 
     def denial_key_for_node(self, request: Request) -> SlotKey:
-        """Return the key of the node's slot, where users look for denials, or else the node's own key."""
+        """Return the key under which to report API requests that are denied while a Kubernetes Node is reconciled.
+
+        This is the key of the Node's slot, because users look there. A Node without a slot has a key of its own.
+        """
         slot = next(iter(self.slots_for_node(request.name)), None)
         return node_denial_key(request) if slot is None else SlotKey(slot.namespace, slot.name)
 

@@ -70,7 +70,7 @@ class GroupReconciler:
 
     def _counts_as_on(self, slot: Node) -> bool:
         if slot.spec.unsupported_reason:
-            return True  # This version cannot read the slot, so it assumes that the machine is on.
+            return True  # This version of the operator cannot read the slot, so assume that the machine is on.
         return wording.kubelet_reports_status(self._deps.nodes.get(slot.spec.kubernetes_node_name))
 
     def _update_status(
@@ -85,6 +85,7 @@ class GroupReconciler:
             "target": target,
             "health": _pool_health(slots, claims).value,
         }
+        # `managerAway` lists the periods in which no operator managed the pool.
         if outages := self._deps.metering.operator_outages(group):
             status["managerAway"] = [gap.to_json() for gap in outages]
         previous_target = group.status.target
@@ -101,12 +102,12 @@ class GroupReconciler:
         self._deps.client.patch_status(group, status, resource_version=group.metadata.resource_version)
 
     def _pool_conditions(self, group: Group, slots: Sequence[Node], claims: Sequence[NodeClaim]) -> list[Condition]:
-        heartbeat = self._deps.options.autoscaler_heartbeat
+        autoscaler_heartbeat = self._deps.options.autoscaler_heartbeat
         return [
             _ready_condition(group, slots),
             *_capacity_conditions(group, slots),
             *self._mass_failure_conditions(group, claims),
-            *(heartbeat.conditions(group.status.conditions) if heartbeat is not None else []),
+            *(autoscaler_heartbeat.conditions(group.status.conditions) if autoscaler_heartbeat is not None else []),
             *self._startup_taint_conditions(group),
             *self._denial_conditions(group),
         ]
@@ -128,11 +129,13 @@ class GroupReconciler:
         return []
 
     def _startup_taint_conditions(self, group: Group) -> list[Condition]:
+        """Report readiness taints of the pool for which Cluster Autoscaler has no `--startup-taint` flag."""
         condition_type = GroupCondition.STARTUP_TAINT_UNKNOWN
         describe = self._deps.options.describe_unknown_taints
         message = describe(group) if describe else ""
         if message:
             return [new_condition(condition_type, True, "FlagMissing", message)]
+        # Set the condition to False only if the Group already has it.
         return [
             new_condition(condition_type, False, "NoneMissing")
             for entry in group.status.conditions
@@ -158,7 +161,10 @@ class GroupReconciler:
         return [new_condition(GroupCondition.FROZEN, False, "Thawed", message)]
 
     def _denial_conditions(self, group: Group) -> list[Condition]:
-        """Return the Refused condition for denied requests that concern this Group or no particular slot."""
+        """Return the Refused condition, which reports requests of the operator that the API server denied.
+
+        It covers requests for this Group, and requests that belong to no particular slot (`GLOBAL_KEY`).
+        """
         existing = _find_condition(group, GroupCondition.REFUSED)
         for key in (group_denial_key(group.namespace, group.name), GLOBAL_KEY):
             denials = self._deps.denials.for_slot(key)
@@ -167,6 +173,7 @@ class GroupReconciler:
                 if existing is None or existing.status != "True" or existing.reason != denials[0].reason:
                     self._deps.recorder.event(group, "Warning", events.REFUSED, message, dedupe=(message,))
                 return [new_condition(GroupCondition.REFUSED, True, denials[0].reason, message)]
+        # Denials are kept in memory. Just after a restart, having none does not prove that the problem is fixed.
         if existing is not None and self._deps.denials.is_warmed_up:
             return [new_condition(GroupCondition.REFUSED, False, "Accepted", "the API server takes our requests again")]
         return []
@@ -222,15 +229,16 @@ def _capacity_conditions(group: Group, slots: Sequence[Node]) -> list[Condition]
 def _pool_health(slots: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupHealth:
     """Return the pool's health, based on failed claims whose machine is not yet confirmed off.
 
-    The pool is healthy without such claims. With any, it is degraded if another claim is ready, and otherwise offline.
+    Without such a claim, the pool is healthy. With one, the pool is degraded if another claim is ready, and offline if
+    none is.
     """
     if not slots:
         return GroupHealth.UNKNOWN
-    requesting = [claim for claim in claims if claim.wants_machine]
+    wanting_machine = [claim for claim in claims if claim.wants_machine]
     failed = [claim for claim in claims if claim.phase is ClaimPhase.FAILED and claim.committed]
     if not failed:
         return GroupHealth.HEALTHY
-    if any(claim.phase is ClaimPhase.READY for claim in requesting):
+    if any(claim.phase is ClaimPhase.READY for claim in wanting_machine):
         return GroupHealth.DEGRADED
     return GroupHealth.OFFLINE
 

@@ -1,8 +1,8 @@
 """The Job monitor controller: follows each running startup or shutdown until it ends.
 
 It only reconciles slots that the slot controller has passed to `track`. Watch events trigger it, with polling as a
-fallback. The set of tracked slots is its only in-memory state. After a restart, the first reconcile of each slot
-rebuilds that set, so running operations resume.
+fallback. The set of tracked slots is its only in-memory state. After a restart, the slot controller reconciles
+every slot and so rebuilds that set, and running operations resume.
 
 It is a separate controller so that running operations do not queue behind thousands of idle slots. See
 docs/design/state-machine.md.
@@ -44,7 +44,7 @@ class JobMonitorReconciler:
     Args:
         monitor: Checks the operation of the slot with this namespace and name. Returns when to check again, or None.
         clock: The manager's clock.
-        poll_interval: Maximum seconds between two steps.
+        poll_interval: Maximum seconds between two checks of an operation.
     """
 
     def __init__(self, monitor: Callable[[str, str], datetime | None], clock: Clock, poll_interval: float) -> None:
@@ -80,7 +80,8 @@ class JobMonitorReconciler:
     def reconcile(self, request: Request) -> Result:
         """Advance the slot's operation, and stop tracking the slot when the operation is over.
 
-        A concurrent `track` call is not lost. It enqueues another reconcile, which adds the slot again.
+        The slot is added to the tracked set here too, because the previous reconcile may have removed it just after a
+        concurrent `track` call.
         """
         with self._lock:
             self._tracked.add(request)
@@ -107,14 +108,14 @@ def new_reconciler(deps: ControllerDependencies) -> JobMonitorReconciler:
 def setup(manager: Manager, deps: ControllerDependencies, reconciler: JobMonitorReconciler) -> None:
     """Register the Job monitor controller with the manager."""
     mappers, namespace = deps.mappers, deps.options.namespace
-    tracked = reconciler.only_tracked
+    only_tracked = reconciler.only_tracked
     controller = (
         ControllerBuilder(manager, "operation")
-        .watches(Node, tracked(mappers.slot), namespace=namespace, in_informer_thread=True)
-        .watches(NodeClaim, tracked(mappers.slot_of_claim), namespace=namespace, in_informer_thread=True)
-        .watches(CoreNode, tracked(mappers.slots_of_node), in_informer_thread=True)
-        .watches(Job, tracked(mappers.slot_of_job), namespace=namespace, in_informer_thread=True)
-        .watches(NodeReclaim, tracked(mappers.slot_of_reclaim), namespace=namespace, in_informer_thread=True)
+        .watches(Node, only_tracked(mappers.slot), namespace=namespace, in_informer_thread=True)
+        .watches(NodeClaim, only_tracked(mappers.slot_of_claim), namespace=namespace, in_informer_thread=True)
+        .watches(CoreNode, only_tracked(mappers.slots_of_node), in_informer_thread=True)
+        .watches(Job, only_tracked(mappers.slot_of_job), namespace=namespace, in_informer_thread=True)
+        .watches(NodeReclaim, only_tracked(mappers.slot_of_reclaim), namespace=namespace, in_informer_thread=True)
         .with_options(workers=deps.options.workers, rate_limiter=ExponentialLimiter(MIN_RETRY_DELAY, MAX_RETRY_DELAY))
         .complete(deps.with_denial_reporting(reconciler, "operation", slot_denial_key))
     )

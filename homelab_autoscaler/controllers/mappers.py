@@ -26,7 +26,10 @@ if TYPE_CHECKING:
 
 
 class EventMappers:
-    """Mapping functions for `ControllerBuilder.watches`."""
+    """Mapping functions for `ControllerBuilder.watches`.
+
+    In the type hints, `Node` is a slot and `CoreNode` is a Kubernetes node.
+    """
 
     def __init__(
         self,
@@ -38,7 +41,7 @@ class EventMappers:
         self._slots = slots
         self._claims = claims
         self._scheduled_machines = scheduled_machines
-        self._duplicate_nodes = duplicate_nodes
+        self._identity_tracker = duplicate_nodes
 
     def slot(self, slot: Node) -> list[Request]:
         """Map a slot to itself."""
@@ -54,8 +57,11 @@ class EventMappers:
         return [Request(slot.namespace, slot.name) for slot in slots]
 
     def slots_of_node_and_duplicates(self, node: CoreNode) -> list[Request]:
-        """Map a node to its slots, and to those of nodes that just started or stopped sharing its machine ID."""
-        node_names = sorted(self._duplicate_nodes.affected_nodes(node))
+        """Map a node to its slots, and to the slots of other nodes whose identity check depends on it.
+
+        Those nodes just started or stopped sharing a machine ID with this node, or may have swapped machines with it.
+        """
+        node_names = sorted(self._identity_tracker.affected_nodes(node))
         slots = [slot for name in node_names for slot in self._slots.by_index(INDEX_NODE_NAME, name)]
         return [*self.slots_of_node(node), *(Request(slot.namespace, slot.name) for slot in slots)]
 
@@ -66,11 +72,11 @@ class EventMappers:
 
     def slot_of_job_or_probe(self, job: Job) -> list[Request]:
         """Map a lifecycle Job or a power probe Job to its slot."""
-        probed = [Request(*key.split("/")) for key in slot_of_probe(job)]
+        probed = [Request(*key.split("/")) for key in slot_of_probe(job)]  # A key is `<namespace>/<name>`.
         return probed or self.slot_of_job(job)
 
     def slot_of_reclaim(self, reclaim: NodeReclaim) -> list[Request]:
-        """Map a NodeReclaim to its slot."""
+        """Map a NodeReclaim to its slot, which has the same name."""
         return [Request(reclaim.namespace, reclaim.name)]
 
     def slots_of_group(self, group: Group) -> list[Request]:
@@ -114,7 +120,7 @@ class EventMappers:
 
     def nodes_of_slot(self, slot: Node) -> list[Request]:
         """Map a slot to its Kubernetes node."""
-        return [Request("", slot.spec.kubernetes_node_name)]
+        return [Request(namespace="", name=slot.spec.kubernetes_node_name)]
 
     def nodes_of_reclaim(self, reclaim: NodeReclaim) -> list[Request]:
         """Map a NodeReclaim to the Kubernetes node of its slot."""
@@ -124,7 +130,7 @@ class EventMappers:
     def nodes_of_schedule(self, machine: ScheduledMachine) -> list[Request]:
         """Map a ScheduledMachine to the node of its slot or, if it has no slot, to its last known node."""
         if machine.spec.slot_ref is None:
-            return [Request("", machine.status.node_ref.name)] if machine.status.node_ref else []
+            return [Request(namespace="", name=machine.status.node_ref.name)] if machine.status.node_ref else []
         slot = self._slots.get(machine.spec.slot_ref.name, machine.namespace)
         return self.nodes_of_slot(slot) if slot else []
 
@@ -133,7 +139,7 @@ class EventMappers:
         return self._schedules_of([Request(slot.namespace, slot.name)])
 
     def schedules_of_same_slot(self, machine: ScheduledMachine) -> list[Request]:
-        """Map a ScheduledMachine to the others for the same slot. One of them takes over if it is deleted."""
+        """Map a ScheduledMachine to the others for its slot, so that one of them takes over after its deletion."""
         siblings = [
             other
             for key in slot_of_scheduled_machine(machine)
@@ -170,9 +176,10 @@ class EventMappers:
         ]
 
     def _claims_of(self, slots: list[Request]) -> list[Request]:
-        """Map slots to their claims, except for claims that only wait for their TTL.
+        """Map slots to their claims, except for terminal claims that only wait to be deleted after their TTL.
 
-        Those have their own requeue timer, and a busy slot has dozens of them.
+        Those have their own requeue timer, and a busy slot has dozens of them. A terminal claim is still included while
+        it has the finalizer or has yet to be summarized in the slot's `status.lastClaim`.
         """
         requests = []
         for request in slots:

@@ -45,11 +45,13 @@ class ObservationReconciler:
         if snapshot is None:
             return Result()
         if snapshot.power is PowerState.ON or snapshot.node is None:
+            # Earlier heartbeat reads must not count towards confirming the next power-off.
             self._deps.heartbeats.forget(snapshot.node_name)
-        if self._deps.slot_status.write_observed(snapshot, self._conditions(snapshot)):
+        written = self._deps.slot_status.write_observed(snapshot, self._conditions(snapshot))
+        if written:
             return Result()
-        # The conflicting write usually triggers another reconcile. Requeue anyway, because this controller has no
-        # periodic resync.
+        # Another writer changed the slot first, which usually triggers another reconcile. Requeue anyway, because this
+        # controller has no periodic resync.
         return Result(requeue_after=self._deps.settings.requeue_delay)
 
     def _conditions(self, snapshot: SlotSnapshot) -> list[Condition]:
@@ -68,8 +70,9 @@ def index_by_provider_id(node: CoreNode) -> list[str]:
 class DuplicateProviderIds:
     """Finds nodes that share a providerID, which Cluster Autoscaler mistakes for a single machine.
 
-    Kubelets and cloud controllers assign the IDs. Duplicates come from, for example, a bare `vsphere://` or a cloned
-    disk. A providerID is immutable once set, so the operator can only report the problem.
+    Kubelets and cloud controllers assign the IDs. Duplicates come from, for example, a cloned disk or an ID that is
+    only a prefix, such as `vsphere://`. A providerID is immutable once set, so the operator can only report the
+    problem.
 
     Args:
         nodes: All nodes, indexed by `INDEX_PROVIDER_ID`.

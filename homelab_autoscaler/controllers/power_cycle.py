@@ -1,7 +1,8 @@
 """The controller that ends a power cycle test and restores the machine's previous claim.
 
-The `rehearse` command only records when the test ends, so the cleanup is the same if the command is interrupted. A
-machine that was off before the test needs no action, because the test's claim expires.
+The `rehearse` command writes the test's end time and the source of the previous claim to the slot's `rehearsal`
+annotation. This controller does the cleanup, so that it also happens if the command is interrupted. A machine that was
+off before the test needs no action, because the claim that the test creates expires.
 """
 
 from __future__ import annotations
@@ -40,7 +41,7 @@ class PowerCycleTestReconciler:
         snapshot = self._deps.snapshots.read(request.namespace, request.name)
         if snapshot is None or names.ANNOTATION_REHEARSAL not in snapshot.slot.metadata.annotations:
             return Result()
-        read_at = self._deps.clock.monotonic()
+        read_at = self._deps.clock.monotonic()  # Tells `ClaimFactory.create` how old this copy of the slot is.
         slot = self._deps.client.get(Node, request.name, request.namespace)
         test = PowerCycleTestAnnotation.read(slot)
         if test is not None and not snapshot.is_reclaimed and not slot.deleting:
@@ -57,8 +58,8 @@ class PowerCycleTestReconciler:
     def _restore_claim(self, snapshot: SlotSnapshot, slot: Node, source: ClaimSource, read_at: float) -> bool:
         """Ensure that a claim requests the machine. Return False if that is not possible yet.
 
-        A released claim may still be terminating. Claims are read uncached, because the cache may not show the release
-        yet.
+        A new claim must wait while a claim that the test released is still active. Claims are read uncached, because
+        the cache may not show the release yet.
         """
         active = [
             claim for claim in list_claims_for_slots(self._deps.client, slot.namespace, {slot.name}) if claim.active
@@ -66,6 +67,7 @@ class PowerCycleTestReconciler:
         if active:
             return any(claim.wants_machine for claim in active)
         provision_time = snapshot.group.spec.max_node_provision_time if snapshot.group else None
+        # The annotation stops `rehearse` from testing another machine of the pool until this claim is ready.
         request = ClaimRequest(source, provision_time, annotations={names.ANNOTATION_REHEARSAL: "true"})
         try:
             self._deps.claim_factory.create(slot, request, read_at=read_at)

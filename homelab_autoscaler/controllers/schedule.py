@@ -1,9 +1,12 @@
 """The ScheduledMachine controller: adds and removes machines according to their schedule.
 
-Each reconcile observes the time and the machine, finds the matching rule in the schedule's decision table, runs one
-step and updates the status. It then requeues for the next scheduled change and otherwise relies on watch events.
+Each reconcile observes the time and the machine, finds the matching rule in the schedule's decision table, runs the
+rule's action and updates the status. It then requeues for the next scheduled change and otherwise relies on watch
+events. A backend carries out the action, either through a slot or through Cluster API. Variables named `machine` hold
+the ScheduledMachine.
 
-The API is compatible with https://github.com/finos/5-spot. See docs/design/schedules.md.
+The API is compatible with https://github.com/finos/5-spot. While that project's controller is active in the cluster,
+this controller runs no actions and reports the conflict. See docs/design/schedules.md.
 """
 
 from __future__ import annotations
@@ -48,8 +51,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.schedule.snapshot import ScheduleSnapshot
 
 _CLOSING_NOTICE: Final = timedelta(minutes=10)
-"""How long before a window closes an event announces it."""
-_DAY_SECONDS: Final = 86400.0
+"""An event announces the closing of a window this long in advance."""
+_WARNING_DEDUPE_SECONDS: Final = 86400.0
 _WARNING_PHASES: Final = frozenset({MachinePhase.ERROR, MachinePhase.TERMINATED})
 
 
@@ -81,7 +84,7 @@ class ScheduledMachineReconciler:
                 # Publish an event, because the denied request may be the status write itself.
                 message = f"the API server refuses: {error.message}"
                 self._deps.recorder.event(
-                    machine, "Warning", events.REFUSED, message, dedupe=(message,), window=_DAY_SECONDS
+                    machine, "Warning", events.REFUSED, message, dedupe=(message,), window=_WARNING_DEDUPE_SECONDS
                 )
             raise
 
@@ -90,38 +93,46 @@ class ScheduledMachineReconciler:
         conflict_message = self._five_spot.active_controller(now)
         if conflict_message is not None and machine.spec.slot_ref is None:
             # The 5-spot controller acts on the object's status, so writing to it would mislead that controller.
+            # Publish only an event. With `dedupe=()`, repeats are dropped whatever their message.
             self._deps.recorder.event(
-                machine, "Warning", MachineReason.ANOTHER_CONTROLLER, conflict_message, dedupe=(), window=_DAY_SECONDS
+                machine,
+                "Warning",
+                MachineReason.ANOTHER_CONTROLLER,
+                conflict_message,
+                dedupe=(),
+                window=_WARNING_DEDUPE_SECONDS,
             )
             return Result(requeue_after=self._five_spot.recheck_interval.total_seconds())
         if FINALIZER not in machine.metadata.finalizers:
             if not machine.deleting:
                 self._patch_finalizers(machine, [*machine.metadata.finalizers, FINALIZER])
-            return Result()
+            return Result()  # The patch triggers the next reconcile.
         backend = self._slot_backend if machine.spec.slot_ref is not None else self._cluster_api_backend
-        inputs = build_schedule_snapshot(
+        snapshot = build_schedule_snapshot(
             machine, self._deps.schedule_states.get(machine, now), backend.observe(machine, now), now
         )
         if conflict_message is None:
-            outcome = self._run_step(backend, inputs)
+            outcome = self._run_action(backend, snapshot)
         else:
             requeue_at = now + self._five_spot.recheck_interval
             outcome = BackendResult(
                 done=False, error=conflict_message, reason=MachineReason.ANOTHER_CONTROLLER, requeue_at=requeue_at
             )
-        if inputs.rule.action is ScheduleAction.REMOVE and (outcome.done or _is_abandoned(machine)):
+        is_deletion = snapshot.rule.action is ScheduleAction.REMOVE
+        if is_deletion and (outcome.done or _is_abandoned(machine)):
             self._patch_finalizers(machine, [entry for entry in machine.metadata.finalizers if entry != FINALIZER])
             return Result()
-        self._update_status(inputs, outcome)
-        return _requeue_result(inputs, outcome)
+        self._update_status(snapshot, outcome)
+        return _requeue_result(snapshot, outcome)
 
-    def _run_step(self, backend: ScheduleBackend, inputs: ScheduleSnapshot) -> BackendResult:
-        """Run one step. A denial by the API server becomes a failed outcome with the server's message."""
-        if inputs.has_unrecorded_shutdown:
-            # Before acting, record in the status that the schedule started this shutdown, and when.
-            return BackendResult(done=False, requeue_at=inputs.now)
+    def _run_action(self, backend: ScheduleBackend, snapshot: ScheduleSnapshot) -> BackendResult:
+        """Run the rule's action. A denial by the API server becomes a failed outcome with the server's message."""
+        if snapshot.has_unrecorded_shutdown:
+            # Act only in the next reconcile. This one stores the shutdown's start time in the status, so that the time
+            # survives a restart.
+            return BackendResult(done=False, requeue_at=snapshot.now)
         try:
-            return _dispatch_step(backend, inputs)
+            return _dispatch_action(backend, snapshot)
         except ApiError as error:
             if not is_persistent_error(error):
                 raise
@@ -135,25 +146,26 @@ class ScheduledMachineReconciler:
         }
         self._deps.client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch({"metadata": metadata}))
 
-    def _update_status(self, inputs: ScheduleSnapshot, outcome: BackendResult) -> None:
-        machine = inputs.machine
-        update = build_schedule_status(inputs, outcome)
+    def _update_status(self, snapshot: ScheduleSnapshot, outcome: BackendResult) -> None:
+        machine = snapshot.machine
+        update = build_schedule_status(snapshot, outcome)
         self._deps.client.patch_status(machine, update.status, resource_version=machine.metadata.resource_version)
         if machine.status.phase is not update.phase:
             message = f"{machine.status.phase or 'new'} -> {update.phase}: {update.message}"
             self._deps.recorder.event(
                 machine, "Warning" if update.phase in _WARNING_PHASES else "Normal", update.reason, message
             )
-        if inputs.rule.action is ScheduleAction.MAINTAIN:
-            self._announce_window_closing(inputs)
+        if snapshot.rule.action is ScheduleAction.MAINTAIN:
+            self._announce_window_closing(snapshot)
 
-    def _announce_window_closing(self, inputs: ScheduleSnapshot) -> None:
+    def _announce_window_closing(self, snapshot: ScheduleSnapshot) -> None:
         """Publish one event shortly before the window closes."""
-        closing, calendar = inputs.schedule.change, inputs.schedule.calendar
-        if closing is None or calendar is None or inputs.now < closing.at - _CLOSING_NOTICE:
+        # The window is open, so its next change is its closing.
+        closing, calendar = snapshot.schedule.change, snapshot.schedule.calendar
+        if closing is None or calendar is None or snapshot.now < closing.at - _CLOSING_NOTICE:
             return
         self._deps.recorder.event(
-            inputs.machine,
+            snapshot.machine,
             "Normal",
             MachineReason.WINDOW_CLOSES,
             f"its window closes {format_window_time(closing.at, calendar.zone)}",
@@ -162,30 +174,32 @@ class ScheduledMachineReconciler:
         )
 
 
-def _dispatch_step(backend: ScheduleBackend, inputs: ScheduleSnapshot) -> BackendResult:  # noqa: PLR0911 - one return per step
-    """Call the backend method for the matching rule's step."""
-    machine, observed, now = inputs.machine, inputs.observed, inputs.now
-    match inputs.rule.action:
+def _dispatch_action(backend: ScheduleBackend, snapshot: ScheduleSnapshot) -> BackendResult:  # noqa: PLR0911 - one return per action
+    """Call the backend method for the matching rule's action."""
+    machine, observed, now = snapshot.machine, snapshot.observed, snapshot.now
+    match snapshot.rule.action:
         case ScheduleAction.CREATE:
-            if inputs.schedule.blocking_error:
-                return BackendResult(done=False, error=inputs.schedule.blocking_error)
+            if snapshot.schedule.blocking_error:
+                return BackendResult(done=False, error=snapshot.schedule.blocking_error)
             return backend.create(machine, observed, now)
         case ScheduleAction.RECLAIM:
             return backend.reclaim(machine, observed, now)
         case ScheduleAction.MAINTAIN:
             return backend.maintain(machine, observed, now)
-        case ScheduleAction.END if inputs.in_grace_period:
-            return BackendResult(done=False, requeue_at=inputs.timestamps.grace_ends_at)
+        case ScheduleAction.END if snapshot.in_grace_period:
+            return BackendResult(done=False, requeue_at=snapshot.timestamps.grace_ends_at)
         case ScheduleAction.END | ScheduleAction.FINISH_REMOVAL | ScheduleAction.KILL:
-            return backend.remove(machine, observed, inputs.removal, now)
-        case ScheduleAction.REMOVE:
-            outcome = backend.remove(machine, observed, inputs.removal, now)
+            return backend.remove(machine, observed, snapshot.removal, now)
+        case ScheduleAction.REMOVE:  # The ScheduledMachine is being deleted.
+            outcome = backend.remove(machine, observed, snapshot.removal, now)
             if not outcome.done:
                 return outcome
             return backend.clean_up(machine, observed, now)
         case ScheduleAction.IDLE | ScheduleAction.STAY_RECLAIMED if observed.reclaimed:
             window_requests_machine = (
-                inputs.schedule.is_open and machine.spec.mode is Mode.ALWAYS and inputs.timestamps.skip_until is None
+                snapshot.schedule.is_open
+                and machine.spec.mode is Mode.ALWAYS
+                and snapshot.timestamps.skip_until is None
             )
             return backend.track_reclaim(machine, observed, now, window_open=window_requests_machine)
         case _:
@@ -197,10 +211,10 @@ def _is_abandoned(machine: ScheduledMachine) -> bool:
     return machine.metadata.annotations.get(ANNOTATION_ABANDON) == machine.uid
 
 
-def _requeue_result(inputs: ScheduleSnapshot, outcome: BackendResult) -> Result:
+def _requeue_result(snapshot: ScheduleSnapshot, outcome: BackendResult) -> Result:
     """Requeue for the next time-based change. Watch events cover all other changes."""
-    schedule, now = inputs.schedule, inputs.now
-    candidates = [schedule.valid_until, inputs.timestamps.skip_until]
+    schedule, now = snapshot.schedule, snapshot.now
+    candidates = [schedule.valid_until, snapshot.timestamps.skip_until]
     if schedule.is_open and schedule.change is not None:
         candidates.append(schedule.change.at - _CLOSING_NOTICE)
     requeue_times = [at for at in candidates if at is not None and at > now]
@@ -240,7 +254,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     )
 
     def on_clock_step(_: float) -> None:
-        # Requeue delays can be days long and were computed with the old time.
+        # The clock has jumped. Requeue delays can be days long and were computed with the old time.
         for machine in deps.scheduled_machines.list():
             controller.enqueue(Request(machine.namespace, machine.name))
 
@@ -250,6 +264,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
 
 def _build_cluster_api_backend(deps: ControllerDependencies) -> ScheduleBackend:
     """Build the backend for ScheduledMachines that are managed through Cluster API instead of a slot."""
+    # A dry run works by freezing every pool, but Cluster API machines belong to no pool.
     if not deps.options.cluster_api or deps.options.dry_run:
         return NotInstalledBackend()
     return CapiBackend(
@@ -275,5 +290,5 @@ def _is_reclaimed_through_slot(deps: ControllerDependencies, node: CoreNode) -> 
     return any(
         is_reclaimable(slot, schedules_for_slot(deps.scheduled_machines, slot))
         for slot in node_slots
-        if find_older_slot(slot, node_slots) is None
+        if find_older_slot(slot, node_slots) is None  # If several slots name the node, only the oldest counts.
     )

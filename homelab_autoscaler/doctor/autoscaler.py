@@ -31,33 +31,37 @@ def check_autoscaler(state: DoctorState) -> Iterator[Finding]:
     if state.autoscaler is None:
         yield problem_finding(DoctorCheck.AUTOSCALER, "there is no such Deployment, or this user may not read it", name)
         return
-    problems = list(_flag_problems(state, parse_flags(state.autoscaler)))
+    problems = list(_find_problems(state, parse_flags(state.autoscaler)))
     yield from (problem_finding(DoctorCheck.AUTOSCALER, text, name) for text in problems)
     if not problems:
         yield ok_finding(DoctorCheck.AUTOSCALER, f"the flags of {name} fit the pools")
 
 
-def _flag_problems(state: DoctorState, flag_values: dict[str, list[str]]) -> Iterator[str]:
+def _find_problems(state: DoctorState, flag_values: dict[str, list[str]]) -> Iterator[str]:
     for group in state.groups:
-        for entry in group.status.conditions:
-            if entry.type == GroupCondition.AUTOSCALER_CONNECTED and entry.status == "False":
-                yield f"pool {group.name}: {entry.message}"
+        for condition in group.status.conditions:
+            if condition.type == GroupCondition.AUTOSCALER_CONNECTED and condition.status == "False":
+                yield f"pool {group.name}: {condition.message}"
     if _last_value(flag_values, "cloud-provider") != "externalgrpc":
         yield "--cloud-provider is not externalgrpc: it does not ask this manager for machines"
     if missing_taints := describe_missing_startup_taints(flag_values, state.groups):
         yield missing_taints
-    allowed = _duration_flag(flag_values, "max-node-provision-time", _DEFAULT_PROVISION_TIME)
-    needed = timedelta(seconds=Settings().boot_budget)
-    if allowed < needed:
+    boot_limit = _duration_flag(flag_values, "max-node-provision-time", _DEFAULT_PROVISION_TIME)
+    # The operator's own settings are not known here, so its defaults are assumed.
+    min_boot_window = timedelta(seconds=Settings().boot_budget)
+    if boot_limit < min_boot_window:
         yield (
-            f"--max-node-provision-time={allowed.total_seconds():.0f}s gives a boot up that may still come: set at "
-            f"least {needed.total_seconds():.0f}s"
+            f"--max-node-provision-time={boot_limit.total_seconds():.0f}s gives a boot up that may still come: set at "
+            f"least {min_boot_window.total_seconds():.0f}s"
         )
     yield from _unready_count_problems(state, flag_values)
 
 
 def _unready_count_problems(state: DoctorState, flag_values: dict[str, list[str]]) -> Iterator[str]:
-    """Check that powered-off machines which keep their Node object cannot make the cluster look unhealthy."""
+    """Check that `--ok-total-unready-count` covers the machines that keep their Node object while they are off.
+
+    Those Nodes are not Ready, and Cluster Autoscaler stops scaling if too many Nodes are not Ready.
+    """
     slots_keeping_node = [
         slot.name
         for group in state.groups

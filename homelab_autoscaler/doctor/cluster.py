@@ -65,7 +65,7 @@ def _crd_problem(expected: JsonObject, installed: CrdWithSchemas | None) -> str 
 
 def _field_paths(schema: JsonObject, path: str = "") -> set[str]:
     """Return the paths of all fields in a schema, for example `spec.volumes[].name`."""
-    root = schema.get("openAPIV3Schema", schema)
+    root = schema.get("openAPIV3Schema", schema)  # Only the top level has this wrapper.
     paths: set[str] = set()
     for name, field_schema in (root.get("properties") or {}).items():
         field_path = f"{path}.{name}".lstrip(".")
@@ -77,7 +77,7 @@ def _field_paths(schema: JsonObject, path: str = "") -> set[str]:
 
 
 def check_manager(state: DoctorState) -> Iterator[Finding]:
-    """Check that an operator is the leader and has reconciled all slots."""
+    """Check that a manager holds the leader Lease and that all slots have been reconciled."""
     unreconciled = [slot.name for slot in state.slots if is_unreconciled(slot)]
     if unreconciled:
         yield problem_finding(
@@ -112,7 +112,7 @@ def check_webhook(state: DoctorState) -> Iterator[Finding]:
     """Check that the validating webhook rejected the invalid slot that `read_doctor_state` sent as a dry run."""
     if _WEBHOOK_DENIAL_TEXT in state.webhook_denial:
         yield ok_finding(DoctorCheck.WEBHOOK, "answers, and refuses what it should")
-    elif not state.webhook_denial:
+    elif not state.webhook_denial:  # The invalid slot was accepted.
         yield problem_finding(
             DoctorCheck.WEBHOOK,
             "a slot that names a Secret of the manager would be taken: admission is not installed. Apply "
@@ -152,7 +152,7 @@ def check_certificates(state: DoctorState) -> Iterator[Finding]:
 
 def _earliest_expiry(bundle: str) -> datetime | None:
     """Return the earliest expiry in a base64-encoded PEM bundle, or None if it has no valid certificate."""
-    from cryptography import x509  # noqa: PLC0415 - takes 10 MiB, and only this check needs it
+    from cryptography import x509  # noqa: PLC0415 - uses 10 MiB of memory, and only this check needs it
 
     try:
         return min(entry.not_valid_after_utc for entry in x509.load_pem_x509_certificates(base64.b64decode(bundle)))
@@ -161,7 +161,11 @@ def _earliest_expiry(bundle: str) -> datetime | None:
 
 
 def check_clocks(state: DoctorState) -> Iterator[Finding]:
-    """Check this computer and the nodes for clock skew. Deadlines are based on the API server's clock."""
+    """Check this computer and the nodes for clock skew. Deadlines are based on the API server's clock.
+
+    A node's clock is read from its kubelet Lease. Only a clock that is ahead can be detected, because an old renewal
+    time may also mean that the machine is off.
+    """
     has_problem = False
     if abs(state.local_clock_skew) > _MAX_SKEW_SECONDS:
         has_problem = True

@@ -25,7 +25,7 @@ def check_node_names(state: DoctorState) -> Iterator[Finding]:
     has_problem = False
     for slot in state.slots:
         name = slot.spec.kubernetes_node_name
-        similar = [node for node in registered - referenced if _short_hostname(node) == _short_hostname(name)]
+        similar = [other for other in registered - referenced if _short_hostname(other) == _short_hostname(name)]
         if name not in registered and similar:
             has_problem = True
             yield problem_finding(
@@ -62,7 +62,7 @@ def check_stray_nodes(state: DoctorState) -> Iterator[Finding]:
 
 
 def check_job_placement(state: DoctorState) -> Iterator[Finding]:
-    """Check that a node outside the pools can run power Jobs, which never run on a pool's machines."""
+    """Check that a node outside the pools can run lifecycle Jobs, which never run on a pool's machines."""
     referenced = {slot.spec.kubernetes_node_name for slot in state.slots}
     eligible_nodes = [
         node.name
@@ -82,6 +82,7 @@ def check_job_placement(state: DoctorState) -> Iterator[Finding]:
 
 def _can_run_jobs(node: CoreNode) -> bool:
     ready = node.condition("Ready")
+    # Lifecycle Jobs tolerate the control plane taints, which have the same keys as the control plane labels.
     blocking_taints = [
         taint
         for taint in node.spec.taints
@@ -112,8 +113,7 @@ def check_boot_times(state: DoctorState) -> Iterator[Finding]:
 
 def check_conditions(state: DoctorState) -> Iterator[Finding]:
     """Report the conditions that are problems. Informational conditions are listed, but do not fail the check."""
-    # Skip finished claims, unless their machine may still be on (`committed`).
-    # Their slots report any problem that remains.
+    # Skip a terminal claim unless its machine may still be on. Its slot reports any problem that remains.
     claims = [claim for claim in state.claims if claim.holds_machine]
     healthy = True
     for kind, condition_types, objects in (

@@ -1,6 +1,6 @@
 """Preconditions, timings and recommendations for the power cycle test (`rehearse`).
 
-Nothing here changes the cluster. The command itself creates and deletes the claims.
+Nothing here changes the cluster. The `rehearse` command creates and deletes the claims.
 """
 
 from __future__ import annotations
@@ -50,12 +50,12 @@ def power_cycle_blockers(
     A slot that is paused or exhausted (too many failed boots) may be tested, because that is how a user finds out
     whether it works again.
     """
-    ignored_causes = {ObstacleKind.PAUSED, ObstacleKind.EXHAUSTED}
+    ignored_kinds = {ObstacleKind.PAUSED, ObstacleKind.EXHAUSTED}
     if restorable_claim(slot_state):
         # The test powers this machine off first, and the operator restores its claim afterwards.
-        ignored_causes |= {ObstacleKind.CLAIMED, ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING}
+        ignored_kinds |= {ObstacleKind.CLAIMED, ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING}
     yield from (
-        blocker.message for blocker in find_obstacles(slot_state, now, settings) if blocker.kind not in ignored_causes
+        obstacle.message for obstacle in find_obstacles(slot_state, now, settings) if obstacle.kind not in ignored_kinds
     )
     yield from (
         f"slot {name} of its pool is being rehearsed: one at a time"
@@ -71,8 +71,9 @@ def _slots_under_test(client: Client, slot: Node) -> Iterator[str]:
         if other.group == slot.group and names.ANNOTATION_REHEARSAL in other.metadata.annotations:
             yield other.name
     for claim in client.list(NodeClaim, slot.namespace).items:
-        restoring = claim.active and claim.phase is not ClaimPhase.READY
-        if restoring and claim.spec.group == slot.group and names.ANNOTATION_REHEARSAL in claim.metadata.annotations:
+        # The operator puts the annotation on a claim that it re-creates after a test.
+        is_starting = claim.active and claim.phase is not ClaimPhase.READY
+        if is_starting and claim.spec.group == slot.group and names.ANNOTATION_REHEARSAL in claim.metadata.annotations:
             yield claim.slot_name
 
 
@@ -149,7 +150,13 @@ def _job_completion_time(claim: NodeClaim, jobs: Sequence[Job], wanted_type: str
 def recommendations(
     steps: Sequence[PowerCycleStep], boot_timeout: timedelta, watts: Mapping[str, float]
 ) -> Iterator[str]:
-    """Yield recommended settings, based on the boot's steps and the meter reading for each `spec.watts` field."""
+    """Yield recommended settings.
+
+    Args:
+        steps: The result of `startup_steps`.
+        boot_timeout: The time that a boot may take.
+        watts: The measured power draw, by the name of the field in the slot's `spec.watts`.
+    """
     for field, measured in sorted(watts.items()):
         yield f"its meter showed {measured:g} W: set spec.watts.{field} of its slot to {measured:.0f}"
     if not steps:

@@ -1,4 +1,4 @@
-"""Reads everything that the checks need from the cluster, once.
+"""Reads everything that the checks of the `doctor` command need from the cluster, once.
 
 Optional data that the user has no permission to read is None, and the checks report that they were skipped.
 """
@@ -85,7 +85,8 @@ class DoctorState:
         leader: The leader election Lease, or None if it is missing or may not be read.
         leases: The kubelet Leases by node name, or None if they may not be read.
         autoscaler: Cluster Autoscaler's Deployment, or None if it was not named, is missing or may not be read.
-        unanswered: The names of slots whose power device was probed without a result.
+        unanswered: The names of slots whose power device was probed without a result. `read_doctor_state` runs
+            no probes and leaves this empty.
     """
 
     target: DoctorTarget
@@ -111,7 +112,7 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         ApiError: The API server is unreachable, or denies listing pools, slots, claims or nodes.
     """
     groups = tuple(client.list(Group, target.pools_namespace).items)
-    now = clock.now()
+    now = clock.now()  # The clock follows the API server's time only after the first response.
     crds = _read_if_permitted(lambda: client.list(CrdWithSchemas).items)
     leases = _read_if_permitted(lambda: client.list(Lease, _NODE_LEASE_NAMESPACE).items)
     return DoctorState(
@@ -123,7 +124,7 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         at=now,
         local_clock_skew=(datetime.now(UTC) - now).total_seconds(),
         crds=None if crds is None else {crd.name: crd for crd in crds},
-        webhook_denial=_probe_webhook(client, target.pools_namespace),
+        webhook_denial=_read_webhook_denial(client, target.pools_namespace),
         webhook=_read_if_available(lambda: client.get(ValidatingWebhookConfiguration, WEBHOOK_CONFIGURATION_NAME)),
         leader=_read_if_available(lambda: client.get(Lease, LEADER_LEASE, target.own_namespace)),
         leases=None if leases is None else {lease.name: lease for lease in leases},
@@ -152,20 +153,20 @@ def _read_if_available(read: Callable[[], R]) -> R | None:
         return None
 
 
-def _probe_webhook(client: Client, namespace: str) -> str:
-    """Test the webhook with a dry-run request, and return the error message or "" if the request was accepted.
+def _read_webhook_denial(client: Client, namespace: str) -> str:
+    """Test the webhook with a server-side dry run, and return the error message or "" if the request was accepted.
 
     The request creates a slot that mounts one of the operator's Secrets. Only the webhook rejects that.
     """
     pod = {"image": "none"}
-    secret = {"name": "own", "mountPath": "/own", "secretName": "homelab-autoscaler-webhook"}
+    secret_volume = {"name": "own", "mountPath": "/own", "secretName": "homelab-autoscaler-webhook"}
     body = {
         "apiVersion": Node.resource.api_version,
         "kind": Node.resource.kind,
         "metadata": {"generateName": "doctor-", "namespace": namespace},
         "spec": {
             "kubernetesNodeName": "doctor.invalid",
-            "startupPodSpec": {**pod, "volumes": [secret]},
+            "startupPodSpec": {**pod, "volumes": [secret_volume]},
             "shutdownPodSpec": pod,
         },
     }

@@ -1,4 +1,4 @@
-"""Collects the inputs for energy accounting: whether a machine is on, and its meter readings.
+"""Collects the inputs for energy accounting: machine state, meter readings and periods without an operator.
 
 Meters are never polled. Readings come from startup and shutdown Jobs. Without a reading, the slot's estimated watts are
 used, so metering never blocks a status write. See docs/design/energy.md.
@@ -86,9 +86,10 @@ class Metering:
         These are the periods in the Group's status, plus the gap before this leader started if it is not recorded yet.
         """
         recorded = manager_outages(group)
+        # The gap lasts from the previous leader's last Lease renewal until this process became the leader.
         start, until = self._leadership.vacant_since, self._leadership.since
         if start is None:
-            return recorded
+            return recorded  # There was no previous leader.
         group_created_at = group.metadata.creation_timestamp if group else None
         unmanaged_time = until - max(start, group_created_at or start)
         if unmanaged_time < _MIN_OPERATOR_OUTAGE:
@@ -99,19 +100,21 @@ class Metering:
     def _meter_total(self, slot: Node, jobs: Iterable[Job], wanted_type: str) -> int | None:
         """Return the meter total in joules from the latest successful Job of this type, or None.
 
-        Only a Job that ended in the current accounting interval counts.
+        The total is the meter's cumulative energy counter. A Job counts only if it ended in the open interval of the
+        slot's energy record, which began when the machine's `EnergyState` last changed.
         """
         if not slot.spec.may_have_meter or slot.status.energy is None:
             return None
-        since = slot.status.energy.without_days().open.start
+        interval_start = slot.status.energy.without_days().open.start
         jobs_by_end: dict[datetime, Job] = {}
         for job in jobs:
             ended_at = job_ended_at(job) if job.succeeded and job_type(job) == wanted_type else None
             if ended_at is not None:
                 jobs_by_end[ended_at] = job
-        if not jobs_by_end or max(jobs_by_end) < since:
+        if not jobs_by_end or max(jobs_by_end) < interval_start:
             return None
         job = jobs_by_end[max(jobs_by_end)]
+        # The reading is in the power driver's termination message, which is known only after the pods were observed.
         if not self._pods.driver_message(job):
             try:
                 self._pods.observe(job)
@@ -124,14 +127,14 @@ class Metering:
 def _energy_state(snapshot: SlotSnapshot) -> EnergyState:
     phase = derive(snapshot.decision_input())
     if phase is SlotPhase.RECLAIMED:
-        return EnergyState.UNKNOWN
+        return EnergyState.UNKNOWN  # The owner controls the power.
     if phase not in {SlotPhase.OFF, SlotPhase.PENDING}:
         return EnergyState.ON
     started_claims = (claim for claim in snapshot.claims if claim.committed and claim.status.power_requested_at)
     if phase is SlotPhase.PENDING and (
         snapshot.is_kubelet_running or any(map(snapshot.claim_needs_shutdown, started_claims))
     ):
-        return EnergyState.ON  # The previous claim's startup still counts after a new claim is created.
+        return EnergyState.ON  # The new claim is still pending, but the machine is or may be on from earlier.
     if power_unknown_since(snapshot.slot):
         return EnergyState.UNKNOWN
     if _last_end_reason(snapshot) is Reason.ABANDONED and not snapshot.is_proven_off:

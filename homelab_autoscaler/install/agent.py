@@ -29,7 +29,8 @@ AGENT_ANNOTATIONS: Final = (
 """The only node annotations that an agent may change."""
 
 _ADMISSION_API_VERSION: Final = "admissionregistration.k8s.io/v1"
-_TOKEN_NODE_NAME: Final = "authentication.kubernetes.io/node-name"  # noqa: S105 - the name of a token claim
+_NODE_EXTRA_KEY: Final = "authentication.kubernetes.io/node-name"
+"""The key in `userInfo.extra` under which the API server reports the node of the pod that sent a request."""
 _PROTECTED_FIELDS: Final = (
     "metadata.labels",
     "metadata.finalizers",
@@ -41,7 +42,7 @@ _PROTECTED_FIELDS: Final = (
 _NONROOT_UID: Final = 65532
 _ALIVE_FILE: Final = "/run/reclaim-agent/alive"
 _ALIVE_MAX_AGE: Final = 150
-"""Maximum age in seconds of the readiness file. The agent touches it every minute while it can see processes."""
+"""Maximum age of `_ALIVE_FILE` in seconds. The agent touches the file every minute while it can see processes."""
 _MACHINE_ID_PATH: Final = "/etc/machine-id"
 _MACHINE_ID_MOUNT: Final = f"/host{_MACHINE_ID_PATH}"
 
@@ -52,7 +53,7 @@ def agent_objects(
     """Return all of the agent's manifests, in the order in which to apply them.
 
     Args:
-        namespaces: The installation's namespaces. The operator needs access to write the agents' configuration.
+        namespaces: The operator's namespaces, for the binding that lets the operator write the agents' ConfigMaps.
         image: The operator's image, which also contains the agent.
         older_kernels: See `agent_daemon_set`.
     """
@@ -84,7 +85,7 @@ def agent_account() -> list[JsonObject]:
 
 def agent_policy() -> list[JsonObject]:
     """Return the policy and binding that restrict an agent to three annotations on its own node."""
-    token_nodes = f"request.userInfo.extra['{_TOKEN_NODE_NAME}']"
+    token_nodes = f"request.userInfo.extra['{_NODE_EXTRA_KEY}']"
     allowed_keys = ", ".join(f"'{key}'" for key in AGENT_ANNOTATIONS)
     spec = {
         "failurePolicy": "Fail",
@@ -103,8 +104,7 @@ def agent_policy() -> list[JsonObject]:
             {
                 "name": "nodes",
                 "expression": (
-                    f"has(request.userInfo.extra) && '{_TOKEN_NODE_NAME}' in request.userInfo.extra ? {token_nodes} : "
-                    "[]"
+                    f"has(request.userInfo.extra) && '{_NODE_EXTRA_KEY}' in request.userInfo.extra ? {token_nodes} : []"
                 ),
             },
             {"name": "ours", "expression": f"[{allowed_keys}]"},
@@ -116,6 +116,7 @@ def agent_policy() -> list[JsonObject]:
             _validation(
                 "variables.nodes == [request.name]", "an agent only changes the node that its token is bound to"
             ),
+            # Apart from the allowed keys (`ours`), no annotation may be added, changed or removed.
             _validation(
                 "variables.after.all(key, key in variables.ours || "
                 "key in variables.before && variables.before[key] == variables.after[key])"
@@ -161,8 +162,7 @@ def agent_daemon_set(image: str = IMAGE, *, older_kernels: bool = False) -> Json
         "image": image,
         "args": ["agent", f"--alive-file={_ALIVE_FILE}", f"--machine-id-path={_MACHINE_ID_MOUNT}"],
         "env": [{"name": "NODE_NAME", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}],
-        # An exec probe needs no port, which might be in use on the host network. The agent touches the file while it
-        # can see processes.
+        # An HTTP probe would need a port on the host network, where it might already be in use.
         "readinessProbe": {
             "exec": {
                 "command": [
@@ -255,8 +255,8 @@ def agent_teardown_script(*, with_requests: bool = False) -> Iterator[str]:
     objects, because the operator restores it while the agents' namespace exists.
 
     Args:
-        with_requests: Also remove reclaim requests that the operator has not handled. Otherwise the script lists those
-            nodes.
+        with_requests: Also remove reclaim requests that the operator has not handled. If False, the script only
+            lists the nodes that have one.
     """
     delete_command = "kubectl delete --ignore-not-found"
     yield "set -eu"
@@ -264,16 +264,17 @@ def agent_teardown_script(*, with_requests: bool = False) -> Iterator[str]:
     for body in agent_objects(InstallNamespaces()):
         metadata = body["metadata"]
         namespace = metadata.get("namespace")
+        # The agents' namespace and everything in it were deleted above.
         if body["kind"] != "Namespace" and namespace != names.AGENT_NAMESPACE:
             namespace_flag = f" --namespace={namespace}" if namespace else ""
             yield f"{delete_command}{namespace_flag} {body['kind'].lower()}/{metadata['name']}"
     yield f"kubectl label nodes --all {names.LABEL_RECLAIM_AGENT}-"
-    remove_annotations = " ".join(f"{key}-" for key in AGENT_ANNOTATIONS)
+    annotation_removals = " ".join(f"{key}-" for key in AGENT_ANNOTATIONS)
     if with_requests:
-        yield f"kubectl annotate nodes --all {remove_annotations}"
+        yield f"kubectl annotate nodes --all {annotation_removals}"
         return
     yield f"asked=$(kubectl get nodes -o go-template='{_REQUESTED_NODES_TEMPLATE}')"
     yield (
         'test -z "$asked" || echo "the owners of these nodes want them back, and no manager has taken that down: $asked'
-        f'(kubectl annotate nodes NODE {remove_annotations} forgets it)" >&2'
+        f'(kubectl annotate nodes NODE {annotation_removals} forgets it)" >&2'
     )

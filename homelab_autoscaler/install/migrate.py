@@ -92,7 +92,7 @@ def _migrate_metadata(old: JsonObject, notes: list[str]) -> JsonObject:
             notes.append(f"metadata.{key} is left out: what v1alpha1 put there would never be taken off again")
     for key in ("annotations", "labels"):
         if key in metadata:
-            metadata[key] = dict(_get_mapping(metadata, key))
+            metadata[key] = dict(_get_mapping(metadata, key))  # A copy, so that later edits do not change `old`.
     metadata.get("annotations", {}).pop(_LAST_APPLIED, None)
     if not metadata.get("annotations"):
         metadata.pop("annotations", None)
@@ -123,6 +123,7 @@ def _set_namespace(metadata: JsonObject, namespace: str) -> str:
 
 
 def _migrate_slot_spec(old: JsonObject, metadata: JsonObject, notes: list[str]) -> JsonObject:
+    """Return the new spec. Also renames the pool label in `metadata`."""
     power_fields = ("powerState", "desiredPowerState")
     notes.extend(_power_state_note(field, old[field], metadata["name"]) for field in power_fields if field in old)
     labels = metadata.setdefault("labels", {})
@@ -197,7 +198,8 @@ def _keep_known_fields(
 ) -> JsonObject:
     """Return the fields that `model` still has, and add a note for each unknown field.
 
-    Empty strings and nulls are dropped, because v1alpha1 used them for unset fields.
+    Unknown fields in `ignore` get no note, because the caller explains them. Empty strings and nulls are dropped,
+    because v1alpha1 used them for unset fields.
     """
     known = {field.alias or name for name, field in model.model_fields.items()}
     notes.extend(
@@ -217,6 +219,7 @@ def _require_mapping(value: object, path: str) -> JsonObject:
 
 
 _DEFAULT_TIMEOUT_SECONDS: Final = 300
+"""How long a power script may run if its pod spec sets no `timeoutSeconds`."""
 _USES_API_SERVER: Final = re.compile(r"\b(kubectl|helm|flux|argocd)\b|kubernetes\.default|serviceaccount/token")
 _NEEDS_ROOT: Final = re.compile(
     r"\b(apt-get|apt|apk|dnf|yum|sudo|chown|mount|modprobe|ether-wake|etherwake|tcpdump|nsenter|chroot)\b|/dev/|/var/lib/"

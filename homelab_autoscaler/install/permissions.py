@@ -1,4 +1,4 @@
-"""The RBAC permissions of the operator and the agent, each with the reason why it is needed.
+"""The RBAC permissions of the operator, its optional components and the agent, each with the reason for it.
 
 A test runs the whole operator with only these permissions. It fails if a request is denied or a permission is never
 used, so this list stays in sync with the code.
@@ -28,7 +28,7 @@ CERTIFICATE_SECRETS: Final = (
 )
 """The Secrets that the operator creates and reads: the certificates of the provider and the webhook."""
 RENEWED_SECRETS: Final = tuple(name for name in CERTIFICATE_SECRETS if not name.endswith("-ca"))
-"""The provider's CA is never renewed automatically. Delete its Secret to get a new one."""
+"""The Secrets that the operator renews. The provider's CA is left out: delete its Secret to get a new one."""
 WEBHOOK_CONFIGURATION: Final = "homelab-autoscaler"
 """The ValidatingWebhookConfiguration whose caBundle the operator maintains."""
 
@@ -38,10 +38,15 @@ class PermissionScope(StrEnum):
 
     CLUSTER = "cluster"
     POOLS = "pools"
+    """The namespace of the Groups, slots and claims."""
     MANAGER = "own"
+    """The namespace in which the operator runs."""
     NODE_LEASES = "node-leases"
+    """`kube-node-lease`, which holds the kubelets' Leases."""
     AGENTS = "agents"
+    """The namespace of the agents and their ConfigMaps."""
     NODE_EVENTS = "node-events"
+    """`default`, which holds the events about Nodes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +72,7 @@ class Permission:
 
 
 MANAGER_PERMISSIONS: Final = (
-    # The pools' namespace.
+    # The pools' namespace. Here, `nodes` are slots and not Kubernetes Nodes.
     Permission(
         PermissionScope.POOLS,
         _INFRA_GROUP,
@@ -207,7 +212,11 @@ AGENT_PERMISSIONS: Final = (
     Permission(PermissionScope.AGENTS, "", "configmaps", ("get", "list", "watch"), "read the programs to watch for"),
     Permission(PermissionScope.NODE_EVENTS, "", "events", ("create",), "events for the machine's owner"),
 )
-"""The agent's permissions. RBAC cannot limit it to three annotations on its own node, so `agent_policy` does."""
+"""The agent's permissions.
+
+The agent may only change three annotations on its own Node. RBAC cannot express that, so the admission policy in
+`install/agent.py` enforces it.
+"""
 
 WEB_UI_SERVICE: Final = "homelab-autoscaler-page"
 """The name of the web UI's Service and of the Secret with its certificate."""
@@ -224,10 +233,10 @@ WEB_UI_PERMISSIONS: Final = (
         (WEB_UI_SERVICE,),
     ),
 )
-"""Needed if the web UI listens on a non-loopback address. The `page` component grants them."""
+"""Needed if the web UI listens on a non-loopback address. The Kustomize component `page` grants them."""
 
 _MANAGE_VERBS: Final = ("create", "delete", "get", "patch")
-_PROVIDER_OBJECTS_REASON: Final = "bootstrap and infrastructure objects: create, adopt from finos/5-spot, delete"
+_CAPI_OBJECTS_REASON: Final = "bootstrap and infrastructure objects: create, adopt from finos/5-spot, delete"
 CLUSTER_API_PERMISSIONS: Final = (
     Permission(
         PermissionScope.CLUSTER, _SCHEDULE_GROUP, "scheduledmachines", ("list", "patch", "watch"), "informer; finalizer"
@@ -240,14 +249,13 @@ CLUSTER_API_PERMISSIONS: Final = (
     Permission(
         PermissionScope.CLUSTER, "cluster.x-k8s.io", "machines", _MANAGE_VERBS, "the Machine of a ScheduledMachine"
     ),
-    Permission(PermissionScope.CLUSTER, "bootstrap.cluster.x-k8s.io", "*", _MANAGE_VERBS, _PROVIDER_OBJECTS_REASON),
-    Permission(
-        PermissionScope.CLUSTER, "infrastructure.cluster.x-k8s.io", "*", _MANAGE_VERBS, _PROVIDER_OBJECTS_REASON
-    ),
-    Permission(PermissionScope.CLUSTER, "k0smotron.io", "k0sworkerconfigs", _MANAGE_VERBS, _PROVIDER_OBJECTS_REASON),
-    Permission(PermissionScope.CLUSTER, "k0smotron.io", "remotemachines", _MANAGE_VERBS, _PROVIDER_OBJECTS_REASON),
+    Permission(PermissionScope.CLUSTER, "bootstrap.cluster.x-k8s.io", "*", _MANAGE_VERBS, _CAPI_OBJECTS_REASON),
+    Permission(PermissionScope.CLUSTER, "infrastructure.cluster.x-k8s.io", "*", _MANAGE_VERBS, _CAPI_OBJECTS_REASON),
+    Permission(PermissionScope.CLUSTER, "k0smotron.io", "k0sworkerconfigs", _MANAGE_VERBS, _CAPI_OBJECTS_REASON),
+    Permission(PermissionScope.CLUSTER, "k0smotron.io", "remotemachines", _MANAGE_VERBS, _CAPI_OBJECTS_REASON),
 )
-"""Additional cluster-wide permissions for Cluster API machines. The `cluster-api` component grants them.
+"""Cluster-wide permissions for Cluster API machines. The Kustomize component `cluster-api` grants them.
 
-The kinds of the installed providers are not known in advance, so the two provider API groups use a wildcard.
+The kinds of the installed Cluster API providers are not known in advance, so the bootstrap and infrastructure API
+groups use a wildcard.
 """

@@ -30,6 +30,7 @@ DRIVER_TEMPLATES: Final[Mapping[str, JsonObject]] = {
 """The `spec.power` template for each value of `--driver`."""
 _RESOURCES: Final = ("cpu", "memory", "pods")
 _MAX_SLOT_NAME_LENGTH: Final = 40
+"""The limit in the slot's CRD. It leaves room for the claim and Job names that are derived from the slot name."""
 _CLOUD_PROVIDER_PREFIXES: Final = (
     "aws://",
     "azure://",
@@ -41,7 +42,7 @@ _CLOUD_PROVIDER_PREFIXES: Final = (
     "oci://",
     "vultr://",
 )
-"""The providerID prefixes of cloud VMs. These are billed and scaled by their own autoscaler."""
+"""The providerID prefixes of cloud VMs. They are skipped, because the cloud has its own autoscaler for them."""
 
 
 @dataclass(slots=True)
@@ -93,6 +94,7 @@ def generate_pool(  # noqa: PLR0917 - cluster state, then the user's options
 
 
 def _skip_reason(node: CoreNode, slot_by_node: Mapping[str, str], manager_nodes: frozenset[str]) -> str:
+    """Return why the node gets no slot, or "" if it gets one."""
     if marker := control_plane_marker(node):
         return f"is part of the control plane ({marker}), which must stay on"
     if node.name in manager_nodes:
@@ -105,7 +107,7 @@ def _skip_reason(node: CoreNode, slot_by_node: Mapping[str, str], manager_nodes:
 
 
 def _group_manifest(nodes: Sequence[CoreNode], name: str, namespace: str) -> JsonObject:
-    """Return the Group. Its template has the smallest node's resources, so that pods fit on any machine."""
+    """Return the Group. Its template has the minimum of each resource, so a pod that fits it fits every machine."""
     node_resources = [valid_quantities(node.status.allocatable or node.status.capacity) for node in nodes]
     capacity = {
         resource: min((quantities.get(resource, "0") for quantities in node_resources), key=parse_quantity)
@@ -133,7 +135,7 @@ def _slot_manifest(node: CoreNode, group: str, namespace: str, driver: str) -> J
 
 
 def _slot_name(node_name: str) -> str:
-    """Return the node name, truncated if necessary. Claim and Job names are derived from the slot name."""
+    """Return the node name, truncated if it is too long for a slot."""
     if len(node_name) <= _MAX_SLOT_NAME_LENGTH:
         return node_name
     return node_name[:_MAX_SLOT_NAME_LENGTH].rstrip("-.")

@@ -37,7 +37,7 @@ AGENT_LABELS: Final = {"app.kubernetes.io/name": MANAGER, "app.kubernetes.io/com
 """The labels on all of the agent's objects."""
 
 AUTOSCALER: Final = "homelab-cluster-autoscaler"
-"""The bundled Cluster Autoscaler's Deployment, ServiceAccount, roles and Lease. Distinct from the upstream name."""
+"""The name of the bundled Cluster Autoscaler's Deployment, ServiceAccount, roles and Lease. Not the upstream name."""
 FIRST_MINOR_VERSION: Final = {"volumeattachments": 32, "deviceclasses": 35, "resourceclaims": 35, "resourceslices": 35}
 """Resources that only newer Cluster Autoscaler releases read, with the first minor version that does."""
 
@@ -79,17 +79,27 @@ AUTOSCALER_PERMISSIONS: Final = (
         "status; priority expander configuration",
     ),
     Permission(
-        PermissionScope.MANAGER, "", "configmaps", ("delete", "get", "update"), "status", ("cluster-autoscaler-status",)
+        PermissionScope.MANAGER,
+        "",
+        "configmaps",
+        ("delete", "get", "update"),
+        "status",
+        names=("cluster-autoscaler-status",),
     ),
     Permission(PermissionScope.MANAGER, "coordination.k8s.io", "leases", ("create",), "leader election"),
     Permission(
-        PermissionScope.MANAGER, "coordination.k8s.io", "leases", ("get", "update"), "leader election", (AUTOSCALER,)
+        PermissionScope.MANAGER,
+        "coordination.k8s.io",
+        "leases",
+        ("get", "update"),
+        "leader election",
+        names=(AUTOSCALER,),
     ),
 )
 READ_AUTOSCALER_FLAGS: Final = Permission(
-    PermissionScope.MANAGER, "apps", "deployments", ("get",), "read the --startup-taint flags", (AUTOSCALER,)
+    PermissionScope.MANAGER, "apps", "deployments", ("get",), "read the --startup-taint flags", names=(AUTOSCALER,)
 )
-"""The permission that the operator needs for `--autoscaler`."""
+"""Lets the operator read Cluster Autoscaler's flags from its Deployment. The `--autoscaler` option needs this."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,7 +163,7 @@ def web_ui_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
 
 
 def agent_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
-    """Return the agent's roles and bindings, and those of the operator in the agents' namespace."""
+    """Return the agent's roles and bindings, and the role that the operator needs in the agent's namespace."""
     name = f"{MANAGER}-{AGENT}"
     subject = _service_account_subject(AGENT, names.AGENT_NAMESPACE)
     objects = [
@@ -162,8 +172,8 @@ def agent_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
         # Nodes are cluster-scoped, so their events are stored in the `default` namespace.
         *_role_and_binding(name, _in_scope(PermissionScope.NODE_EVENTS, AGENT_PERMISSIONS), "default", subject),
     ]
-    for body in objects:
-        body["metadata"]["labels"] = dict(AGENT_LABELS)
+    for manifest in objects:
+        manifest["metadata"]["labels"] = dict(AGENT_LABELS)
     return [
         *objects,
         *_grant_to_manager("agents", _in_scope(PermissionScope.AGENTS), names.AGENT_NAMESPACE, namespaces),
@@ -193,10 +203,14 @@ def _service_account_subject(name: str, namespace: str) -> JsonObject:
 
 
 def _grant_to_manager(
-    suffix: str, permissions: Iterable[Permission], namespace: str | None, namespaces: InstallNamespaces
+    suffix: str, permissions: Iterable[Permission], role_namespace: str | None, install: InstallNamespaces
 ) -> list[JsonObject]:
+    """Return a role and its binding to the operator's ServiceAccount.
+
+    The role's name ends in `suffix`, except that "manager" selects the operator's main role, which has no suffix.
+    """
     name = MANAGER if suffix == "manager" else f"{MANAGER}-{suffix}"
-    return _role_and_binding(name, permissions, namespace, _service_account_subject(MANAGER, namespaces.manager))
+    return _role_and_binding(name, permissions, role_namespace, _service_account_subject(MANAGER, install.manager))
 
 
 def _role_and_binding(

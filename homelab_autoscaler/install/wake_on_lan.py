@@ -3,15 +3,18 @@
 Wake-on-LAN needs the node's network, and Pod Security can allow that only for a whole namespace. The pools' namespace
 is therefore labeled `privileged`, and ValidatingAdmissionPolicies enforce the `restricted` profile instead. The only
 exception is `hostNetwork` for the operator's Wake-on-LAN pods. The policies are stricter than `restricted` where
-lifecycle Jobs need less (SELinux types, sysctls, probes).
+lifecycle Jobs need less (SELinux types, sysctls, container probes).
 
 Guarantee: a user with write access to everything in the namespace, except these policies and the Namespace object,
 cannot run their own code on the node's network. No user can modify or exec into the pods that run there.
 
-Limitations: pods are unrestricted between the labeling of the namespace and the policies taking effect. The creator of
-a Job that existed before is not checked. The image is compared with the API server's cached copy of the operator's
-Deployment. That copy stops updating when the binding that refers to it is deleted, until the API server restarts
-(https://github.com/kubernetes/kubernetes/issues/130887).
+Limitations:
+
+- Pods are unrestricted between the labeling of the namespace and the policies taking effect.
+- The creator of a Job that is older than the policies is not checked.
+- A pod's image is compared with the API server's cached copy of the operator's Deployment. Once the binding of
+  `WAKE_IMAGE_POLICY` has been deleted, that copy stops updating until the API server restarts
+  (https://github.com/kubernetes/kubernetes/issues/130887).
 """
 
 from __future__ import annotations
@@ -32,9 +35,9 @@ POOL_PODS_POLICY: Final = f"{MANAGER}-pool-pods"
 WAKE_PODS_POLICY: Final = f"{MANAGER}-wake-pods"
 """Defines which pods may use `hostNetwork`."""
 WAKE_IMAGE_POLICY: Final = f"{MANAGER}-wake-image"
-"""Restricts the image of those pods."""
+"""Restricts the image of the `hostNetwork` pods of startup Jobs."""
 WAKE_JOBS_POLICY: Final = f"{MANAGER}-wake-jobs"
-"""Restricts who may create the Jobs of those pods."""
+"""Restricts who may create Jobs whose pods use `hostNetwork`."""
 CONNECTIONS_POLICY: Final = f"{MANAGER}-pool-connections"
 """Denies exec, attach, port-forward and proxy requests to pods."""
 
@@ -74,9 +77,11 @@ def wake_on_lan_policies(
     install: InstallNamespaces, namespaces: Sequence[str] = (POOLS_NAMESPACE,)
 ) -> list[JsonObject]:
     """Return the policies and their bindings. See `wake_on_lan_objects` for the arguments."""
-    pods = _match_resources("", ["pods", "pods/ephemeralcontainers"])
-    jobs = _match_resources("batch", ["jobs"])
-    connections = _match_resources("", ["pods/attach", "pods/exec", "pods/portforward", "pods/proxy"], ["CONNECT"])
+    pods = _match_resources(group="", resources=["pods", "pods/ephemeralcontainers"])
+    jobs = _match_resources(group="batch", resources=["jobs"])
+    connections = _match_resources(
+        group="", resources=["pods/attach", "pods/exec", "pods/portforward", "pods/proxy"], operations=["CONNECT"]
+    )
     return [
         *_policy_and_binding(
             POOL_PODS_POLICY, namespaces, {**pods, "matchConditions": [_SPEC_CHANGED], **_restricted_validations()}
@@ -91,7 +96,7 @@ def wake_on_lan_policies(
             namespaces,
             {
                 "paramKind": {"apiVersion": "apps/v1", "kind": "Deployment"},
-                **_match_resources("", ["pods"], ["CREATE"]),
+                **_match_resources(group="", resources=["pods"], operations=["CREATE"]),
                 "matchConditions": [_uses_host_network("object.spec")],
                 "validations": [_image_validation()],
             },
@@ -116,7 +121,8 @@ def wake_on_lan_policies(
                 **connections,
                 "validations": [
                     _validation(
-                        "false", "a pod here may be in the network of its node, so nobody enters one: read its log"
+                        expression="false",
+                        message="a pod here may be in the network of its node, so nobody enters one: read its log",
                     )
                 ],
             },
@@ -129,7 +135,7 @@ def _restricted_validations() -> JsonObject:
     is_allowed_volume = " || ".join(f"has(v.{volume_type})" for volume_type in _ALLOWED_VOLUMES)
     hooks = ("lifecycle", "livenessProbe", "readinessProbe", "startupProbe")
     has_no_hooks = " && ".join(f"!has(c.{hook})" for hook in hooks)
-    # `pod` is the pod's securityContext, `each` lists that of each container, and `all` lists both.
+    # CEL variables. `pod` is the pod's securityContext, `each` lists those of the containers, and `all` lists both.
     variables = {
         "containers": (
             "object.spec.containers"
@@ -197,7 +203,7 @@ def _wake_pod_validations() -> JsonObject:
     power_request = f"object.metadata.annotations['{names.ANNOTATION_POWER_REQUEST}']"
     job_types = [names.JOB_TYPE_STARTUP, names.JOB_TYPE_PROBE]
     commands = [list(COMMAND), list(PROBE_COMMAND)]
-    # `order` is the annotation with the power driver's instructions, as JSON.
+    # CEL variables. `order` is the annotation with the power driver's instructions, as JSON.
     variables = {
         "container": "object.spec.containers[0]",
         "order": (
@@ -256,9 +262,10 @@ def _image_validation() -> JsonObject:
 
 
 def _job_creator_validation(install: InstallNamespaces) -> JsonObject:
-    """Return the validation that lets only the operator create such a Job or change its pod template.
+    """Return the validation that lets only the operator create a `hostNetwork` Job or change its pod template.
 
-    Other users may suspend or label the Job. The template's annotations hold the driver's instructions.
+    The whole template is protected, because its annotations hold the driver's instructions. Other users may still
+    suspend or label the Job.
     """
     return _validation(
         f"request.userInfo.username == 'system:serviceaccount:{install.manager}:{MANAGER}'"

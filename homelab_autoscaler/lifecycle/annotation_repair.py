@@ -7,10 +7,11 @@ Treating a corrupted annotation as empty would be unsafe:
 - The return grace period, which keeps a machine on after a reclaim ends, would be over. The machine would be powered
   off in front of its owner.
 
-Each annotation gets the safest value that other objects support, with a message that shows the old value.
+The safest value is therefore derived from what is still known, such as the slot's Jobs and claims. Each repair has a
+message that shows the old value.
 
 Two annotations are never repaired. An unparsable lock is respected until it expires, and an unparsable pending shutdown
-counts as pending.
+counts as pending. An invalid `abandon` annotation, which a user sets, is only reported.
 """
 
 from __future__ import annotations
@@ -76,7 +77,7 @@ def shutdown_sequence(slot: Node) -> int:
 
 
 def _repair_sequence(snapshot: SlotSnapshot) -> AnnotationRepair | None:
-    """Repair a sequence number that is invalid or lower than one used by a Job, a claim or the record."""
+    """Repair a sequence number that is invalid, or lower than one in the name of an earlier shutdown Job."""
     raw = snapshot.slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_SEQ)
     job_names = [snapshot.shutdown_record.job_name, *(claim.status.shutdown_job_name for claim in snapshot.claims)]
     job_names += [job.name for job in _shutdown_jobs(snapshot)]
@@ -114,7 +115,8 @@ def _describe_value(raw: str | None) -> str:
 def _repair_shutdown_record(snapshot: SlotSnapshot, settings: Settings) -> AnnotationRepair | None:
     """Repair a shutdown record that is unparsable or was removed.
 
-    The record is written with the first sequence number and never removed, so a slot with a number must have one.
+    The operator writes the record together with the first sequence number and never removes it. If a slot has a
+    sequence number but no record, something else has removed the record.
     """
     raw = snapshot.slot.metadata.annotations.get(names.ANNOTATION_SHUTDOWN_RECORD)
     jobs = sorted(_shutdown_jobs(snapshot), key=lambda job: (job.metadata.creation_timestamp or snapshot.now, job.name))
@@ -136,19 +138,21 @@ def _repair_shutdown_record(snapshot: SlotSnapshot, settings: Settings) -> Annot
 def _record_from_jobs(jobs: list[Job], snapshot: SlotSnapshot, settings: Settings) -> ShutdownRecord:
     """Rebuild the shutdown record from the Jobs that still exist, oldest first.
 
-    Each Job counts as one shutdown. The record is in progress only if the latest Job is unfinished. Processing a
-    finished Job again could clear a pending shutdown that is newer than that Job. If the Job with the latest sequence
-    number is missing, its end time is unknown. It is taken to be now, so that the machine gets the full time to go off.
+    Each Job counts as one shutdown. The record is in progress only if the latest Job is unfinished. Otherwise the
+    operator would process a finished Job again, which could clear a pending shutdown that is newer than that Job.
+
+    If the Job with the latest sequence number is missing, its end time is unknown. The Job is assumed to have ended
+    now, so that the machine gets the full settle time.
     """
     window_start = snapshot.now - timedelta(seconds=settings.flapping_window)
     creation_times = [job.metadata.creation_timestamp or snapshot.now for job in jobs]
+    # Attempts for a claim are counted on that claim, so the record counts only the others.
     claimless_jobs = [job for job in jobs if _requesting_claim_uid(job, snapshot.slot) == ""]
     record = ShutdownRecord(
         start_times=tuple(at for at in creation_times if window_start < at <= snapshot.now),
         attempts=len(claimless_jobs),
     )
     if claimless_jobs:
-        # Attempts for a claim are counted on that claim, so the record counts only the others.
         last_at = claimless_jobs[-1].metadata.creation_timestamp or snapshot.now
         record = replace(record, last_attempt_at=last_at, counted_job=claimless_jobs[-1].name)
     if jobs:
@@ -173,7 +177,7 @@ def _finished_at(job: Job) -> datetime | None:
 
 
 def _requesting_claim_uid(job: Job, slot: Node) -> str:
-    """Return the UID of the claim that requested the Job, or "" if the slot itself did."""
+    """Return the UID of the claim that requested the Job, or "" for the shutdown of an unclaimed machine."""
     job_id = identify_job(job)
     return job_id.requester_uid if job_id is not None and job_id.requester_uid != slot.uid else ""
 

@@ -55,7 +55,10 @@ _KINDS_WITHOUT_STABLE_NAME: Final = frozenset({Job})
 
 
 class SlotKey(NamedTuple):
-    """Identifies a slot. `GLOBAL_KEY`, with an empty name, is for denials that affect all pools."""
+    """The key under which denials are stored, usually a slot's.
+
+    Groups and ScheduledMachines use a key with a prefixed name. `GLOBAL_KEY` is for requests outside any reconcile.
+    """
 
     namespace: str
     name: str
@@ -76,12 +79,13 @@ class _RequestKey(NamedTuple):
 
 
 POD_CONTROLLER: Final = "slot"
-"""The controller that owns pod denials, because it decides whether a lifecycle Job is still needed."""
+"""Pod denials are attributed to this controller, because it decides whether a lifecycle Job is still needed."""
 _CREATE_POD: Final = _RequestKey("create", Pod.resource.kind, subresource="", name="of a Job", dry_run=False)
 """Stands for the Job controller's request to create the pod of a lifecycle Job."""
 _UNSUSPEND_JOB: Final = _RequestKey(
     "patch", f"{Job.resource.kind}.{Job.resource.group}", subresource="", name="", dry_run=False
 )
+"""The operator's patch that unsuspends a lifecycle Job. Any other patch of a Job has the same key."""
 _WEBHOOK_UNREACHABLE: Final = "WebhookUnreachable"
 
 
@@ -94,12 +98,12 @@ class ApiDenial:
         reason: The condition reason.
         message: The API server's error message.
         since: When the request was first denied.
-        controller: The controller that makes the request, or "".
+        controller: The controller that makes the request, or "" outside a reconcile.
         count: How many times it was denied.
         retry_at: The earliest useful time for a retry.
         visible: Whether to report it. False for a webhook that has been unreachable only briefly.
-        blocks_jobs: Whether to create no lifecycle Job before `retry_at`. Set for denials that a dry-run create cannot
-            predict.
+        blocks_jobs: Whether to create no lifecycle Job before `retry_at`. Set for denials that a dry-run create of
+            the Job cannot predict.
     """
 
     request: str
@@ -118,11 +122,11 @@ class ApiDenial:
 
 
 class _Reconcile(NamedTuple):
-    """The reconcile that is running in this thread, and the requests that were denied during it."""
+    """The reconcile that is running in this thread, and the denials that it repeated or asked to keep."""
 
     slot_key: SlotKey
     controller: str
-    denied: set[_RequestKey]
+    still_denied: set[_RequestKey]
 
 
 _current_reconcile: ContextVar[_Reconcile | None] = ContextVar("refusals", default=None)
@@ -135,6 +139,9 @@ class ApiDenials:
         clock: The operator's clock.
         initial_backoff: Seconds before the first retry. Doubles with each denial.
         max_backoff: Upper limit of the backoff in seconds, normally the idle resync period.
+
+    Attributes:
+        on_change: Called with the slot's key after a denial is recorded or removed.
     """
 
     def __init__(self, clock: Clock, initial_backoff: float, max_backoff: float) -> None:
@@ -162,7 +169,7 @@ class ApiDenials:
         if not _should_track(request, error):
             return
         if reconcile is not None:
-            reconcile.denied.add(key)
+            reconcile.still_denied.add(key)
         subresource = f"/{request.subresource}" if request.subresource else ""
         description = f"{request.verb} {request.kind.resource.kind}{subresource} {request.name}".rstrip()
         controller = "" if reconcile is None else reconcile.controller
@@ -179,7 +186,7 @@ class ApiDenials:
         """Remove the denials that a successful request disproves.
 
         A patch denial that blocks Jobs stays until its retry time, because the successful patch may have changed other
-        fields of the same object.
+        fields of the same object. `_UNSUSPEND_JOB` is exempt from this rule.
         """
         now = self._clock.now()
 
@@ -187,6 +194,7 @@ class ApiDenials:
             is_blocking = denial.blocks_jobs and now < denial.retry_at
             if is_blocking and denied_key.verb == "patch" and denied_key != _UNSUSPEND_JOB:
                 return False
+            # A real request that succeeds also disproves the denial of its dry run, but not the other way round.
             return denied_key in {key, key._replace(dry_run=True)}
 
         self._remove_matching(slot_key, is_resolved)
@@ -220,12 +228,12 @@ class ApiDenials:
         """Keep the pod denial through this reconcile, until the current Job shows whether it still applies."""
         reconcile = _current_reconcile.get()
         if reconcile is not None:
-            reconcile.denied.add(_CREATE_POD)
+            reconcile.still_denied.add(_CREATE_POD)
 
     def record_rollback(self) -> None:
-        """Block new Jobs for the maximum backoff, because this reconcile's denials caused a rollback.
+        """Block new Jobs for the maximum backoff, because a denial made this reconcile roll back a shutdown.
 
-        The rollback's writes trigger another reconcile, which would otherwise repeat the operation immediately.
+        The rollback's writes trigger another reconcile, which would otherwise repeat the shutdown immediately.
         """
         reconcile = _current_reconcile.get()
         if reconcile is None:
@@ -233,17 +241,17 @@ class ApiDenials:
         retry_at = self._clock.now() + timedelta(seconds=self._max_backoff)
         with self._lock:
             denials = self._by_slot.get(reconcile.slot_key, {})
-            for key in reconcile.denied & denials.keys():
+            for key in reconcile.still_denied & denials.keys():
                 denials[key] = replace(denials[key], blocks_jobs=True, retry_at=retry_at)
 
     def keep_blocking_denials(self) -> None:
-        """Keep the denials that block Jobs, because the retry has not reached the denied request yet."""
+        """Keep the denials that block Jobs through a reconcile that stops before it can retry their requests."""
         reconcile = _current_reconcile.get()
         if reconcile is None:
             return
         with self._lock:
             denials = self._by_slot.get(reconcile.slot_key, {})
-            reconcile.denied.update(key for key, denial in denials.items() if denial.blocks_jobs)
+            reconcile.still_denied.update(key for key, denial in denials.items() if denial.blocks_jobs)
 
     def _record_denial(
         self, slot_key: SlotKey, key: _RequestKey, *, description: str, reason: str, message: str, controller: str = ""
@@ -287,9 +295,9 @@ class ApiDenials:
     def finish_reconcile(self, reconcile: _Reconcile) -> None:
         """After a successful reconcile, remove the denials of requests that are no longer made.
 
-        A denial stays until its retry time, because earlier reconciles may have had no reason to retry. Another
-        controller's denial stays for one more maximum backoff. If it was not retried by then, its object is gone or its
-        operation is over.
+        A denial stays at least until its retry time, because until then a reconcile may skip the request on purpose.
+        Another controller's denial stays longer by the maximum backoff. If that controller has not retried by then, the
+        object is gone or the operation is over.
         """
         if reconcile.slot_key not in self._by_slot:
             return
@@ -297,7 +305,7 @@ class ApiDenials:
         stale_before = now - timedelta(seconds=self._max_backoff)
 
         def is_obsolete(key: _RequestKey, denial: ApiDenial) -> bool:
-            if key in reconcile.denied:
+            if key in reconcile.still_denied:
                 return False
             if denial.controller == reconcile.controller:
                 return denial.retry_at <= now
@@ -306,7 +314,7 @@ class ApiDenials:
         self._remove_matching(reconcile.slot_key, is_obsolete)
 
     def for_slot(self, slot_key: SlotKey) -> tuple[ApiDenial, ...]:
-        """Return the slot's visible denials, oldest first."""
+        """Return the slot's visible denials, oldest first. For `GLOBAL_KEY`, first remove those that have expired."""
         now = self._clock.now()
         if slot_key == GLOBAL_KEY and slot_key in self._by_slot:
             self._remove_matching(
@@ -325,8 +333,8 @@ class ApiDenials:
     def next_retry_at(self, slot_key: SlotKey, controller: str = "") -> datetime | None:
         """Return the next retry time of the slot's denials, or None if there are none.
 
-        If `controller` is given, only its denials count. The result is always in the future. An overdue retry means
-        that the reconcile stopped before it reached the request, and requeueing immediately would cause a hot loop.
+        If `controller` is given, only its denials count. If all retries are overdue, the result is one initial backoff
+        from now. The reconcile then stopped before it reached the request, so an immediate requeue would be a hot loop.
         """
         now = self._clock.now()
         with self._lock:
@@ -341,7 +349,7 @@ class ApiDenials:
         """Return until when no lifecycle Job should be created for the slot, or None.
 
         This applies after a pod or an unsuspend patch was denied, or after another denial caused a rollback. A dry-run
-        create cannot predict these.
+        create of the Job cannot predict these.
         """
         with self._lock:
             denials = list(self._by_slot.get(slot_key, {}).values())
@@ -360,7 +368,7 @@ class DenialContext:
 
     def __init__(self, registry: ApiDenials, slot_key: SlotKey, controller: str) -> None:
         self._registry = registry
-        self._reconcile = _Reconcile(slot_key, controller, set())
+        self._reconcile = _Reconcile(slot_key, controller, still_denied=set())
 
     def __enter__(self) -> Self:
         self._token: Token[_Reconcile | None] = _current_reconcile.set(self._reconcile)
@@ -395,8 +403,8 @@ def denial_reason(error: ApiError) -> str:
 def _should_track(request: RequestInfo, error: ApiError) -> bool:
     if isinstance(error, NotFoundError | ConflictError | DeadlineExceededError) or not is_persistent_error(error):
         return False
-    # For reads, only missing permissions and unserved kinds count. A 400 means that the server is too old for the field
-    # selector.
+    # For reads, only missing permissions and unserved kinds count. An older API server rejects a field selector that it
+    # does not know with 400, which is not a denial.
     return not request.is_read or isinstance(error, ForbiddenError | KindNotServedError)
 
 

@@ -2,6 +2,8 @@
 
 Events expire after an hour, so every wait is also a condition for as long as it lasts. The conditions are only
 informational. Times in their messages must stay the same between reconciles, or every reconcile would write the status.
+
+A "lock window" is `Settings.lock_timeout`, the time after which a slot lock expires.
 """
 
 from __future__ import annotations
@@ -68,7 +70,7 @@ def never_used(until: datetime) -> Condition:
 
 
 def lock_window(until: datetime) -> Condition:
-    """Return the condition for a claim that waits because its running machine may still be shutting down."""
+    """Return the condition for a claim that found its machine on and waits in case it is still shutting down."""
     message = (
         "the machine was on before it was asked for, and a power-off may be under way that nobody sees any more: "
         f"its claim goes on at {format_time(until)}"
@@ -77,7 +79,7 @@ def lock_window(until: datetime) -> Condition:
 
 
 def predecessor_starting(job_name: str) -> Condition:
-    """Return the condition for a claim that waits for the startup Job of the claim that it replaced."""
+    """Return the condition for a claim that waits for the startup Job of the claim that it superseded."""
     message = (
         f"Job {job_name} of the claim before asks the machine to start: if it succeeds, that command serves this one"
     )
@@ -128,6 +130,7 @@ def _is_last_shutdown_current(record: ShutdownRecord, newest_claim: NodeClaim | 
         return True
     if record.claim_uid:
         return False  # The shutdown was for an older claim.
+    # The shutdown had no claim, so only the times show which came first.
     created_at = newest_claim.metadata.creation_timestamp or now
     return created_at <= (record.ended_at or now)
 

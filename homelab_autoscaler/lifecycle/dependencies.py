@@ -59,7 +59,7 @@ class LifecycleOptions:
 
 
 class ScheduleLookup(Protocol):
-    """What the lifecycle needs to know about a slot's schedule. The `schedule` package is a higher layer."""
+    """What the lifecycle needs to know about a slot's schedule, without importing the `schedule` package."""
 
     def requires_machine(self, slot: Node) -> bool:
         """Return whether a schedule currently requests the slot's machine."""
@@ -85,6 +85,7 @@ class Dependencies:
         self.settings, self.schedules, self.own_node = settings, schedules, options.own_node
         self.started_at = clock.now()
         self.slots, self.claims, self.nodes = cache.lister(Node), cache.lister(NodeClaim), cache.lister(CoreNode)
+        # Wake-on-LAN Jobs are placed by the Nodes' LAN labels. These can change, so `lans` is a function.
         self.job_options = replace(options.jobs, lans=partial(self.nodes.index_values, INDEX_LAN))
 
         # Observations that are kept in memory. A restart loses them, which can delay an operation but is safe.
@@ -99,9 +100,9 @@ class Dependencies:
 
         # Readers.
         self.identities = IdentityChecker.from_cache(cache)
-        readers = (self.heartbeats, clock, settings.off_settle, self.identities)
-        self.snapshots = CachedSnapshotReader(cache, *readers, dry_run=options.dry_run)
-        self.uncached_snapshots = UncachedSnapshotReader(client, *readers, dry_run=options.dry_run)
+        reader_args = (self.heartbeats, clock, settings.off_settle, self.identities)
+        self.snapshots = CachedSnapshotReader(cache, *reader_args, dry_run=options.dry_run)
+        self.uncached_snapshots = UncachedSnapshotReader(client, *reader_args, dry_run=options.dry_run)
         self.device_cooldown = DeviceCooldown(cache.lister(Job), settings.device_pause)
 
         # Writers, one for each kind of object.
@@ -134,7 +135,8 @@ class Dependencies:
     def pool_node_names(self) -> list[str]:
         """Return the nodes that may be powered off, which lifecycle Jobs must avoid.
 
-        The manager's node is left out if it is protected. It may be the only node where Jobs can run.
+        The manager's own node is left out, because it is never powered off and may be the only node where Jobs can run.
+        The exception is a slot that sets `allowControlPlane` for that node.
         """
         stays_on = not any(slot.spec.allow_control_plane for slot in self.slots_for_node(self.own_node))
         return [name for name in self.slots.index_values(INDEX_NODE_NAME) if not (stays_on and name == self.own_node)]

@@ -1,7 +1,7 @@
 """The allowlist of API writes in dry-run mode, enforced on every request of the operator's client.
 
-A write that is added to the code later is rejected until it is listed here. The list does not allow writing Jobs, Nodes
-or Cluster API Machines, or evicting or deleting pods.
+A write that is added to the code later is rejected until it is listed here. The list does not allow writing Jobs,
+Kubernetes Nodes or Cluster API Machines, or evicting or deleting pods.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _ALLOWED_CORE_WRITES: Final = frozenset(
 )
 """(resource, verb) pairs in the core group, for events and the operator's own certificates."""
 _LEADER_LABEL_PATCH: Final = ("pods", "patch", "")
-"""(resource, verb, subresource) for the label that routes the Service to the leader. It cannot evict or delete pods."""
+"""(resource, verb, subresource) for labelling the leader's pod, so that the operator's Service routes to it."""
 
 
 def enforce_dry_run(request: RequestInfo) -> None:

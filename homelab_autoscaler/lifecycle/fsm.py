@@ -11,16 +11,17 @@ The state is never stored. Each reconcile derives it from the cluster with `phas
 first transition whose source and conditions match runs its `before` callbacks, and then the state changes. `dest` is
 only the expected state, because the next reconcile derives the state again. For example, it finds `ready` after a
 failed startup, because the machine may be on. After a shutdown Job, it finds `shuttingdown` for a settle time while the
-machine still appears to be on, and `ready` if the machine then has not gone off.
+machine still appears to be on, and `ready` if the machine is still on after that.
 
 A callback that cannot finish, such as a drain with pods left, raises `RequeueError`. The state then stays the same, and
 a later reconcile runs the callbacks again from the start. Every callback is idempotent, so this also recovers from a
 crash. Only `unsuspend_job` lets a power command leave the cluster.
 
 The slot controller triggers StartNode when a claim requests a machine that is off, and ShutdownNode when a machine is
-on, or may be on, without such a claim. The Job monitor triggers the events that end an operation. These cover the whole
-operation: a startup includes the readiness gate, which waits until the Node can accept pods. Once the kubelet's
-heartbeat has stopped after a shutdown, the claim controller deletes the Node and removes the claim's finalizer.
+on, or may be on, without such a claim. The Job monitor triggers the events that end an operation. Despite their names,
+these events are about more than the Job: a startup also includes the readiness gate, which waits until the Node can
+accept pods. Once the kubelet's heartbeat has stopped after a shutdown, the claim controller deletes the Node and
+removes the claim's finalizer.
 
 See docs/design/state-machine.md and docs/design/crash-safety.md.
 """
@@ -54,7 +55,7 @@ log = structlog.get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Transition:
-    """One row of the table. The field names are those of the `transitions` library."""
+    """One row of `TRANSITIONS`. The field names are those of the `transitions` library."""
 
     trigger: Operation | EndEvent
     source: MachineState
@@ -78,7 +79,7 @@ READY, SHUTTINGDOWN = MachineState.READY, MachineState.SHUTTINGDOWN
 
 # fmt: off
 TRANSITIONS: Final = (
-    # The claim that this one replaced has already sent the power-on command.
+    # A superseded claim has already sent the power-on command, so the new claim takes over its startup.
     Transition(
         Operation.START_NODE, SHUTDOWN, STARTINGUP,
         conditions=(guards_allow, startup.can_take_over),
@@ -90,6 +91,7 @@ TRANSITIONS: Final = (
             startup.record_takeover,
         ),
     ),
+    # A normal startup.
     Transition(
         Operation.START_NODE, SHUTDOWN, STARTINGUP,
         conditions=(guards_allow,),
@@ -149,6 +151,7 @@ TRANSITIONS: Final = (
             shutdown.unsuspend_job,
         ),
     ),
+    # A normal shutdown.
     Transition(
         Operation.SHUTDOWN_NODE, READY, SHUTTINGDOWN,
         conditions=(guards_allow,),
@@ -187,7 +190,7 @@ TRANSITIONS: Final = (
 
 
 def build_machine(transitions: Iterable[Transition]) -> Machine:
-    """Return a `transitions.Machine` with no bound objects. It holds no state, so all slots and threads share it."""
+    """Return the library's state machine. The state is in each `NodeFSM`, so all slots and threads can share it."""
     machine = Machine(model=None, states=MachineState, initial=None, auto_transitions=False)
     for row in transitions:
         machine.add_transition(
@@ -208,6 +211,7 @@ class NodeFSM:
 
     def __init__(self, ctx: TransitionContext) -> None:
         self._ctx = ctx
+        # `ctx.job` is a suspended Job of an interrupted transition. It has sent no command, so it must not count.
         self.state = phase.state(ctx.snapshot.decision_input(ignore_job_uid=ctx.job.uid if ctx.job else ""))
 
     def trigger(self, event: Operation | EndEvent) -> bool:
@@ -219,6 +223,7 @@ class NodeFSM:
             ApiError: A request failed. The next reconcile continues from what was written.
         """
         source = self.state
+        # The library reads and sets `self.state`, and passes the context to each condition and callback.
         if not MACHINE.events[event.value].trigger(self, self._ctx):
             return False
         log.debug("state changed", slot=self._ctx.slot.name, trigger=event, source=source, dest=self.state)

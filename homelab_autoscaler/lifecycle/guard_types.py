@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 
 class Effect(Enum):
-    """What a block does to an operation that has begun but has not sent its power command."""
+    """What a guard's `Blocked` result does to an operation that has begun but has not sent its power command."""
 
     DELAY = auto()
     """A suspended Job is deleted and created again later. A drained Node stays cordoned."""
@@ -43,10 +43,10 @@ class Blocked:
 
     Attributes:
         reason: The reason of the condition, in CamelCase.
-        message: The explanation for users. It must not change between reconciles, or each one would write the status.
+        message: The explanation for users. Keep it stable, because every change causes a status write.
         until: When to check again, or None to wait for a watch event.
         effect: What happens to work that has begun.
-        condition_type: The slot condition that reports the block. None if it is brief or reported elsewhere.
+        condition_type: The slot condition that reports the block. None if the block is brief or reported elsewhere.
         warning: The reason of a warning event to publish, or "".
         is_throttled: The startup waits for the boot throttle. That does not count towards the claim's deadline.
     """
@@ -66,7 +66,7 @@ class Blocked:
 
     @classmethod
     def unreported(cls, reason: str, message: str, effect: Effect, until: datetime | None = None) -> Blocked:
-        """Return a block that sets no condition. `explain` and dry run still show it."""
+        """Return a block that sets no condition. The `explain` command and dry run still show it."""
         return cls(reason, message, until, effect, condition_type=None)
 
     @property
@@ -78,20 +78,21 @@ class Blocked:
 class OperatorState:
     """What guards need to know beyond the slot's snapshot.
 
-    This base class knows nothing, so the guards that depend on it do not block. `explain` uses it, because it runs
-    outside the operator.
+    The answers of this base class never cause a guard to block. The `explain` command uses it, because that command
+    runs outside the operator. The operator uses `RunningOperatorState`.
     """
 
     node_name = ""
     """The Node that runs the operator, or "" if unknown."""
     started_at: datetime | None = None
+    """When the operator started, or None if unknown."""
 
     def pool_claims(self, _slot: Node, /) -> Sequence[NodeClaim]:
         """Return the claims of all slots in the slot's pool."""
         return ()
 
     def has_slot_for(self, _node_name: str, /) -> bool:
-        """Return whether a slot names this Node."""
+        """Return whether any slot has this name as its `kubernetesNodeName`."""
         return True
 
     def is_schedule_closed(self, _slot: Node, /) -> bool:
@@ -99,7 +100,7 @@ class OperatorState:
         return False
 
     def denied_until(self, _snapshot: SlotSnapshot, /) -> datetime | None:
-        """Return when the backoff after a denied Job ends, or None."""
+        """Return when a Job may be created again after the API server denied a request for the slot, or None."""
         return None
 
     def lock_conflict(self, _slot: Node, /) -> LockHeldError | None:
@@ -149,7 +150,7 @@ class RunningOperatorState(OperatorState):
         return self._deps.locks.conflict(slot)
 
     def throttle(self, snapshot: SlotSnapshot, job: Job | None, /) -> ThrottleWait | None:
-        """Queue a new startup. One that has a Job has left the queue, and only the uncached check applies to it."""
+        """Check the boot throttle. With cached reads, queue a startup that has no Job yet, and let any other pass."""
         if self._uncached:
             return self._deps.startup_throttle.check_uncached(snapshot)
         return self._deps.startup_throttle.enqueue(snapshot) if job is None else None
@@ -168,7 +169,7 @@ class GuardInput:
         snapshot: The slot and its related objects, from the caches or from the API server.
         settings: The operator's settings.
         operator: What only the running operator knows.
-        claim_uid: The claim that the operation is for, or "" for the shutdown of an unclaimed machine.
+        claim_uid: The UID of the claim that the operation is for, or "" for the shutdown of an unclaimed machine.
         suspended_job: The operation's suspended Job, or None if it has none yet.
     """
 

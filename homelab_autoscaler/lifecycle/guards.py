@@ -68,6 +68,7 @@ def no_longer_requested(inputs: GuardInput) -> Blocked | None:
     snapshot = inputs.snapshot
     claim = snapshot.owning_claim
     job = inputs.suspended_job
+    # The decision table must ignore the operation's own Job, or it would see the operation as already under way.
     job_uid = job.uid if job else ""
     if (claim.uid if claim else "") != inputs.claim_uid:
         message = "another claim owns the slot"
@@ -146,11 +147,11 @@ def node_renamed(inputs: GuardInput) -> Blocked | None:
     The expected Node would never become ready, so the startup would fail. The shutdown after that failure would kill
     the pods on the renamed Node, which was never drained.
     """
-    snapshot, name = inputs.snapshot, inputs.snapshot.identity.other_node_name
-    if not name or snapshot.node is None or snapshot.is_proven_off or inputs.operator.has_slot_for(name):
+    snapshot, other_name = inputs.snapshot, inputs.snapshot.identity.other_node_name
+    if not other_name or snapshot.node is None or snapshot.is_proven_off or inputs.operator.has_slot_for(other_name):
         return None
     until = inputs.after(inputs.settings.monitor_poll)
-    return Blocked.unreported("NodeRenamed", f'the machine runs as node "{name}"', Effect.DELAY, until)
+    return Blocked.unreported("NodeRenamed", f'the machine runs as node "{other_name}"', Effect.DELAY, until)
 
 
 def startup_throttled(inputs: GuardInput) -> Blocked | None:
@@ -164,7 +165,11 @@ def adoptable(inputs: GuardInput) -> Blocked | None:
     snapshot, slot = inputs.snapshot, inputs.snapshot.slot
     # Never adopt the manager's node. It would get the pool's label, which keeps the manager and all Jobs off it.
     hosts_manager = slot.spec.kubernetes_node_name == inputs.operator.node_name and not slot.spec.allow_control_plane
-    if not _is_new(snapshot) or hosts_manager or not (snapshot.group and snapshot.group.spec.adopt_running_machines):
+    if (
+        not _is_new_slot(snapshot)
+        or hosts_manager
+        or not (snapshot.group and snapshot.group.spec.adopt_running_machines)
+    ):
         return None
     return Blocked.unreported(ADOPTING, f"pool {slot.group} adopts running machines", Effect.DELAY)
 
@@ -172,15 +177,16 @@ def adoptable(inputs: GuardInput) -> Blocked | None:
 def never_used(inputs: GuardInput) -> Blocked | None:
     """Give users time to react before the first shutdown of a machine that was never claimed."""
     snapshot = inputs.snapshot
-    if not _is_new(snapshot) or inputs.suspended_job is not None or snapshot.group is None:
+    if not _is_new_slot(snapshot) or inputs.suspended_job is not None or snapshot.group is None:
         return None
-    created = (entry.metadata.creation_timestamp for entry in (snapshot.slot, snapshot.group))
-    since = max((at for at in (inputs.operator.started_at, *created) if at), default=None)
-    until = since + timedelta(seconds=inputs.settings.never_used_wait) if since else snapshot.now
+    # The wait starts again when the operator restarts or the slot or its Group is created.
+    creation_times = (obj.metadata.creation_timestamp for obj in (snapshot.slot, snapshot.group))
+    wait_start = max((at for at in (inputs.operator.started_at, *creation_times) if at), default=None)
+    until = wait_start + timedelta(seconds=inputs.settings.never_used_wait) if wait_start else snapshot.now
     return Blocked.from_condition(conditions.never_used(until), until) if snapshot.now < until else None
 
 
-def _is_new(snapshot: SlotSnapshot) -> bool:
+def _is_new_slot(snapshot: SlotSnapshot) -> bool:
     return snapshot.never_used and not snapshot.slot.deleting and not snapshot.identity.wrong_machine_message
 
 
@@ -226,7 +232,7 @@ def wrong_machine(inputs: GuardInput) -> Blocked | None:
     if not problem:
         return None
     message = f"{problem}: nothing is drained or switched off by the name of this node. {WRONG_MACHINE_HINT}"
-    return Blocked(SlotCondition.WRONG_MACHINE, message, None, Effect.CANCEL, SlotCondition.NEEDS_HUMAN)
+    return Blocked(SlotCondition.WRONG_MACHINE, message, effect=Effect.CANCEL, condition_type=SlotCondition.NEEDS_HUMAN)
 
 
 def protected_node(inputs: GuardInput) -> Blocked | None:
@@ -240,7 +246,13 @@ def protected_node(inputs: GuardInput) -> Blocked | None:
         message = f"node {node.name} runs this manager: move the manager, or set spec.allowControlPlane"
     else:
         return None
-    return Blocked("NodeProtected", message, None, Effect.CANCEL, SlotCondition.PROTECTED, events.NODE_PROTECTED)
+    return Blocked(
+        "NodeProtected",
+        message,
+        effect=Effect.CANCEL,
+        condition_type=SlotCondition.PROTECTED,
+        warning=events.NODE_PROTECTED,
+    )
 
 
 def flapping(inputs: GuardInput) -> Blocked | None:

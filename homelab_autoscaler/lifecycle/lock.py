@@ -3,9 +3,10 @@
 The lock is a second line of defense. The main protections are one active claim per slot, deterministic Job names, and
 Jobs that stay suspended until an uncached check passes.
 
-Acquiring and renewing are compare-and-set operations, so two processes cannot both acquire the lock. A lock that was
-not taken under this operator's leader election Lease is respected until it expires, regardless of its author or
-content. The lock does not stop a paused process whose lock has expired. The uncached check does that.
+Acquiring and renewing are compare-and-set operations, so two processes cannot both acquire the lock. A new leader
+immediately takes over the locks of earlier leaders of the same leader election Lease. Any other lock is respected until
+it expires, even if it cannot be parsed. The lock does not stop a paused process that resumes after its lock has
+expired. The uncached check does that.
 
 See docs/design/state-machine.md.
 """
@@ -62,7 +63,7 @@ class SlotLocks:
         client: The API client.
         clock: A clock that follows the API server's time.
         leadership: This process's leader election state.
-        timeout: Seconds until a lock expires unless it is renewed. Also applies to unparsable locks.
+        timeout: Seconds until a lock expires unless it is renewed. An unparsable lock is respected for this long.
         limit: Maximum number of seconds for which any lock is respected.
     """
 
@@ -73,11 +74,14 @@ class SlotLocks:
         self._clock = clock
         self._leadership = leadership
         self._timeout = timeout
-        self._limit = limit
+        self._max_timeout = limit
 
     @property
     def owner(self) -> str:
-        """This process's lock owner value: `<identity>/<leaseTransitions>`."""
+        """The value that marks a lock as this process's: `<identity>/<leaseTransitions>`.
+
+        `leaseTransitions` is the field of the leader election Lease that increases with each new leader.
+        """
         return f"{self._leadership.identity}/{self._leadership.transitions}"
 
     def unsuspend_token(self, requester_uid: str) -> str:
@@ -98,29 +102,31 @@ class SlotLocks:
         lock = read_lock(slot)
         if lock is None or self.can_take(lock):
             return None
-        return LockHeldError(slot.name, lock, lock.expires_at(self._clock.now(), self._timeout, self._limit))
+        return LockHeldError(slot.name, lock, lock.expires_at(self._clock.now(), self._timeout, self._max_timeout))
 
     def can_take(self, lock: SlotLock) -> bool:
         """Return whether the lock is this process's, has expired, or was left by an earlier leader.
 
         `leaseTransitions` orders leaders only within one Lease. Every other lock must expire first: one from another
         tool or installation, from a Lease that was deleted and recreated, from an older version that did not record its
-        Lease, or any lock when leader election is off. An equal `leaseTransitions` is respected too, because it may be
-        a second operator that runs by mistake.
+        Lease, or any lock when leader election is off. Another process's lock with the same `leaseTransitions` must
+        expire too, because that process may be a second operator that runs by mistake.
         """
         if lock.owner == self.owner:
             return True
         now = self._clock.now()
-        if now >= lock.expires_at(now, self._timeout, self._limit):
+        if now >= lock.expires_at(now, self._timeout, self._max_timeout):
             return True
         same_lease = lock.lease_uid != "" and lock.lease_uid == self._leadership.lease_uid
+        # `lease_transitions` is -1 if the lock's owner value does not include it.
         return same_lease and 0 <= lock.holder.lease_transitions < self._leadership.transitions
 
     def record_first_seen(self, slot: Node) -> Node:
         """Record on the slot when a lock without a usable expiry time was first seen.
 
-        The time is stored on the slot so that a restart does not extend the wait. It is written once per lock and
-        removed when the lock is gone, so that it is not applied to the next lock.
+        Such a lock is unparsable or dated in the future, so its timeout counts from that time. The time is stored on
+        the slot so that a restart does not extend the wait. It is written once per lock and removed when the lock is
+        gone, so that it is not applied to the next lock.
 
         Returns:
             The updated slot, or the given slot if there was nothing to write.
@@ -171,8 +177,8 @@ class SlotLocks:
             return slot
         metadata: dict[str, object] = {
             "resourceVersion": slot.metadata.resource_version,
-            # Keep the first-seen annotation of an expired lock that this one replaces. If another tool writes that
-            # expired lock again, the annotation prevents a second wait. `release` removes the annotation.
+            # The first-seen annotation (see `record_first_seen`) of a replaced lock stays until `release`. If another
+            # tool writes the same expired lock again, the operator then does not wait for it a second time.
             "annotations": {
                 names.ANNOTATION_LOCK: kind.value,
                 **self._owner_annotations(),
@@ -194,8 +200,8 @@ class SlotLocks:
     def renew(self, slot: Node, kind: LockKind) -> None:
         """Renew the lock of a running operation after half its timeout, or take it over if allowed.
 
-        A new leader continues its predecessor's operation and takes the lock with it. Nothing is written if there is no
-        lock, if it is for another operation, or if its owner may still be active.
+        A new leader continues its predecessor's operation and takes over the lock here. Nothing is written if there is
+        no lock, if the lock is for another operation, or if another process may still be using it.
         """
         lock = read_lock(slot)
         if lock is None or lock.kind != kind or not self.can_take(lock):
@@ -217,9 +223,8 @@ class SlotLocks:
         Returns:
             The updated slot, or the same object that was passed in if nothing was written.
         """
-        return self._annotate_if_owner(
-            slot, self.owner, {**dict.fromkeys(_LOCK_ANNOTATIONS), **(extra_annotations or {})}
-        )
+        removals = dict.fromkeys(_LOCK_ANNOTATIONS)
+        return self._annotate_if_owner(slot, self.owner, {**removals, **(extra_annotations or {})})
 
     def release_and_annotate(self, slot: Node, annotations: Mapping[str, str | None]) -> None:
         """Write the annotations in any case, and release the lock in the same patch if this process holds it.
@@ -243,7 +248,7 @@ class SlotLocks:
         and the reconcile triggered by that change decides again.
 
         Returns:
-            True if the slot had such a lock, even if the removal failed for that reason.
+            True if the slot had such a lock, even if the lock stays because the slot changed.
         """
         lock = read_lock(slot)
         if lock is None or not self.can_take(lock):
@@ -273,7 +278,10 @@ class SlotLocks:
         return self._client.patch(Node, slot.name, slot.namespace, MergePatch({"metadata": metadata}))
 
     def _annotate_if_owner(self, slot: Node, owner: str, annotations: Mapping[str, str | None]) -> Node:
-        """Write annotations if `owner` holds the lock, regardless of other changes to the slot."""
+        """Write annotations if `owner` holds the lock, regardless of other changes to the slot.
+
+        Return the updated slot, or the given object if nothing was written.
+        """
         operations = [{"op": "test", "path": _json_pointer(names.ANNOTATION_LOCK_OWNER), "value": owner}]
         for key, value in annotations.items():
             operations.append({"op": "add", "path": _json_pointer(key), "value": value or ""})

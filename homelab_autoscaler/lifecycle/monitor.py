@@ -1,4 +1,4 @@
-"""The Job monitor: checks a slot's running operation and triggers the state machine event that ends it.
+"""The Job monitor: checks a slot's running startup or shutdown, and notifies the state machine when it has ended.
 
 The monitor keeps no state. It derives the next step from the objects in the cluster, so it continues after a restart.
 See docs/design/state-machine.md.
@@ -32,17 +32,18 @@ def monitor_operation(deps: Dependencies, namespace: str, name: str) -> datetime
     state = phase.state(snapshot.decision_input())
     if state is MachineState.SHUTTINGDOWN:
         return end_if_finished(deps, snapshot, shutdown_monitor.check(deps, snapshot))
+    # With several active claims, wait until the claim controller has failed the older ones as superseded.
     if state is not MachineState.STARTINGUP or has_duplicate_claims(snapshot.claims):
         return None
     if claim is None or not claim.in_boot_window:
-        return None  # The claim was released or has ended. The slot controller records the end of its Job.
+        return None  # No claim is waiting for this startup any more. The slot controller records the end of its Job.
     return end_if_finished(deps, snapshot, startup_monitor.check(deps, snapshot, claim))
 
 
 def end_if_finished(
     deps: Dependencies, snapshot: SlotSnapshot, result: OperationEnd | datetime | None
 ) -> datetime | None:
-    """Act on the result of a check, and return when to requeue.
+    """End the operation if a check found it finished. Otherwise return when to check again, or None.
 
     Args:
         deps: The lifecycle's dependencies.

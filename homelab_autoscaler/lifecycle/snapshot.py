@@ -67,7 +67,7 @@ class SlotSnapshot:
         jobs: The slot's lifecycle Jobs.
         heartbeat: The kubelet's heartbeat. UNKNOWN when no decision depends on it.
         now: When the snapshot was taken.
-        off_settle: Seconds for which a machine may still appear to be on after its shutdown Job ended.
+        off_settle: The settle time: seconds for which a machine may still appear to be on after its shutdown Job ended.
         identity: Whether the Node belongs to this slot's physical machine.
         schedules: The ScheduledMachines that refer to the slot. Uncached snapshots load them only when needed.
         dry_run: Whether the operator runs in dry-run mode.
@@ -120,7 +120,10 @@ class SlotSnapshot:
 
     @property
     def unsupported_spec(self) -> str:
-        """What this version cannot parse in the slot, its active claims or its schedules, or ""."""
+        """A message about a field that this operator version cannot parse, or "".
+
+        The slot, its active claims and its enabled schedules are checked.
+        """
         if self.slot.spec.unsupported_reason:
             return self.slot.spec.unsupported_reason
         requesters: list[NodeClaim | ScheduledMachine] = [
@@ -179,8 +182,8 @@ class SlotSnapshot:
     def is_kubelet_running(self) -> bool:
         """Whether the kubelet appears to be running: it reports Ready or NotReady, or renews its Lease.
 
-        Only a running kubelet writes Ready=False. If the Lease was not read, the Node's status is used. That is at most
-        about 40 seconds old, because the node lifecycle controller then sets Ready=Unknown.
+        Ready=False counts unless the heartbeat is known to have stopped, because only a running kubelet writes it.
+        About 40 seconds after the kubelet stops, the node lifecycle controller replaces it with Ready=Unknown.
         """
         if self.power is PowerState.ON or self.heartbeat is Heartbeat.ALIVE:
             return True
@@ -191,7 +194,8 @@ class SlotSnapshot:
     def is_kubelet_stopped(self) -> bool:
         """Whether the kubelet is known to have stopped.
 
-        A missing Node or Lease counts as stopped only if no shutdown is pending.
+        A missing Node or Lease counts as stopped only if no shutdown is pending. Otherwise the operator may have
+        powered the machine on, and it may still be booting.
         """
         if self.heartbeat is not Heartbeat.NOT_FOUND:
             return self.heartbeat is Heartbeat.STOPPED
@@ -201,7 +205,7 @@ class SlotSnapshot:
     def heartbeat_lost(self) -> bool | None:
         """Whether the heartbeat of a claimed machine has stopped. A missing Node counts as stopped.
 
-        None means that it is not known yet, for example after a single read of the Lease.
+        None means that it is not known yet, for example because it takes two reads to see that a Lease is not renewed.
         """
         if self.power is PowerState.ON or self.heartbeat is Heartbeat.ALIVE:
             return False
@@ -241,9 +245,9 @@ class SlotSnapshot:
     def powered_on_by_owner(self) -> bool:
         """Whether the machine's owner, and not the operator, powered the machine on.
 
-        This requires that there is no owning claim and no pending shutdown, and that the machine came up after the last
-        shutdown and the last return grace period, if there were any. The grace period is ignored if a schedule window
-        took the machine over, because the owner did not return it.
+        That is assumed if a reclaimable machine is running without an owning claim or a pending shutdown. It must also
+        have come up after its last shutdown and its last return grace period ended. Otherwise it may only have stayed
+        on. The grace period is ignored if a schedule's window, and not the owner, ended the last reclaim.
 
         The Node does not have to be Ready. If it is NotReady with a live kubelet, its creation time is used as the time
         the machine came up.
@@ -283,8 +287,9 @@ class SlotSnapshot:
     def return_grace_until(self) -> datetime | None:
         """The end of the grace period in which a returned machine stays on without a claim, or None.
 
-        This keeps the machine from powering off while its owner is still sitting at it. It also applies if a claim
-        failed before the reclaim and its shutdown is still pending. See docs/design/reclaim.md.
+        This keeps the machine from powering off while its owner is still sitting at it. A terminal claim, such as one
+        that failed before the reclaim, counts as no claim. So does a claim that a schedule or the autoscaler is
+        deleting. See docs/design/reclaim.md.
         """
         until = return_grace_end(self.slot)
         if until is None or self.now >= until:
@@ -314,9 +319,9 @@ class SlotSnapshot:
     def claim_needs_shutdown(self, claim: NodeClaim) -> bool:
         """Return whether the claim has a pending shutdown.
 
-        A machine without a heartbeat may be off, hung or partitioned, and these cases look the same. No shutdown is
-        needed if the machine stopped by itself. If the claim is being deleted, one shutdown is attempted first, which
-        is harmless for a machine that is already off.
+        A machine that was ready and then lost its heartbeat normally counts as off and needs no shutdown. However, it
+        may only be hung or cut off from the network. A claim that is being deleted therefore gets one shutdown attempt
+        first, which is harmless for a machine that is already off.
         """
         stopped = self.power is PowerState.OFF and self.heartbeat is Heartbeat.STOPPED
         stopped_counts_as_off = stopped and (not claim.deleting or self._shutdown_was_attempted(claim))
@@ -327,15 +332,16 @@ class SlotSnapshot:
     def _shutdown_was_attempted(self, claim: NodeClaim) -> bool:
         """Return whether a shutdown attempt for the claim has finished, successfully or not.
 
-        A Job that was counted but does not exist may just not be visible yet. After `off_settle` it is treated as
-        deleted.
+        If an attempt is recorded but the snapshot has no Job for it, the Job may just not be visible yet. The attempt
+        then counts as finished only after the settle time.
         """
         record = self.shutdown_record
-        if record.never_ran and not record.unreachable and record.claim_uid in {claim.uid, ""}:
-            return False  # The latest Job never ran, so no power command was sent.
+        is_for_this_or_no_claim = record.claim_uid in {claim.uid, ""}
+        if record.never_ran and not record.unreachable and is_for_this_or_no_claim:
+            return False  # The latest Job did not even try to reach the machine.
         if any(is_requested_by(job, claim.uid) for job in self._shutdown_jobs):
             return not self.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)
-        # A shutdown in progress has a `lost_reason` if no Job can be created, because the namespace is terminating.
+        # `lost_reason` is set during a shutdown only if the namespace is terminating, where no Job can be created.
         cannot_create_job = record.in_progress and bool(record.lost_reason)
         if cannot_create_job and record.claim_uid == claim.uid and record.start_times:
             return self.now >= record.start_times[-1] + timedelta(seconds=self.off_settle)
@@ -394,11 +400,12 @@ class SlotSnapshot:
         return powered_on_at is None or powered_off_at >= powered_on_at
 
     def settle_until(self) -> datetime | None:
-        """Return how long to wait for the machine to go off after a shutdown Job, or None if not waiting.
+        """Return the end of the settle time after a shutdown Job, or None if there is nothing to wait for.
 
-        The wait applies to everything that makes the decision table request a shutdown: a Ready Node, a live kubelet or
-        a pending shutdown. Otherwise a successful shutdown would be repeated until the heartbeat is known to have
-        stopped. A new claim waits too, because a machine that is about to power off would ignore a power-on command.
+        The wait applies while the kubelet appears to be running, or a shutdown is pending and no claim wants the
+        machine. Without the wait, the decision table would repeat a successful shutdown until the heartbeat is known to
+        have stopped. A new claim waits too, because a machine that is about to power off would ignore a power-on
+        command.
         """
         ended = self.shutdown_ended_at()
         claim = self.owning_claim
@@ -424,6 +431,8 @@ class SlotSnapshot:
         return at if at is not None and at <= self.now else None
 
     # Operations whose end is not recorded yet
+    #
+    # After a Job ends, the operator still has to store its result on the slot or claim and release the slot lock.
 
     def unfinished_jobs(self, *job_types: str) -> list[Job]:
         """Return the unfinished lifecycle Jobs of the given types, or of all types if none is given."""
@@ -438,7 +447,8 @@ class SlotSnapshot:
         record = self.shutdown_record
         if not record.in_progress or not record.job_name or any(job.name == record.job_name for job in self.jobs):
             return ""
-        # A Job is counted as an attempt only after it was created. If its claim is gone, so is that evidence.
+        # The record names the Job before it is created, but it is counted as an attempt only afterwards. The count
+        # therefore proves that the Job existed. If the claim that held the count is gone, assume that it did.
         counted_on_slot = record.counted_job == record.job_name
         counted_on_claim = any(claim.status.shutdown_job_name == record.job_name for claim in self.claims)
         claim_is_gone = bool(record.claim_uid) and all(claim.uid != record.claim_uid for claim in self.claims)
@@ -456,15 +466,16 @@ class SlotSnapshot:
             return job
         if record.in_progress:
             return job if record.job_name == job.name else None
-        # The record was removed while the Job ran, so only the lock shows that the shutdown is still open.
+        # The record was removed while the Job ran, so only the lock shows that its end is not recorded yet.
         return job if record.ended_at is None and self._is_locked_for(LockKind.SCALE_DOWN) else None
 
     @cached_property
     def unrecorded_startup_job(self) -> Job | None:
         """The owning claim's finished startup Job, if its end still has to be recorded, or None.
 
-        For a starting claim this is a failed Job. The readiness gate follows a successful one. For a claim that was
-        released or has failed, it is any Job whose lock is still held.
+        While the claim is pending or booting, only a failed Job is returned, because the readiness gate takes over
+        after a successful one. If the claim is being deleted or is terminal, the Job is returned whatever its result,
+        as long as the slot is still locked for the startup.
         """
         claim = self.owning_claim
         if claim is None:
@@ -478,14 +489,14 @@ class SlotSnapshot:
     def unrecorded_operation(self, ignore_job_uid: str = "") -> Operation | None:
         """Return the operation whose end is not recorded yet, or None. `ignore_job_uid` is as in `decision_input`."""
         job_names = [job.name for job in self.unfinished_jobs(names.JOB_TYPE_SHUTDOWN) if job.uid != ignore_job_uid]
-        is_open = self.shutdown_record.in_progress and self.shutdown_record.job_name in job_names
+        is_recorded_job_unfinished = self.shutdown_record.in_progress and self.shutdown_record.job_name in job_names
         shutdown_job = self.unrecorded_shutdown_job
         has_unrecorded_job = shutdown_job is not None and shutdown_job.uid != ignore_job_uid
-        if is_open or self.missing_shutdown_job or has_unrecorded_job:
+        if is_recorded_job_unfinished or self.missing_shutdown_job or has_unrecorded_job:
             return Operation.SHUTDOWN_NODE
         startup_jobs = self.unfinished_jobs(names.JOB_TYPE_STARTUP)
-        is_running = any(not job.suspended and job.uid != ignore_job_uid for job in startup_jobs)
-        return Operation.START_NODE if is_running or self.unrecorded_startup_job is not None else None
+        is_starting = any(not job.suspended and job.uid != ignore_job_uid for job in startup_jobs)
+        return Operation.START_NODE if is_starting or self.unrecorded_startup_job is not None else None
 
     def _is_locked_for(self, kind: LockKind) -> bool:
         lock = read_lock(self.slot)
@@ -496,13 +507,12 @@ class SlotSnapshot:
     def decision_input(self, *, ignore_job_uid: str = "") -> Input:
         """Build the input of the decision table.
 
-        Without an owning claim, Ready=False alone does not trigger a shutdown. The machine may be booting, or may have
-        lost power after reporting it. The kubelet's Lease decides in that case.
+        A booting claim is passed as pending while no power command has been sent for it. That is the case if
+        `ignore_job_uid` is given, or if the claim's startup was rolled back and will be retried.
 
         Args:
-            ignore_job_uid: UID of the suspended Job that is being checked. It is left out of the unfinished Jobs, and
-                its booting claim is treated as pending because no power command has been sent. The same applies to a
-                booting claim whose Job was rolled back.
+            ignore_job_uid: During the uncached check, the UID of the Job that is about to be unsuspended. It is left
+                out, so that the table decides as if the Job had not been created.
         """
         claim = self.owning_claim
         claim_input = None
@@ -516,6 +526,8 @@ class SlotSnapshot:
             shutdown_job_unfinished or bool(self.missing_shutdown_job) or self.settle_until() is not None
         )
         off = self.power is PowerState.OFF
+        # Without an owning claim, Ready=False alone must not trigger a shutdown, so only the Lease counts. The machine
+        # may be booting, or may have lost power after it reported Ready=False.
         kubelet_alive = self.heartbeat is Heartbeat.ALIVE or (claim is not None and self.is_kubelet_running)
         return Input(
             reclaimed=self.is_reclaimed,
@@ -545,8 +557,8 @@ def _is_deleted_automatically(claim: NodeClaim) -> bool:
 def responsible_claim(claim: NodeClaim | None) -> NodeClaim | None:
     """Return the claim if it is responsible for the machine (it is active or still has the finalizer), otherwise None.
 
-    A claim that a reclaim ended is never responsible. The returned machine is then handled as an unclaimed machine,
-    which gets a grace period. With a terminal claim it would be powered off immediately, in front of its owner.
+    A claim that a reclaim ended is never responsible. When the owner returns the machine, it is then unclaimed and
+    gets the return grace period. With a terminal claim it would be powered off immediately, in front of its owner.
     """
     if claim is None or claim.active:
         return claim

@@ -1,7 +1,7 @@
 """Readers that build a `SlotSnapshot`, and the cache indexes they use.
 
-Reconciles read from the informer caches. The check before a power command reads from the API server. Both return the
-same type, so both run the same decision logic.
+Reconciles read from the informer caches. The uncached check before a power command reads from the API server. Both
+readers return the same type, so the same decision logic runs on both.
 """
 
 from __future__ import annotations
@@ -83,8 +83,8 @@ class SnapshotReader(Protocol):
 def read_heartbeat(heartbeats: HeartbeatTracker, claim: NodeClaim | None, node: CoreNode | None) -> Heartbeat:
     """Return the kubelet's heartbeat if a decision depends on it, otherwise UNKNOWN.
 
-    It is not needed while the Node is Ready or a claim is pending or booting. An unclaimed machine that is off causes
-    no API requests.
+    It is not needed while the Node is Ready or a claim is pending or booting. For an unclaimed machine, Ready=Unknown
+    is accepted without reading the kubelet's Lease, so that machines that are off cause no API requests.
     """
     if observed_power(node) is PowerState.ON:
         return Heartbeat.UNKNOWN
@@ -94,7 +94,10 @@ def read_heartbeat(heartbeats: HeartbeatTracker, claim: NodeClaim | None, node: 
 
 
 class CachedSnapshotReader:
-    """Builds snapshots from the informer caches, which may lag behind the API server."""
+    """Builds snapshots from the informer caches, which may lag behind the API server.
+
+    `UncachedSnapshotReader` describes the arguments that both readers take.
+    """
 
     def __init__(
         self,
@@ -148,15 +151,15 @@ class CachedSnapshotReader:
 
 
 class UncachedSnapshotReader:
-    """Builds snapshots with several direct API requests, for the check before a power command.
+    """Builds snapshots with several direct API requests, for the uncached check before a power command.
 
     Args:
         client: The API client.
         heartbeats: The shared heartbeat tracker.
         clock: The operator's clock.
-        off_settle: See `SlotSnapshot`.
+        off_settle: The settle time after a shutdown Job, in seconds.
         identity_checker: Checks the machine's identity. It needs all slots and Nodes, so it may use caches.
-        dry_run: See `SlotSnapshot`.
+        dry_run: Whether the operator runs in dry run mode.
     """
 
     def __init__(
@@ -186,8 +189,9 @@ class UncachedSnapshotReader:
             return None
         claims = tuple(list_claims_for_slots(self._client, namespace, {name}))
         claim = responsible_claim(find_owning_claim(claims))
-        node = self._get_or_none(CoreNode, recorded_node_name(claim, slot), None)
+        node = self._get_or_none(CoreNode, recorded_node_name(claim, slot), namespace=None)
         jobs = list_slot_jobs(self._client, slot, recorded_job_names(slot, claims))
+        # A reclaim request on the Node counts only if the slot or one of its schedules sets `killIfCommands`.
         needs_schedules = read_reclaim_request(node) is not None and not slot.spec.kill_if_commands
         return SlotSnapshot(
             slot=slot,
@@ -205,7 +209,7 @@ class UncachedSnapshotReader:
         )
 
     def _list_schedules(self, slot: Node) -> list[ScheduledMachine]:
-        """List the slot's ScheduledMachines. Needed only if they decide whether a reclaim request is valid."""
+        """List the slot's ScheduledMachines. The list is empty if their CRD is not installed."""
         try:
             schedules = self._client.list(ScheduledMachine, slot.namespace).items
         except KindNotServedError:

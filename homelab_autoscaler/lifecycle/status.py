@@ -1,10 +1,13 @@
 """Writes a slot's phase, history and conditions, using optimistic concurrency.
 
-The observation controller writes `powerState` together with the phase. The slot controller writes the phase only if its
-snapshot agrees with the recorded `powerState`, so it cannot overwrite the result of another observation. The readiness
-gate has just read the Node from the API server and skips that comparison.
+Three callers write the phase:
 
-These fields are only informational. No power decision reads them.
+- The observation controller (`write_observed`) writes it together with `powerState`.
+- The slot controller (`write_reconciled`) writes it only if its snapshot shows the recorded `powerState`. Otherwise the
+  two controllers saw different states of the machine, and the observation controller's phase stays.
+- The readiness gate (`write_uncached`) has just read the Node from the API server, so it skips that comparison.
+
+The phase and `powerState` are only informational. No power decision reads them.
 """
 
 from __future__ import annotations
@@ -64,11 +67,13 @@ class SlotStatusWriter:
         return self._write(snapshot, self._phase_fields(snapshot), changes=(), drop=())
 
     def _phase_fields(self, snapshot: SlotSnapshot) -> JsonObject:
+        """Return the status fields that record a new phase or claim, or else those that drop expired history."""
         inputs = snapshot.decision_input()
         claim = snapshot.owning_claim
         reason = claim.status.reason.value if claim and claim.status.reason else ""
         status = snapshot.slot.status
-        fields = record(status, derive(inputs), snapshot.now, inputs.claim, reason, self._settings)
+        phase = derive(inputs)
+        fields = record(status, phase, snapshot.now, inputs.claim, reason, self._settings)
         return fields or expire_history(status, snapshot.now, self._settings)
 
     def _write(

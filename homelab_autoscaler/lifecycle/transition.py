@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 class EndEvent(StrEnum):
-    """An event that ends an operation. The events that begin one are in `phase.Operation`."""
+    """A state machine event that ends a startup or shutdown. The events that begin one are in `phase.Operation`."""
 
     JOB_COMPLETED = "JobCompleted"
     JOB_FAILED = "JobFailed"
@@ -33,12 +33,12 @@ class EndEvent(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class OperationEnd:
-    """How an operation ended. A monitor finds this out, and the transition for `event` records it.
+    """How an operation ended. The transition for `event` records this result.
 
     Attributes:
-        event: The event to trigger.
+        event: The state machine event to trigger.
         job_name: The operation's Job, or "" if it has none.
-        reason: The reason for the claim's status or for the warning event.
+        reason: The reason for the claim's status or for the Kubernetes warning Event.
         message: What went wrong, for users.
         claim: The claim as the monitor last read or wrote it.
         node: The Node that passed the readiness gate.
@@ -73,16 +73,18 @@ class RequeueError(Exception):
 
 
 class TransitionContext:
-    """The argument of every condition and callback. Callbacks update it with the objects that they write.
+    """The argument that the state machine passes to its predicates and callbacks.
+
+    Callbacks update it with the objects that they write.
 
     Attributes:
         deps: The lifecycle's dependencies.
         snapshot: The slot and its related objects, as read before the transition.
         slot: The latest version of the slot.
         claim: The latest version of the owning claim, or None.
-        job: The operation's Job. It is set from the start if an interrupted transition left it suspended.
+        job: The operation's Job. It is set from the start if an interrupted transition left the Job suspended.
         job_may_exist: True until a check shows that the Job was never created.
-        inherited: The startup of a superseded claim that this one takes over.
+        inherited: The startup of a superseded claim that `claim` takes over, or None.
     """
 
     def __init__(
@@ -99,11 +101,14 @@ class TransitionContext:
 
     @cached_property
     def blocked(self) -> Blocked | None:
-        """The result of the guards of the operation that is due. They are evaluated once."""
+        """Why a guard blocks the operation that is due, or None if no guard does. The guards are evaluated once."""
+        # Leave out this transition's own Job, so that the decision table decides as if it had not been created.
         operation = next_event(self.snapshot.decision_input(ignore_job_uid=self.job.uid if self.job else ""))
         assert operation is not None
-        state = RunningOperatorState(self.deps)
-        return first_blocker(GuardInput(operation, self.snapshot, self.deps.settings, state, self.claim_uid, self.job))
+        operator_state = RunningOperatorState(self.deps)
+        return first_blocker(
+            GuardInput(operation, self.snapshot, self.deps.settings, operator_state, self.claim_uid, self.job)
+        )
 
     @property
     def claim_uid(self) -> str:

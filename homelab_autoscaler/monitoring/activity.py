@@ -58,12 +58,14 @@ class BootResult(StrEnum):
     READY = "ready"
     FAILED = "failed"
     INTERRUPTED = "interrupted"
+    """The claim ended for a reason other than a boot failure, for example because it was deleted."""
 
 
 class DrainResult(StrEnum):
     """The outcome of a drain."""
 
     CLEARED = "cleared"
+    """The drain ended before its timeout."""
     TIMEOUT = "timeout"
     ABORTED = "aborted"
 
@@ -75,7 +77,9 @@ class JobResult(StrEnum):
     FAILED = "failed"
     TIMEOUT = "timeout"
     WITHDRAWN = "withdrawn"
+    """Deleted before it was ever unsuspended."""
     DELETED = "deleted"
+    """Deleted after it was unsuspended, but before it finished."""
 
 
 class ActivityMetrics(Collector):
@@ -129,7 +133,7 @@ class ActivityMetrics(Collector):
             self.jobs: list(product(_OPERATIONS, JobResult)),
             self.claims: _CLAIM_OUTCOMES,
         }
-        """For each metric, all combinations of values of the labels after the first."""
+        """For each metric, every combination of its label values other than the pool. `[()]` means no other labels."""
 
     def add_pool(self, pool: str) -> None:
         """Initialize all series of a pool to 0. Otherwise `increase()` would miss the first increment."""
@@ -161,6 +165,7 @@ class ActivityRecorder:
     The handlers are fast enough to run on the informers' threads.
 
     Attributes:
+        label: Computes a pool's value of the `group` label.
         is_leader: Returns whether this process is the leader. A standby receives the same events but counts nothing.
     """
 
@@ -186,7 +191,7 @@ class ActivityRecorder:
             return
         if old is not None and (old.phase is claim.phase or not old.active):
             return  # The phase did not change, or the claim had already ended.
-        group = self._pool_to_count(claim.namespace, claim.slot_name, claim.spec.group)
+        group = self._pool_to_count(claim.namespace, claim.slot_name, fallback_group=claim.spec.group)
         if group is None:
             return
         pool = self.label.for_group(group)
@@ -216,7 +221,10 @@ class ActivityRecorder:
             self._count_job(job)
 
     def on_slot_event(self, event: Event[Node]) -> None:
-        """Count a drain at the end of the first shutdown attempt. Before that, an interrupted drain may continue."""
+        """Count a drain when the first shutdown attempt ends.
+
+        It is not counted earlier, because a drain that was interrupted may still continue.
+        """
         old, slot = _old_and_new(event)
         if old is None or slot is None or old.metadata.annotations == slot.metadata.annotations:
             return
@@ -237,8 +245,8 @@ class ActivityRecorder:
         # detach, the creation of the Job, or the end of the shutdown.
         drain_ended_at = record.detach_started_at or job_created_at or record.ended_at
         duration = drain_ended_at - record.drain_started_at
-        limit = group.spec.drain.timeout if record.drain_timeout is None else record.drain_timeout
-        result = DrainResult.TIMEOUT if duration >= limit else DrainResult.CLEARED
+        drain_timeout = group.spec.drain.timeout if record.drain_timeout is None else record.drain_timeout
+        result = DrainResult.TIMEOUT if duration >= drain_timeout else DrainResult.CLEARED
         self.activity.drains.labels(pool, result).inc()
         self.activity.drain_seconds.labels(pool).observe(max(0.0, duration.total_seconds()))
 
@@ -254,16 +262,19 @@ class ActivityRecorder:
 
     def _count_job(self, job: Job) -> None:
         if job_identity := identify_job(job):
-            operation, slot = job_identity.job_type, job_identity.slot
+            operation, slot_name = job_identity.job_type, job_identity.slot
         elif slot_key := next(iter(slot_of_probe(job)), ""):  # The key is "<namespace>/<name>".
-            operation, slot = names.JOB_TYPE_PROBE, slot_key.partition("/")[2]
+            operation, slot_name = names.JOB_TYPE_PROBE, slot_key.partition("/")[2]
         else:
             return
-        if (group := self._pool_to_count(job.namespace, slot)) is not None:
+        if (group := self._pool_to_count(job.namespace, slot_name)) is not None:
             self.activity.jobs.labels(self.label.for_group(group), operation, _job_result(job)).inc()
 
     def _pool_to_count(self, namespace: str, slot_name: str, fallback_group: str = "") -> Group | None:
-        """Return the pool to count a slot's event for, or None on a standby or if the pool does not exist."""
+        """Return the pool to count a slot's event for, or None on a standby or if the pool does not exist.
+
+        `fallback_group` names the pool if the slot no longer exists.
+        """
         if not self.is_leader():
             return None
         slot = self.slots.get(slot_name, namespace)

@@ -43,6 +43,8 @@ class MetricDescription:
 
 
 class _RecordingRegistry(CollectorRegistry):
+    """Only lists the collectors that are registered with it. A real registry has no public way to list them."""
+
     def __init__(self) -> None:
         self.collectors: list[Collector] = []
         super().__init__()
@@ -54,10 +56,11 @@ class _RecordingRegistry(CollectorRegistry):
 def list_metrics() -> list[MetricDescription]:
     """Return all metrics sorted by name, except the platform-dependent `process_*` and `python_*` metrics."""
     registry = _RecordingRegistry()
+    # These constructors register their metrics.
     Metrics(registry)
     ProviderMetrics(registry)
     descriptions = []
-    for collector in (*registry.collectors, *ActivityMetrics().series, FleetCollector(FleetSnapshot)):
+    for collector in (*registry.collectors, *ActivityMetrics().series, FleetCollector(read=FleetSnapshot)):
         for family in _collect_with_samples(collector):
             name = f"{family.name}_total" if family.type == "counter" else family.name
             if not name.startswith(("process_", "python_")):
@@ -69,10 +72,11 @@ def list_metrics() -> list[MetricDescription]:
 def _collect_with_samples(collector: Collector) -> Iterator[Metric]:
     """Collect metrics and give each a placeholder series, because prometheus_client shows labels only in samples."""
     if isinstance(collector, Counter | Gauge | Histogram):
+        # The number of labels is not public, so try each one. A wrong number raises ValueError.
         for count in range(1, _MAX_LABELS):
-            with suppress(ValueError):  # The metric has a different number of labels.
+            with suppress(ValueError):
                 collector.labels(*[""] * count)
     for family in collector.collect():
         if isinstance(family, CounterMetricFamily | GaugeMetricFamily):
-            family.add_metric([""] * _MAX_LABELS, 0)
+            family.add_metric([""] * _MAX_LABELS, 0)  # Surplus label values are ignored.
         yield family

@@ -25,11 +25,13 @@ LabeledSlot = tuple[tuple[str, str], "Node"]
 
 
 class _SlotEnergy(NamedTuple):
+    """The values of one slot. `watts` is its estimated power now. `has_estimate` means that `watts.idle` is set."""
+
     labels: tuple[str, str]
     counters: CounterValues
     watts: int | None
     has_estimate: bool
-    metered: bool
+    may_have_meter: bool
     currency: str | None
 
 
@@ -50,7 +52,7 @@ def energy_families(
         "energy_joules",
         "Energy of a machine, measured or declared; a meter's comes at the shutdown",
         _joules_samples(rows),
-        "source",
+        "source",  # An extra label.
     )
     yield _counter(
         "energy_saved_joules",
@@ -66,19 +68,19 @@ def energy_families(
         (
             ((*row.labels, row.currency), row.counters.cost_micros / 1e6)
             for row in rows
-            if row.currency and (row.has_estimate or row.metered)
+            if row.currency and (row.has_estimate or row.may_have_meter)
         ),
-        "currency",
+        "currency",  # An extra label.
     )
-    watts = GaugeMetricFamily(
+    power_gauge = GaugeMetricFamily(
         "homelab_autoscaler_slot_power_watts",
         "What a machine draws now; always declared, since no meter is polled",
         labels=("group", "slot", "source"),
     )
     for row in rows:
         if row.watts is not None:
-            watts.add_metric((*row.labels, EnergySource.DECLARED), row.watts)
-    yield watts
+            power_gauge.add_metric((*row.labels, EnergySource.DECLARED), row.watts)
+    yield power_gauge
 
 
 def _read_slots(
@@ -101,16 +103,16 @@ def _joules_samples(rows: Iterable[_SlotEnergy]) -> Iterator[tuple[tuple[str, ..
         if row.has_estimate or row.counters.declared_joules:
             yield (*row.labels, EnergySource.DECLARED), row.counters.declared_joules
         # Export the series from 0. Otherwise `increase()` would miss the first measurement.
-        if row.metered or row.counters.measured_joules:
+        if row.may_have_meter or row.counters.measured_joules:
             yield (*row.labels, EnergySource.MEASURED), row.counters.measured_joules
 
 
-def _counter(name: str, help_text: str, series: Iterable[tuple[tuple[str, ...], float]], *labels: str) -> Metric:
+def _counter(name: str, help_text: str, series: Iterable[tuple[tuple[str, ...], float]], *extra_labels: str) -> Metric:
     family = CounterMetricFamily(
         f"homelab_autoscaler_slot_{name}_total",
         f"{help_text}. Restarts with the manager",
-        labels=("group", "slot", *labels),
+        labels=("group", "slot", *extra_labels),
     )
-    for values, number in series:
-        family.add_metric(values, number)
+    for label_values, value in series:
+        family.add_metric(label_values, value)
     return family

@@ -56,7 +56,12 @@ _SLOT_CONDITION_TYPES = frozenset(SlotCondition)
 
 @dataclass(frozen=True, slots=True)
 class FleetSnapshot:
-    """The objects for one scrape. `leader_period` is `(became leader, now)`, or None on a standby."""
+    """The objects for one scrape.
+
+    Attributes:
+        leader_period: When this process became the leader, and the current time. None on a standby, which then exports
+            no energy metrics.
+    """
 
     groups: Sequence[Group] = ()
     slots: Sequence[Node] = ()
@@ -117,6 +122,7 @@ def _state_metrics(slots: Sequence[LabeledSlot]) -> Iterator[Metric]:
 
 
 def _attempt_metrics(slots: Sequence[LabeledSlot], claims: Sequence[NodeClaim]) -> Iterator[Metric]:
+    # A slot's failure count is updated only when a claim ends, so it is outdated while a claim is ready.
     ready_slots = {(claim.namespace, claim.slot_name) for claim in claims if claim.active and claim.status.ready_at}
     yield _gauge(
         "slot_failed_boot_attempts",
@@ -155,17 +161,18 @@ def _shutdown_attempts(slot: Node, attempts_by_claim: dict[str, int]) -> int:
     if slot.status.phase is not SlotPhase.DRAINING:
         return 0
     record = ShutdownRecord.read(slot)
+    # Attempts are counted on the claim, or in the slot's record if the shutdown has no claim.
     return attempts_by_claim.get(record.claim_uid, record.attempts)
 
 
 def _pool_metrics(fleet: FleetSnapshot) -> Iterator[Metric]:
-    groups = {fleet.label.for_group(group): group.status for group in fleet.groups}
-    phases = Counter((fleet.label.for_slot(slot), slot.status.phase) for slot in fleet.slots)
+    status_by_pool = {fleet.label.for_group(group): group.status for group in fleet.groups}
+    slot_counts = Counter((fleet.label.for_slot(slot), slot.status.phase) for slot in fleet.slots)
     yield _gauge(
         "group_slots",
         "Slots of a pool in each phase",
         ("group", "phase"),
-        ((key, phases[key]) for key in product(groups, SlotPhase)),
+        ((key, slot_counts[key]) for key in product(status_by_pool, SlotPhase)),
     )
     pool_by_slot = {(slot.namespace, slot.name): fleet.label.for_slot(slot) for slot in fleet.slots}
     claim_counts = Counter(
@@ -177,13 +184,13 @@ def _pool_metrics(fleet: FleetSnapshot) -> Iterator[Metric]:
         "group_claims",
         f"Claims that want a machine now, by who asked: {', '.join(Call)}",
         ("group", "call"),
-        ((key, claim_counts[key]) for key in product(groups, Call)),
+        ((key, claim_counts[key]) for key in product(status_by_pool, Call)),
     )
     yield _gauge(
         "group_condition",
         "1 for each condition of a pool, with its status (True, False, Unknown) and reason",
         ("group", "condition", "status", "reason"),
-        (((name, c.type, c.status, c.reason), 1) for name, status in groups.items() for c in status.conditions),
+        (((pool, c.type, c.status, c.reason), 1) for pool, status in status_by_pool.items() for c in status.conditions),
     )
 
 

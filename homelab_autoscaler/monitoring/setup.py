@@ -23,7 +23,8 @@ def add_machine_metrics(manager: Manager, namespace: str | None) -> None:
         namespace: The pools' namespace, or None for all namespaces.
     """
     cache = manager.cache
-    label = PoolLabel(qualified=namespace is None)
+    # Pools in different namespaces can have the same name.
+    pool_label = PoolLabel(qualified=namespace is None)
     groups = cache.registered(Group)
     slots = cache.registered(Node)
     claims = cache.registered(NodeClaim)
@@ -32,16 +33,16 @@ def add_machine_metrics(manager: Manager, namespace: str | None) -> None:
     def read_fleet() -> FleetSnapshot:
         if not manager.leadership.is_leader():
             return FleetSnapshot()
-        # Without leader election, a process leads before its caches have synced. A partial list would look as if
-        # machines had disappeared.
+        # Without leader election, a process counts as the leader before its caches have synced. A partial list would
+        # look as if machines had disappeared.
         if not (groups.has_synced() and slots.has_synced() and claims.has_synced()):
             return FleetSnapshot()
-        leader_period = manager.leadership.since, manager.clock.now()
-        return FleetSnapshot(groups.lister.list(), slots.lister.list(), claims.lister.list(), label, leader_period)
+        leader_period = (manager.leadership.since, manager.clock.now())
+        return FleetSnapshot(groups.lister.list(), slots.lister.list(), claims.lister.list(), pool_label, leader_period)
 
     recorder = ActivityRecorder(
         activity=ActivityMetrics(),
-        label=label,
+        label=pool_label,
         is_leader=manager.leadership.is_leader,
         groups=groups.lister,
         slots=slots.lister,

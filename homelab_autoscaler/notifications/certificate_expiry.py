@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Clock, EventRecorder, Lister, StopSignal
 
 EXPIRY_WARNING: Final = timedelta(days=14)
-"""Certificates that the operator manages itself are renewed long before this threshold."""
+"""Warn this long before a certificate expires. Those that the operator manages itself are renewed much earlier."""
 _INITIAL_DELAY: Final = 60.0
 """Seconds before the first check, which gives the servers time to load their certificates."""
 _CHECK_INTERVAL: Final = 3600.0
@@ -27,7 +27,11 @@ _DEDUPE_WINDOW: Final = 86400.0
 
 
 class CertificateExpiryMonitor:
-    """A manager task that checks certificates hourly and warns once a day. `time_factor` divides its intervals."""
+    """A runnable that checks certificates hourly and warns once a day.
+
+    Args:
+        time_factor: The delays between checks are divided by this, to speed up tests and demos.
+    """
 
     name = "expiry"
 
@@ -43,7 +47,7 @@ class CertificateExpiryMonitor:
 
         Args:
             server: The server's name as it should appear in events.
-            expiry: Returns the expiry time of each certificate in use, keyed by the certificate's role.
+            expiry: Returns the expiry time of each certificate in use, keyed by the name that events give it.
         """
         self._servers[server] = expiry
 

@@ -53,23 +53,25 @@ class Notification:
 
     @property
     def dedupe_key(self) -> str:
-        """The deduplication key.
+        """The key that identifies duplicates.
 
-        It is equal for a slot and its claim, and for all Groups warned about one certificate.
+        The title contains the reason and the slot, so the same event on a slot and on its claim counts once. A
+        warning about one expiring certificate can be recorded on several Groups, so its key is the message.
         """
         return self.message if self.reason == CERTIFICATE_EXPIRING else self.title
 
 
 def notification_for_event(obj: KubeObject, event: RecordedEvent) -> Notification | None:
     """Return the notification for an event, or None if its reason does not cause one."""
-    slot = related_slot_name(obj)
+    slot_name = related_slot_name(obj)
     reason = event.reason
-    if reason == MachineReason.RECLAIM_DISABLED_SCHEDULE and slot is None:
-        reason = MACHINE_RECLAIMED  # A Cluster API machine has no slot that would record this event.
+    if reason == MachineReason.RECLAIM_DISABLED_SCHEDULE and slot_name is None:
+        # A Cluster API machine has no slot to record MACHINE_RECLAIMED on, so this event takes its place.
+        reason = MACHINE_RECLAIMED
     if reason not in DEDUPE_SECONDS_BY_REASON:
         return None
-    title = f"{reason}: {obj.namespace}/{slot or obj.name}"
-    return Notification(event.at, reason, title, event.message, obj.resource.kind, obj.namespace, obj.name, slot)
+    title = f"{reason}: {obj.namespace}/{slot_name or obj.name}"
+    return Notification(event.at, reason, title, event.message, obj.resource.kind, obj.namespace, obj.name, slot_name)
 
 
 def summarize(notifications: Sequence[Notification]) -> Notification:
@@ -79,7 +81,7 @@ def summarize(notifications: Sequence[Notification]) -> Notification:
     lines = [notification.title for notification in notifications[:_MAX_SUMMARY_TITLES]]
     if len(notifications) > _MAX_SUMMARY_TITLES:
         lines.append(f"and {len(notifications) - _MAX_SUMMARY_TITLES} more: see `homelab-autoscaler status`")
-    return Notification(notifications[-1].at, "Summary", f"Summary: {counts}", "\n".join(lines))
+    return Notification(at=notifications[-1].at, reason="Summary", title=f"Summary: {counts}", message="\n".join(lines))
 
 
 class NotificationFormat(StrEnum):

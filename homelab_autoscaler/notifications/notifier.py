@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 _log = structlog.get_logger("homelab_autoscaler.notifications")
 
 BURST: Final = 10
-"""This many notifications are sent individually. After that, one per minute summarizes all that are queued."""
+"""This many notifications in a row are sent individually. Then the queue is sent as one summary per minute."""
 _NOTIFICATIONS_PER_SECOND: Final = 1 / 60
 MAX_QUEUED: Final = 1024
 _MAX_DEDUPE_KEYS: Final = 4 * MAX_QUEUED
@@ -39,7 +39,7 @@ class Notifier:
     """A manager task that deduplicates, rate-limits and sends notifications.
 
     Register `enqueue` with `EventRecorder.on_event`. The queue is in memory only. Queued notifications get one attempt
-    at shutdown and are lost in a crash.
+    when the process stops, and are lost in a crash.
     """
 
     name = "notices"
@@ -53,7 +53,7 @@ class Notifier:
         self._suppressed_until: LruTable[float] = LruTable(_MAX_DEDUPE_KEYS)
 
     def enqueue(self, obj: KubeObject, event: RecordedEvent) -> None:
-        """Queue the event's notification, unless it has none or is a duplicate. Never blocks."""
+        """Queue a notification for the event, unless the event needs none or repeats a recent one. Never blocks."""
         notification = notification_for_event(obj, event)
         if notification is None:
             return
@@ -74,21 +74,23 @@ class Notifier:
         unregister = stop.on_set(self._wake)
         try:
             while self._wait_for_work(stop):
-                delay = self._bucket.reserve()
+                delay = self._bucket.reserve()  # Zero unless the rate limit is reached.
                 if delay:
                     self._clock.sleep(delay, stop)
                 self._send(stop, as_summary=delay > 0)
-            self._send(stop, as_summary=True)
+            self._send(stop, as_summary=True)  # The process is stopping, so send what is still queued.
         finally:
             unregister()
 
     def _wait_for_work(self, stop: StopSignal) -> bool:
+        """Wait until a notification is queued. Return False if `stop` is set instead."""
         with self._condition:
             while not self._queue and not stop.is_set():
                 self._clock.wait(self._condition, None)
         return not stop.is_set()
 
     def _send(self, stop: StopSignal, *, as_summary: bool) -> None:
+        """Send the oldest notification, or with `as_summary` the whole queue as one notification."""
         with self._condition:
             count = len(self._queue) if as_summary else 1
             batch = [self._queue.popleft() for _ in range(count)]
@@ -108,12 +110,14 @@ class Notifier:
             try:
                 self._receiver.post(notification)
             except DeliveryError as error:
+                # `retry_after` is None if a retry would not help.
                 if delay is None or error.retry_after is None or stop.is_set():
                     _log.warning("notification delivery failed", title=notification.title, error=str(error))
                     break
                 _log.info("notification delivery will be retried", title=notification.title, error=str(error))
                 self._clock.sleep(min(max(delay, error.retry_after), RETRY_DELAYS[-1]), stop)
-            except Exception as error:  # noqa: BLE001 - must not crash the operator; the message may contain the URL
+            except Exception as error:  # noqa: BLE001 - must not crash the operator
+                # Log only the type, because the message may contain the receiver's URL, which is a secret.
                 _log.warning("notification delivery failed", title=notification.title, error=type(error).__name__)
                 break
             else:

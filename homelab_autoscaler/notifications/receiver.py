@@ -51,7 +51,7 @@ class NotificationReceiver:
     def __init__(self, url: str | Path, body_format: NotificationFormat) -> None:
         self._url_source = url
         self._body_format = body_format
-        self._read_url()
+        self._read_url()  # Reject an invalid URL now, not at the first notification.
 
     def post(self, notification: Notification) -> None:
         """Make one attempt to post the notification.
@@ -65,6 +65,7 @@ class NotificationReceiver:
         credentials, _, host = url.netloc.rpartition("@")
         if credentials:
             headers["Authorization"] = f"Basic {base64.b64encode(unquote_to_bytes(credentials)).decode()}"
+        # Unlike `urlopen`, this opener does not follow redirects and does not raise for an error status.
         opener = urllib.request.OpenerDirector()
         for handler in (urllib.request.ProxyHandler, urllib.request.HTTPHandler, urllib.request.HTTPSHandler):
             opener.add_handler(handler())
@@ -74,6 +75,7 @@ class NotificationReceiver:
                 status = response.status
                 retry_after = response.headers.get("Retry-After", "")
         except (OSError, ValueError, http.client.HTTPException) as error:
+            # Report only the type, because the message could contain the host. urllib wraps the original error.
             raise DeliveryError(f"no answer ({type(error.__context__ or error).__name__})") from None
         if status >= HTTPStatus.INTERNAL_SERVER_ERROR or status in _RETRYABLE_STATUSES:
             retry_seconds = float(retry_after) if retry_after.isdecimal() else 0.0
@@ -87,6 +89,7 @@ class NotificationReceiver:
             text = source.read_text(encoding="ascii") if isinstance(source, Path) else source
             text = text.strip()
             url = urlsplit(text)
+            # Reading `port` also validates it: it raises ValueError unless it is a number from 0 to 65535.
             if _ASCII_HTTP_URL.fullmatch(text) and url.hostname and url.port != 0:
                 return url
         except OSError as error:

@@ -1,7 +1,10 @@
-"""Pure functions that decide a slot's phase, its state machine state and its next power operation.
+"""Pure functions that decide a slot's phase, its state and its next power operation.
+
+The phase is only reported in the slot's status. The state (`MachineState`) is where the slot's state machine starts a
+reconcile.
 
 Nothing in this package reads a clock, a cache or a file, or has side effects. Start with `decision_table`. `input`
-defines what the table may read and picks the claim that counts for a slot. `usable` interprets a Kubernetes node.
+defines what the table may read and picks a slot's owning claim. `usable` decides whether a node can accept pods.
 `history` and `energy` compute the records that are written along with a phase change.
 """
 

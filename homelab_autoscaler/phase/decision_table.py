@@ -1,8 +1,10 @@
 """The decision table: maps a slot's input to its phase, state machine state and next operation.
 
-`matching_rule`, `state`, `derive`, `next_event` and the documentation generator all read the same rules, so they cannot
-disagree. The functions are pure. The uncached check before a Job is unsuspended relies on this: it evaluates the table
-again with fresh input and expects the same operation.
+`derive` returns the phase, `state` the state and `next_event` the operation. These functions and the documentation
+generator all read `RULES`, so they cannot disagree.
+
+The functions are pure. The uncached check before a Job is unsuspended relies on that: it evaluates the table again with
+fresh input and expects the same operation.
 
 See docs/design/decision-table.md.
 """
@@ -18,7 +20,11 @@ from homelab_autoscaler.phase.input import ClaimKind, Input, Operation
 
 
 class MachineState(StrEnum):
-    """A state of the node state machine."""
+    """A state of the state machine that runs a slot's power operations. See docs/design/state-machine.md.
+
+    It is not the slot's phase. For example, `ready` only means that the machine is on and no shutdown is in progress,
+    so a slot can report the phase `draining` in this state.
+    """
 
     SHUTDOWN = "shutdown"
     STARTINGUP = "startingup"
@@ -27,7 +33,11 @@ class MachineState(StrEnum):
 
 
 class RuleName(StrEnum):
-    """The name of a rule. Code refers to rules by name, never by number."""
+    """The name of a rule. Code refers to rules by name, never by number.
+
+    Most names combine the state of the owning claim with the machine's power state. "Released" is a claim that is being
+    deleted, and "Ended" is a terminal claim.
+    """
 
     RECLAIMED = "Reclaimed"
     UNCLAIMED_OFF = "UnclaimedOff"
@@ -54,11 +64,11 @@ class Rule:
         reclaimed: The rule matches reclaimed machines.
         claim_kinds: The kinds of owning claim that the rule matches.
         power: The power state that the rule matches. None matches both.
-        unrequested: No claim requests the machine in this rule, so `power` is compared with `Input.counts_as_on`
-            instead of the observed power state.
+        unrequested: The rule is for a machine that no claim requests. `power` is then compared with
+            `Input.counts_as_on`, which also covers a machine that looks off but may still be running.
         usable: The value of `Input.usable` that the rule matches. None matches both.
         slot_phase: The phase that the slot reports.
-        state: The state of the node state machine.
+        state: The state of the slot's state machine.
         state_when_off: Replaces `state` when the machine is observed off. None if there is no difference.
         operation: The operation to start, or None.
         title: A description of the situation, for users.
@@ -107,6 +117,7 @@ def _rule(
     reclaimed: bool = False,
     state_when_off: MachineState | None = None,
 ) -> Rule:
+    """Build a `Rule` with defaults, and derive `unrequested` from `claims`."""
     kinds = claims if isinstance(claims, frozenset) else frozenset({claims})
     return Rule(
         number=number,
@@ -276,10 +287,11 @@ def matching_rule(inputs: Input) -> Rule:
 
 
 def state(inputs: Input) -> MachineState:
-    """Return the state in which the node state machine starts a reconcile.
+    """Return the state in which the slot's state machine starts a reconcile.
 
-    The state is transitional until the end of an operation has been recorded, whatever the machine and the claim do
-    in the meantime. It is also `shuttingdown` while a shutdown is in flight, so that no second one can be triggered.
+    The state stays `startingup` or `shuttingdown` until the end of the operation has been recorded, whatever happens to
+    the machine and the claim in the meantime. If the rule calls for a shutdown while one is in flight, the state is
+    also `shuttingdown`, so that no second shutdown can be triggered.
     """
     if inputs.unrecorded_operation is not None:
         is_startup = inputs.unrecorded_operation is Operation.START_NODE
@@ -312,7 +324,7 @@ def next_event(inputs: Input) -> Operation | None:
 
 
 def can_finalize_claim(inputs: Input) -> bool:
-    """Return whether a deleted or finished claim may drop its finalizer because the machine is off.
+    """Return whether a released or terminal claim may drop its finalizer because the machine is off.
 
     The machine must be confirmed off. A node that is merely not Ready proves nothing.
     """

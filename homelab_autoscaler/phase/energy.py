@@ -5,8 +5,12 @@ The record has one open interval, during which the machine is on, off or in an u
 during which the machine is on. A *tally* is the `EnergyTotals` of some period. An *outage* is a period in which
 no manager was the leader, so the machine's state was not observed.
 
-The open interval is *provisional* from the time a slot is reported as booting until its startup has really begun and
-no meter reading is due. A provisional interval has no `source`, and is replaced once these values are known.
+Energy is *measured* if the startup and shutdown Jobs both read the total of a smart plug's meter. Otherwise it is
+estimated from the slot's `spec.watts`, which the API calls *declared*. The record also holds the counters behind the
+energy metrics, and `claim_energy` computes the energy of one claim from it.
+
+When a slot is first reported as booting, its startup Job may not have run yet, so the session's real start and first
+meter reading are unknown. Until they are known, the open interval is *provisional* and has no `source`.
 
 Times are whole seconds since the epoch. The parts of an interval therefore add up exactly wherever it is split, and
 days with a daylight saving change get their real length.
@@ -53,7 +57,7 @@ If the total is still at least 90% of the earlier reading, the meter lost unsave
 _MAX_PLAUSIBLE_WATTS: Final = 25_000
 """More than a three-phase 32 A circuit can supply.
 
-A short session may show up to one hour at this rate, because some meters update rarely.
+A session shorter than an hour gets the limit of a full hour, because some meters update their total rarely.
 """
 
 
@@ -90,12 +94,13 @@ class EstimatedWatts(NamedTuple):
 
 
 def estimated_watts(slot: Node, state: EnergyState) -> EstimatedWatts:
-    """Return the watts in a state, according to the slot's spec."""
+    """Return the watts in a state, according to the slot's spec. An idle value of 0 means unknown."""
     watts = slot.spec.watts
     if watts is None or state is EnergyState.UNKNOWN:
         return EstimatedWatts()
     if state is EnergyState.ON:
         return EstimatedWatts(used=watts.idle or None)
+    # The machine is off. The saving can only be computed if the idle watts are known.
     if not watts.idle:
         return EstimatedWatts(used=watts.standby or None)
     return EstimatedWatts(used=watts.standby, saved=max(0, watts.idle - watts.standby))
@@ -158,31 +163,34 @@ class EnergyInterval:
         end = self.end if end is None else min(end, self.end)
         if end <= start:
             return EnergyTotals()
-        unknown = end - start if self.state is EnergyState.UNKNOWN else self._unobserved_seconds(start, end)
-        known = end - start - unknown
-        on = known if self.state is EnergyState.ON else 0
+        unknown_seconds = end - start if self.state is EnergyState.UNKNOWN else self._unobserved_seconds(start, end)
+        known_seconds = end - start - unknown_seconds
+        on_seconds = known_seconds if self.state is EnergyState.ON else 0
         if self.measured_joules is not None:
+            # Subtract two running totals, so that rounding loses nothing when the interval is split into days.
             length = self.end - self.start
             joules_until_start = self.measured_joules * (start - self.start) // length
             joules_until_end = self.measured_joules * (end - self.start) // length
             joules = joules_until_end - joules_until_start
-            return EnergyTotals(on_seconds=on, joules=joules, measured_joules=joules, unknown_seconds=unknown)
+            return EnergyTotals(
+                on_seconds=on_seconds, joules=joules, measured_joules=joules, unknown_seconds=unknown_seconds
+            )
         return EnergyTotals(
-            on_seconds=on,
-            joules=known * (self.watts or 0),
-            saved_joules=known * (self.saved_watts or 0),
-            unknown_seconds=unknown,
-            unrated_seconds=on if self.watts is None else 0,
+            on_seconds=on_seconds,
+            joules=known_seconds * (self.watts or 0),
+            saved_joules=known_seconds * (self.saved_watts or 0),
+            unknown_seconds=unknown_seconds,
+            unrated_seconds=on_seconds if self.watts is None else 0,
         )
 
     def without_provisional(self, open_interval: OpenInterval) -> EnergyInterval:
-        """Return the part of the open interval that a monotonic counter may include.
+        """Return this interval without the values that could still decrease, so that a counter can include it.
 
-        This leaves out every value that could still decrease. Watts are taken from the record and never from the spec,
-        because a user could lower those.
+        `open_interval` is the stored interval that this one was built from. Its watts are used and never those in the
+        slot's spec, which a user could lower.
         """
         if open_interval.is_provisional:
-            return replace(self, end=self.start)
+            return replace(self, end=self.start)  # An empty interval, because even the start may still change.
         if open_interval.source is EnergySource.MEASURED:
             # The meter's final reading will replace the estimate, and may be lower.
             return replace(self, watts=None, saved_watts=open_interval.saved_watts)
@@ -192,7 +200,7 @@ class EnergyInterval:
         seconds = 0
         for gap_start, gap_end in self.unobserved:
             seconds += max(0, min(gap_end, end) - max(gap_start, start))
-            start = max(start, gap_end)
+            start = max(start, gap_end)  # Do not count overlapping periods twice.
         return seconds
 
 
@@ -204,7 +212,7 @@ def power_unknown_since(slot: Node) -> datetime | None:
 def possibly_on_since(slot: Node) -> datetime | None:
     """Return since when a machine reported as off may really be on, or None.
 
-    That is the case when its shutdown is unproven or its power device reports a different state.
+    That is the case when its shutdown was never confirmed or its power device reports a different state.
     """
     times = (power_unknown_since(slot), _condition_true_since(slot, SlotCondition.POWER_MISMATCH))
     return min((since for since in times if since is not None), default=None)
@@ -244,9 +252,9 @@ def add_to_counters(record: EnergyRecord, added: EnergyTotals, tariff: Tariff, s
 def metered_joules(open_interval: OpenInterval, total: int | None, end: int) -> int | None:
     """Return the joules of a session from the meter's final total, or None if it is not plausible.
 
-    A total lower than the first reading means that the meter was reset to zero. If it is only slightly lower, the meter
-    lost unsaved data instead, and the total covers its whole lifetime. Such a reading is discarded, because a wrong
-    value would stay in the slot's total permanently.
+    A total far below the first reading means that the meter was reset to zero, so all of it belongs to the session.
+    A total only slightly below means that the meter lost unsaved data, so the session's share is unknown. Such a
+    reading is discarded, because a wrong value would stay in the slot's total permanently.
     """
     first = open_interval.meter_joules
     if first is None or total is None:
@@ -261,7 +269,7 @@ def metered_joules(open_interval: OpenInterval, total: int | None, end: int) -> 
 def claim_energy(
     claim: NodeClaim, slot: Node, outages: Sequence[ManagerOutage], now: datetime, meter_joules: int | None = None
 ) -> ClaimEnergy | None:
-    """Return the energy used for an active claim, or None if it never had the machine or has no record.
+    """Return the energy used for an active claim, or None if it never had the machine or the slot has no record.
 
     The result is the same just before and just after the slot's record changes to off.
 
@@ -283,7 +291,7 @@ def claim_energy(
     if open_interval.state is EnergyState.ON:
         measured = metered_joules(record.open, meter_joules, open_interval.end)
         parts.append(replace(open_interval, measured_joules=measured))
-    if record.last_session is not None:
+    if record.last_session is not None:  # The record may already have closed the claim's session.
         parts.append(
             EnergyInterval(
                 start=epoch_seconds(record.last_session.start),
@@ -296,8 +304,8 @@ def claim_energy(
         )
     used = sum_tallies(part.tally(start) for part in parts)
     # Zero joules is a real result only if the machine was on, with a meter or known watts for all of that time.
-    is_fully_rated = used.on_seconds > 0 and used.unrated_seconds == 0
-    if used.joules or is_fully_rated:
+    is_energy_known = used.on_seconds > 0 and used.unrated_seconds == 0
+    if used.joules or is_energy_known:
         joules = min(used.joules, MAX_ENERGY_VALUE)
         return ClaimEnergy(on_seconds=used.on_seconds, joules=joules, source=energy_source(used))
     return ClaimEnergy(on_seconds=used.on_seconds)
@@ -361,15 +369,16 @@ def advance_energy_record(slot: Node, observation: EnergyObservation) -> EnergyR
             last_session = _to_session(finished)
         current = _open_interval(slot, observation, observation.state, finished.end)
 
-    # Metrics have already included the open interval, and counters must not drop below those published values.
+    # The metrics already include the open interval. The totals must grow by at least that published amount, or they
+    # would appear to decrease.
     published = EnergyInterval.from_open(slot, record.open, now).without_provisional(record.open)
-    joules = max(published.tally().joules, sum(part.tally().joules for part in closed))
+    added_joules = max(published.tally().joules, sum(part.tally().joules for part in closed))
     counters = _advance_counters(record, published, closed, observation)
     return EnergyRecord(
         since=record.since,
         open=current,
         days=_daily_totals(stored.days(), closed, observation),
-        total_joules=min(record.total_joules + joules, MAX_ENERGY_VALUE),
+        total_joules=min(record.total_joules + added_joules, MAX_ENERGY_VALUE),
         last_session=last_session,
         counters=counters,
     )
@@ -393,21 +402,22 @@ def _split_at_startup(
     now = epoch_seconds(observation.at)
     start = _clamped_start(provisional, now)
     if observation.unsuspended_at is not None:
-        powered_on = _clamp(observation.unsuspended_at, start, now)
+        powered_on_at = _clamp(observation.unsuspended_at, start, now)
     elif observation.running:
-        powered_on = start  # The machine runs without a known Job, so assume that it was on all the time.
+        powered_on_at = start  # The machine runs without a known Job, so assume that it was on all the time.
     else:
-        powered_on = now  # Nothing has powered the machine on so far.
+        powered_on_at = now  # Nothing has powered the machine on so far.
     off = _open_interval(slot, observation, EnergyState.OFF, start)
-    before_startup = EnergyInterval.from_open(slot, off, powered_on, observation.outages)
-    return before_startup, _open_interval(slot, observation, EnergyState.ON, powered_on)
+    before_startup = EnergyInterval.from_open(slot, off, powered_on_at, observation.outages)
+    return before_startup, _open_interval(slot, observation, EnergyState.ON, powered_on_at)
 
 
 def _close_interval(slot: Node, current: OpenInterval, observation: EnergyObservation) -> EnergyInterval:
-    """End the open interval because the state has changed. A session that ends in off gets its metered energy."""
+    """End the open interval because the state has changed. A power-off adds the session's metered energy."""
     now = epoch_seconds(observation.at)
     end = now
     if observation.state is EnergyState.ON and observation.unsuspended_at is not None:
+        # The machine has been on since its startup Job was unsuspended, which may be before this reconcile.
         end = _clamp(observation.unsuspended_at, _clamped_start(current, now), now)
     closed = EnergyInterval.from_open(slot, current, end, observation.outages)
     if current.state is EnergyState.ON and observation.state is EnergyState.OFF:
@@ -483,7 +493,7 @@ def _daily_totals(
             day_start = start_of_day(day, observation.zone)
             tallies += [interval.tally(day_start, day_end) for interval in intervals]
             day_end = day_start
-        if any(any(tally) for tally in tallies):
+        if any(any(tally) for tally in tallies):  # Leave out days on which every value is zero.
             days.append(EnergyTotals(*_capped(sum_tallies(tallies))).to_energy_day(day.isoformat()))
     return days[::-1]
 

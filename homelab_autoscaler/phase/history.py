@@ -3,8 +3,8 @@
 Only this module produces `phase`, `claim`, `previousPhase`, `lastTransitionTime`, `recentTransitions`, the activation
 counts and the energy record.
 
-`recentTransitions` is a short list for display. Activations are counted in the separate `recentActivations` list,
-because the length limit of `recentTransitions` would otherwise cap the count.
+An *activation* is one boot of the machine. `recentTransitions` is a short list for display, and its length limit would
+cap the number of activations. They are therefore counted in the separate `recentActivations` list.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ def record(  # noqa: PLR0917 - all six arguments are required
 
     An activation is counted when the phase changes from off or pending to booting. A direct change to ready counts too,
     because the operator may have been down during the boot. So does the boot of a reclaimed machine that was returned
-    while off. A machine that is cordoned, or requested again while draining, was never off and is not counted.
+    while off. A machine that becomes ready again after a cordon or an aborted drain was never off and is not counted.
 
     Args:
         status: The slot's status as read. The caller must make the write conditional on it.

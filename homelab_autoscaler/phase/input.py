@@ -64,7 +64,7 @@ class ClaimInput:
 
     @property
     def kind(self) -> ClaimKind:
-        """The claim's kind. A finished claim is terminal even while it is being deleted."""
+        """The claim's kind. A completed or failed claim is terminal even while it is being deleted."""
         if self.phase.terminal:
             return ClaimKind.TERMINAL
         return ClaimKind.DELETING if self.deleting else ClaimKind(self.phase.value)
@@ -83,8 +83,8 @@ class Input:
             on.
         shutdown_pending: The operator may have powered the machine on, and nothing has proven that it is off again.
         kubelet_alive: The node is not Ready, but its kubelet is still running. For example, it still renews its Lease.
-        shutdown_in_flight: A shutdown Job is unfinished, or one ended less than `off_settle` ago and the machine still
-            counts as on.
+        shutdown_in_flight: A shutdown Job is unfinished, or one ended within the settle time and the machine still
+            `counts_as_on`.
         has_duplicate_claims: The slot has more than one active claim. No operation starts until the extra claims are
             superseded.
         other_job_unfinished: A lifecycle Job of another operation is unfinished. A slot runs one operation at a time.
@@ -110,11 +110,11 @@ class Input:
 
     @property
     def counts_as_on(self) -> bool:
-        """Whether the machine must be treated as on when no claim requests it.
+        """Whether the machine must be treated as on when no claim wants it.
 
         This is broader than the observed power state. It also covers a running kubelet on a node that is not Ready, and
-        a pending shutdown, even if the claim that caused it is gone. Rules for a claim that still requests the machine
-        use the observed power state instead.
+        a pending shutdown, even if the claim that caused it is gone. The rules for a claim that still wants its
+        machine use the observed power state instead.
         """
         if self.power is PowerState.ON or self.kubelet_alive:
             return True
@@ -122,34 +122,41 @@ class Input:
 
 
 def _precedence(claim: NodeClaim) -> tuple[datetime, bool, str]:
-    """Return a sort key that gives every process the same total order. The greatest key wins."""
+    """Return a sort key under which the newest claim is the greatest.
+
+    Creation times are whole seconds. A tie goes to a committed claim, then to the UID, so that all processes agree.
+    """
     return (claim.metadata.creation_timestamp or _NO_CREATION_TIME, claim.committed, claim.uid)
 
 
 def find_owning_claim(claims: Iterable[NodeClaim]) -> NodeClaim | None:
     """Return the claim that owns the slot, given all claims that name it.
 
-    A claim that requests the machine comes first, then an active claim that is being deleted, then a finished claim.
-    Among finished claims, one that still has the machine finalizer comes first, because it may have left the machine
-    on. A claim that ended in a reclaim does not get that priority.
+    It is the newest claim in the first of these categories that is not empty:
+
+    1. Claims that want their machine.
+    2. Active claims that are being deleted.
+    3. Terminal claims that are still committed, because they may have left the machine on. Claims that ended in a
+       reclaim do not count here, because a reclaimed machine stays on.
+    4. All claims.
     """
     all_claims = list(claims)
-    requesting = [claim for claim in all_claims if claim.wants_machine]
+    wanting_machine = [claim for claim in all_claims if claim.wants_machine]
     deleting = [claim for claim in all_claims if claim.active and claim.deleting]
-    committed = [
+    terminal_committed = [
         claim
         for claim in all_claims
         if claim.phase.terminal and claim.committed and claim.status.reason is not Reason.EMERGENCY_RECLAIM
     ]
-    candidates = requesting or deleting or committed or all_claims
+    candidates = wanting_machine or deleting or terminal_committed or all_claims
     return max(candidates, key=_precedence, default=None)
 
 
 def superseded_claims(claims: Iterable[NodeClaim]) -> list[NodeClaim]:
     """Return the active claims that do not own the slot, oldest first. They will fail as Superseded."""
     all_claims = list(claims)
-    owner = find_owning_claim(all_claims)
-    return sorted((claim for claim in all_claims if claim.active and claim is not owner), key=_precedence)
+    owning_claim = find_owning_claim(all_claims)
+    return sorted((claim for claim in all_claims if claim.active and claim is not owning_claim), key=_precedence)
 
 
 def has_duplicate_claims(claims: Iterable[NodeClaim]) -> bool:
@@ -159,5 +166,5 @@ def has_duplicate_claims(claims: Iterable[NodeClaim]) -> bool:
 
 def owning_claim_input(claims: Iterable[NodeClaim]) -> ClaimInput | None:
     """Return the owning claim as input for the decision table, or None if there are no claims."""
-    owner = find_owning_claim(claims)
-    return ClaimInput.from_claim(owner) if owner else None
+    owning_claim = find_owning_claim(claims)
+    return ClaimInput.from_claim(owning_claim) if owning_claim else None

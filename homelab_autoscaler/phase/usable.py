@@ -24,12 +24,13 @@ KUBERNETES_TAINTS: Final = frozenset(
         names.TAINT_UNINITIALIZED,
     }
 )
-"""Taints with which Kubernetes keeps pods off a Ready node. They count regardless of their effect.
+"""Taints with which Kubernetes keeps pods off a Ready node. They make it unusable whatever their `effect` is.
 
 The memory, disk and PID pressure taints are left out. A new node can have them briefly while it unpacks images.
 """
 
 _OWN_CORDON_VALUES: Final = frozenset({"drain", "reclaim"})
+"""The values of `ANNOTATION_CORDONED_BY` that the operator writes when it cordons a node."""
 _MAX_LISTED_FINALIZERS: Final = 3
 _MAX_QUOTED_LENGTH: Final = 128
 
@@ -41,15 +42,15 @@ def observed_power(node: CoreNode | None) -> PowerState:
 
 
 def is_cordoned_by_operator(node: CoreNode) -> bool:
-    """Return whether the operator cordoned the node. It never removes any other cordon."""
+    """Return whether the operator cordoned the node. The operator removes only its own cordons."""
     return node.spec.unschedulable and node.metadata.annotations.get(names.ANNOTATION_CORDONED_BY) in _OWN_CORDON_VALUES
 
 
 def describe_deletion(node: CoreNode) -> str | None:
     """Return a message that explains why a deleted node still exists, or None if it is not being deleted.
 
-    Such a node is unusable. A starting kubelet takes over the existing object and does not register again after the
-    object disappears.
+    Such a node is unusable. A starting kubelet reuses the existing object, and does not register a new one when the
+    deletion completes.
     """
     return f"node {node.name} is being deleted: {describe_finalizers(node)}" if node.deleting else None
 

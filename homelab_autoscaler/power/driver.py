@@ -1,4 +1,4 @@
-"""The interface of a power driver, and the errors and exit codes of a power Job.
+"""The interface of a power driver, and the context, errors and exit codes of the Job that runs it (a "power Job").
 
 A driver only reads the power state and sends commands. Retries, forced power-off and confirmation are implemented once
 for all drivers in `switching`.
@@ -27,7 +27,7 @@ class DeviceState(StrEnum):
     ON = "on"
     OFF = "off"
     NO_RESPONSE = "silent"
-    """The machine itself was contacted and did not respond."""
+    """The driver contacts the machine itself instead of a separate device, and the machine did not respond."""
     UNKNOWN = "unknown"
     """The device cannot report the state, or does not know it."""
 
@@ -75,7 +75,7 @@ class CommandRejectedError(PowerError):
 
 
 class NotSupportedError(CommandRejectedError):
-    """The device does not support the command. Only this error triggers the `hardIfNoSoft` fallback."""
+    """The device does not support the command. With the `hardIfNoSoft` setting, only this error forces power off."""
 
 
 class BusyError(CommandRejectedError):
@@ -127,8 +127,9 @@ class DriverContext:
     Attributes:
         command_sent: Whether a command may have reached a device.
         reported_state: The power state that the last device reported.
-        meter: The meter reading taken after the last step.
-        redactor: Knows every Secret value that was read. Shorten text from a device only with its `excerpt`.
+        meter: The latest reading of a power meter.
+        redactor: Hides every Secret value that was read. Shorten text from a device only with `redactor.excerpt`,
+            because a truncated value would no longer be recognized.
     """
 
     def __init__(self, secrets: Iterable[Path], clock: DriverClock, job_name: str = "") -> None:
@@ -172,7 +173,9 @@ class DriverContext:
 
     @contextmanager
     def sending_command(self) -> Iterator[None]:
-        """Record that a command may be sent. Use this only for commands that can change the power state.
+        """Set `command_sent` for the command that the `with` block sends, unless an error proves that it had no effect.
+
+        Use this only for commands that can change the power state.
 
         Raises:
             StoppedError: The Job was asked to terminate, so the command must not be sent.
@@ -183,7 +186,6 @@ class DriverContext:
         try:
             yield
         except (SettingError, CredentialsError, ConnectError, CommandRejectedError):
-            # These errors guarantee that the command had no effect.
             self.command_sent = sent_before
             raise
 
@@ -206,7 +208,7 @@ class Driver(ABC):
 
     def __init__(self, settings: Any, context: DriverContext) -> None:  # Each driver declares its own settings model.
         self.context = context
-        del settings
+        del settings  # Only subclasses use it.
 
     @abstractmethod
     def read(self) -> DeviceState:

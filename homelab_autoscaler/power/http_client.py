@@ -60,7 +60,10 @@ def basic_auth_header(user: str, password: str) -> dict[str, str]:
 
 
 class _DeviceAdapter(HTTPAdapter):
-    """Applies the slot's TLS settings. It also sees the request that `HTTPDigestAuth` repeats with credentials."""
+    """Applies the slot's TLS settings, and registers each Authorization header as a secret to redact from messages.
+
+    The header is read here because only the adapter sees the request that `HTTPDigestAuth` repeats with credentials.
+    """
 
     def __init__(self, tls_options: dict[str, Any], redactor: Redactor) -> None:
         super().__init__()
@@ -79,7 +82,7 @@ class _DeviceAdapter(HTTPAdapter):
         _scheme, _, credentials = str(request.headers.get("Authorization", "")).partition(" ")
         self._redactor.add(credentials)
         if not self.reuse_connections:
-            self.close()
+            self.close()  # Drops the pooled connections, so that this request opens a new one.
         return super().send(request, *args, **kwargs)
 
 
@@ -166,6 +169,7 @@ class DeviceClient:
         if response.status_code == HTTPStatus.UNAUTHORIZED and self._login and not offers_digest:
             request.headers = self._headers | basic_auth_header(*self._login)
             response = self._send(request, path, command=command)
+        # Only a redirect within this device leaves a path that starts with a slash.
         location = response.headers.get("Location", "").removeprefix(self._address)
         if not command and response.status_code in _REDIRECT_STATUSES and location.startswith("/"):
             response = self._send(request, location, command=command)
@@ -177,9 +181,10 @@ class DeviceClient:
         request.url = self._address + path
         # If a reused connection turned out to be closed, it would be unknown whether the command arrived.
         self._adapter.reuse_connections = not command
-        try:  # Errors from `requests` are not chained, because they contain the URL, which may contain a password.
+        # The handlers raise `from None`, because errors from `requests` contain the URL, which may contain a password.
+        try:
             return self._session.send(request.prepare(), timeout=(_CONNECT_TIMEOUT, _READ_TIMEOUT))
-        except KeyError as error:  # HTTPDigestAuth does not validate the challenge.
+        except KeyError as error:  # HTTPDigestAuth raises this if the challenge lacks a required field.
             raise CredentialsError(
                 f"{self._address} sent a Digest challenge without {error}: check the address and the device's firmware"
             ) from None
@@ -190,7 +195,8 @@ class DeviceClient:
             ) from None
         except (requests.RequestException, HTTPError) as error:
             cause = _root_cause(error)
-            if not command or isinstance(cause, NewConnectionError | ConnectTimeoutError):
+            never_connected = isinstance(cause, NewConnectionError | ConnectTimeoutError)
+            if not command or never_connected:
                 raise ConnectError(
                     f"{self._address} does not answer ({self._describe_error(cause)}): check address and network"
                 ) from None
@@ -210,6 +216,7 @@ class DeviceClient:
                 f"{self._address} refuses the credentials ({response.status_code}): "
                 "check the Secret and the user's rights"
             )
+        # BusyError is retried. A read is safe to repeat after any server error, but a command may have had an effect.
         is_failed_read = not command and response.status_code >= HTTPStatus.INTERNAL_SERVER_ERROR
         busy = response.status_code in _BUSY_STATUSES or is_failed_read
         error_class = BusyError if busy else CommandRejectedError

@@ -13,7 +13,10 @@ _MAX_PLAUSIBLE_VALUE: Final = 1e11
 
 
 def parse_number(value: object) -> float | None:
-    """Parse a value from a meter. Return None unless it is a finite number, so that NaN never counts as idle."""
+    """Parse a value from a meter. Return None unless it is a finite number.
+
+    NaN would never compare as above a threshold, so a running machine could be mistaken for an idle one.
+    """
     try:
         number = float(str(value))
     except ValueError:
@@ -43,8 +46,8 @@ class MeterReading(NamedTuple):
 
     def message_suffix(self) -> str:
         """Return the suffix for the termination message, or "" if there is no plausible value."""
-        parts = ""
+        values_text = ""
         for value, template in ((self.watts, " {:.1f} W"), (self.watt_hours, " {:.3f} Wh")):
             if value is not None and 0 <= value < _MAX_PLAUSIBLE_VALUE:
-                parts += template.format(abs(value))  # abs() turns -0.0 into 0.0.
-        return f" [meter{parts}]" if parts else ""
+                values_text += template.format(abs(value))  # abs() turns -0.0 into 0.0.
+        return f" [meter{values_text}]" if values_text else ""

@@ -1,7 +1,8 @@
 """The host's network interfaces and ARP table, for Wake-on-LAN.
 
-Interfaces are read with rtnetlink, the only source of an interface's kind. Netlink libraries were measured to add 5 MiB
-and too much import time for a Job that sends three packets.
+Interfaces are read with rtnetlink, the kernel API behind `ip link`. Only rtnetlink reports an interface's kind, such as
+`bridge` or `veth`. This module parses the messages itself, because netlink libraries were measured to add 5 MiB and too
+much import time for a Job that sends three packets.
 """
 
 from __future__ import annotations
@@ -112,9 +113,10 @@ def external_interfaces(interfaces: Iterable[NetworkInterface]) -> list[NetworkI
     instead of its members.
     """
     candidates = [link for link in interfaces if _can_broadcast(link) and link.kind not in _INTERNAL_KINDS]
-    masters = {link.master for link in candidates}
-    external = {link.index for link in candidates if link.kind != "bridge" or link.index in masters}
-    return [link for link in candidates if link.index in external and link.master not in external]
+    # A bridge reaches other machines only if one of its ports is a candidate too.
+    master_indexes = {link.master for link in candidates}
+    external_indexes = {link.index for link in candidates if link.kind != "bridge" or link.index in master_indexes}
+    return [link for link in candidates if link.index in external_indexes and link.master not in external_indexes]
 
 
 def _can_broadcast(link: NetworkInterface) -> bool:
@@ -133,7 +135,7 @@ def _dump(request_type: int, body: bytes) -> Iterator[bytes]:
                 if message_type == _NLMSG_DONE:
                     return
                 if message_type == _NLMSG_ERROR:
-                    (code,) = struct.unpack_from("=i", data, _HEADER.size)
+                    (code,) = struct.unpack_from("=i", data, _HEADER.size)  # The payload starts with a negative errno.
                     raise OSError(-code, os.strerror(-code))
                 yield data[_HEADER.size : length]
                 data = data[_aligned(length) :]
@@ -145,7 +147,7 @@ def _attributes(data: bytes) -> Mapping[int, bytes]:
     while len(data) >= _ATTRIBUTE.size:
         length, attribute_type = _ATTRIBUTE.unpack_from(data)
         attributes[attribute_type & _NLA_TYPE_MASK] = data[_ATTRIBUTE.size : length]
-        data = data[max(_aligned(length), _ATTRIBUTE.size) :]
+        data = data[max(_aligned(length), _ATTRIBUTE.size) :]  # Advance even if a malformed length is 0.
     return attributes
 
 
@@ -160,9 +162,11 @@ def _text(value: bytes) -> str:
 
 _ARP_TABLE: Final = Path("/proc/net/arp")
 _ARP_COMPLETE: Final = 0x2
+"""ATF_COM, the flag of an ARP entry whose host has replied."""
 _DISCARD_PORT: Final = 9
+"""The port of the discard service (RFC 863), which ignores what it receives."""
 _ARP_ATTEMPTS: Final = 6
-_ARP_REPLY_WAIT: Final = 0.5
+_ARP_REPLY_WAIT_SECONDS: Final = 0.5
 
 
 def lookup_mac(address: str, clock: DriverClock) -> str | None:
@@ -173,7 +177,7 @@ def lookup_mac(address: str, clock: DriverClock) -> str | None:
     for _ in range(_ARP_ATTEMPTS):
         with suppress(OSError), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
             sender.sendto(b"", (address, _DISCARD_PORT))
-        clock.wait(_ARP_REPLY_WAIT)
+        clock.wait(_ARP_REPLY_WAIT_SECONDS)
         for line in _ARP_TABLE.read_text(encoding="utf-8").splitlines()[1:]:
             entry_address, _hardware_type, flags, mac, *_rest = line.split()
             if entry_address == address and int(flags, 16) & _ARP_COMPLETE:

@@ -16,7 +16,7 @@ _MASK: Final = "***"
 _ALPHANUMERIC: Final = re.compile(r"[A-Za-z0-9]+")
 _ENTITIES: Final = {**codepoint2name, ord("'"): "apos"}
 _MAX_BACKSLASHES: Final = 4
-"""What one backslash becomes when it is escaped twice."""
+"""The number of backslashes that one backslash becomes when it is escaped twice."""
 
 
 class Redactor:
@@ -26,7 +26,7 @@ class Redactor:
         self._values: frozenset[str] = frozenset()
 
     def add(self, value: str) -> None:
-        """Register a value. Each line counts separately, because output may contain only some lines of a key."""
+        """Register a value. Each line counts separately, because output may contain only part of an SSH key."""
         encoded = base64.b64encode(value.encode()).decode()
         self._values |= {line.strip() for line in (*value.splitlines(), encoded)} - {""}
 
@@ -60,6 +60,7 @@ def _pattern(value: str) -> str:
         if _ALPHANUMERIC.fullmatch(character):
             parts.append(character * count)
         else:
+            # Also match a shortened run, such as collapsed whitespace. Escaping multiplies backslashes.
             max_repeats = count * _MAX_BACKSLASHES if character == "\\" else count
             parts.append(f"(?:{'|'.join(_character_patterns(character))}){{1,{max_repeats}}}")
     return "".join(parts)
@@ -69,20 +70,22 @@ def _character_patterns(character: str) -> list[str]:
     """Return regular expressions for the escaped forms of one character. The literal form comes last."""
     code = ord(character)
     utf8 = character.encode()
-    utf16 = character.encode("utf-16-be").hex(" ", 2).split()
+    utf16_hex_units = character.encode("utf-16-be").hex(" ", 2).split()
     backslash = rf"\\{{1,{_MAX_BACKSLASHES}}}"
     escaped = [
         "".join(f"%(?:25)?{byte:02x}" for byte in utf8),  # URL, encoded once or twice
         "".join(f"{backslash}x{byte:02x}" for byte in utf8),  # Python bytes
-        "".join(f"{backslash}u{unit}" for unit in utf16),  # JSON
+        "".join(f"{backslash}u{unit}" for unit in utf16_hex_units),  # JSON
         f"{backslash}(?:x|u0000|u000)0?{code:x}",  # Python string
         f"&(?:#0{{0,3}}{code}|#x0{{0,3}}{code:x}|{_ENTITIES.get(code, '#')});",  # HTML
     ]
     if character.isspace():
+        # Any other whitespace character, the `+` of form encoding (raw or percent-encoded), or an escaped tab.
         escaped += [rf"(?!{re.escape(character)})\s", r"\+", "%2b", f"{backslash}t"]
     if character in "\"'/":
         escaped.append(backslash + character)
-    literals = dict.fromkeys((utf8.decode("latin-1"), character))  # The first one is UTF-8 misread as Latin-1.
+    misread_as_latin1 = utf8.decode("latin-1")
+    literals = dict.fromkeys((misread_as_latin1, character))  # For ASCII both are equal, so drop the duplicate.
     return [f"(?i:{'|'.join(escaped)})", *map(re.escape, literals)]
 
 

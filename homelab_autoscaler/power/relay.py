@@ -3,8 +3,11 @@
 - Unless the slot sets `cutRunning`, power is removed only after all readings for 30 seconds were below
   `idleBelowWatts`.
 - Power-off is confirmed only if the meter also shows no load, because relay contacts can weld shut.
-- With `idleBelowWatts`, power-on is confirmed only if the machine draws power. Its firmware may not be set to boot when
-  power returns.
+- With `idleBelowWatts`, power-on is confirmed only if the machine draws power, because its firmware might not be set to
+  boot when power returns.
+
+In the code, these two settings are `while_running` and `idle_below_watts` of `ForceOffPolicy`. "Idle" means that the
+machine has shut down and draws only standby power.
 
 See docs/design/power-drivers.md.
 """
@@ -27,18 +30,18 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 POWER_CYCLE_PAUSE: Final = 10.0
-"""Seconds without power in a power cycle, so that the power supply discharges and the machine detects it."""
+"""Seconds without power in a power cycle, so that the power supply discharges and the machine notices the outage."""
 POWER_DRAW_TIMEOUT: Final = 60.0
 """Seconds to wait for a booting machine to draw power."""
 DEFAULT_OFF_WATTS: Final = 5.0
-"""The draw in watts below which an open relay counts as off, if the slot has no `idleBelowWatts`."""
+"""The draw in watts below which the meter confirms a power-off, if the slot has no `idleBelowWatts`."""
 
 
 class RelaySwitcher(PowerSwitcher):
     """Powers one machine on or off through a relay."""
 
     def read_state(self, policy: ForceOffPolicy) -> DeviceState:
-        """Return OFF if the relay is off. Otherwise derive the state from the meter, if there is one."""
+        """Return OFF if the relay is off. Otherwise use the meter, or return UNKNOWN without a meter or a threshold."""
         if self._initial_state() is DeviceState.OFF:
             return DeviceState.OFF
         if policy.idle_below_watts is None:
@@ -63,8 +66,8 @@ class RelaySwitcher(PowerSwitcher):
         if policy.idle_below_watts is None:
             self.confirmed = False
             return message
-        limit = policy.idle_below_watts
-        watts, matched = self._wait_for_reading(lambda reading: reading >= limit, POWER_DRAW_TIMEOUT)
+        threshold = policy.idle_below_watts
+        watts, matched = self._wait_for_reading(lambda reading: reading >= threshold, POWER_DRAW_TIMEOUT)
         if matched:
             return f"the relay is on, and the machine draws {watts:.0f} W"
         raise UnconfirmedError(
@@ -81,15 +84,15 @@ class RelaySwitcher(PowerSwitcher):
                 raise SettingError("set idleBelowWatts, so that only a machine that has gone is cut")
             self._wait_until_idle(policy.idle_below_watts)
         message = self._switch(self._driver.power_off, DeviceState.OFF)
-        limit = policy.idle_below_watts or DEFAULT_OFF_WATTS
+        threshold = policy.idle_below_watts or DEFAULT_OFF_WATTS
         time_left = self._deadline - self._clock.monotonic()
-        watts, matched = self._wait_for_reading(lambda reading: reading < limit, time_left)
-        if matched or watts is None:
+        watts, matched = self._wait_for_reading(lambda reading: reading < threshold, time_left)
+        if matched or watts is None:  # Without a reading, trust the relay's own state.
             return message
         raise UnconfirmedError(f"the relay says off, and its meter still shows {watts:.0f} W: look at the plug")
 
     def _wait_until_idle(self, threshold: float) -> None:
-        """Wait until the draw shows that the machine has shut down. Give up if no full idle period fits any more."""
+        """Wait until the draw shows that the machine has shut down. Give up `IDLE_PERIOD` before the deadline."""
         while (watts := self._draw_unless_idle(threshold)) is not None:
             if self._clock.monotonic() + IDLE_PERIOD >= self._deadline:
                 raise CommandRejectedError(
@@ -124,7 +127,10 @@ class RelaySwitcher(PowerSwitcher):
             self._clock.wait(POLL_INTERVAL)
 
     def _wait_for_reading(self, matches: Callable[[float], bool], seconds: float) -> tuple[float | None, bool]:
-        """Poll until a reading matches. Return the last reading (None without a meter) and whether it matched."""
+        """Poll for up to `seconds` until a reading matches. Return the last reading and whether it matched.
+
+        The reading is None if the relay has no meter, or if the meter never responded.
+        """
         deadline = min(self._deadline, self._clock.monotonic() + seconds)
         watts: float | None = None
         while True:

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 ENV_REQUEST: Final = "HOMELAB_POWER_ORDER"
-"""The request as JSON. It is passed through a pod annotation, so that the kubelet does not expand `$(VAR)` in it."""
+"""The request as JSON. It comes from a pod annotation, because the kubelet would expand `$(VAR)` in a literal."""
 ENV_RELEASED: Final = "HOMELAB_POWER_RELEASED"
 """The token that the operator sets when it unsuspends the Job. Without it, the Job sends no command."""
 ENV_SECRETS: Final = "HOMELAB_POWER_SECRETS"
@@ -27,9 +27,9 @@ COMMAND: Final = ("homelab-autoscaler", "power", "run")
 PROBE_COMMAND: Final = ("homelab-autoscaler", "power", "probe")
 """The command of a Job that only queries the power state."""
 NOTHING_SENT_CODES: Final = frozenset({10, 11, 12, 13, 15})
-"""The values of `ExitCode` which guarantee that no command took effect."""
+"""The exit codes which guarantee that no command took effect: every failure in `driver.ExitCode` but UNCONFIRMED."""
 UNREACHABLE_CODE: Final = 15
-"""The exit code which means that the machine did not respond to any attempt."""
+"""`driver.ExitCode.UNREACHABLE`: the machine did not respond to any attempt."""
 SECRETS_PATH: Final = "/var/run/homelab/secrets"
 MESSAGE_PATH: Final = "/dev/termination-log"
 _ADDRESS_FIELDS: Final = ("address", "host", "node")
@@ -49,10 +49,10 @@ class Action(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class DriverStep:
-    """One device in a sequence.
+    """One step of a request, in which one power driver acts on one device.
 
     Attributes:
-        driver: The driver's field in the slot, for example `redfish`.
+        driver: The name of the slot's field that configures the driver, for example `redfish`.
         settings: The value of that field.
         then_wait: Seconds to wait before the next step.
     """

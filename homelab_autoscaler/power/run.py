@@ -1,7 +1,8 @@
 """The entry point of a power Job: `homelab-autoscaler power run`.
 
-The process exits with an `ExitCode` and writes one line as the container's termination message. If it is killed, it
-reports nothing, and a command may have been sent.
+The Job runs the steps of a `PowerRequest`, each with one power driver. The process exits with an `ExitCode` and writes
+one line as the container's termination message. If the process is killed, it reports nothing, although it may have sent
+a power command.
 """
 
 from __future__ import annotations
@@ -47,9 +48,9 @@ if TYPE_CHECKING:
 _REPORT_MARGIN: Final = 10.0
 """Seconds before the Job's timeout by which the drivers must finish, to leave time to report the result."""
 _STEP_RESERVE: Final = 60.0
-"""Seconds reserved for each later step of a sequence. A relay needs half of this to watch its meter."""
+"""Seconds that a step leaves for each step after it. A relay needs half of this to watch its power meter."""
 _METER_MARGIN: Final = 45.0
-"""The meter is read only if this many seconds remain, so that a hanging meter cannot fail a confirmed result."""
+"""The power meter is read only if this many seconds remain, so that a hanging meter cannot fail a finished step."""
 _MAX_MESSAGE_LENGTH: Final = 400
 _RESULT_LABELS: Final = {
     ExitCode.DONE: "done",
@@ -60,6 +61,7 @@ _RESULT_LABELS: Final = {
     ExitCode.UNCONFIRMED: "not proven",
     ExitCode.UNREACHABLE: "nobody there",
 }
+"""The start of the termination message for each exit code."""
 
 
 class JobClock:
@@ -96,8 +98,9 @@ def execute_request(request: PowerRequest, context: DriverContext) -> tuple[Exit
             is_last = not steps_left
             time_left = deadline - context.clock.monotonic()
             reserve_per_step = min(_STEP_RESERVE, time_left / (steps_left + 1))
+            step_deadline = deadline - steps_left * reserve_per_step
             try:
-                text = _run_step(request.action, step, context, deadline - steps_left * reserve_per_step)
+                text = _run_step(request.action, step, context, step_deadline)
             except (UnconfirmedError, UnreachableError) as error:
                 if is_last:
                     raise
@@ -122,9 +125,9 @@ def _run_step(action: Action, step: DriverStep, context: DriverContext, deadline
     try:
         settings = driver_type.model.model_validate(step.settings)
     except ValidationError as error:
-        first = error.errors()[0]
-        field_path = ".".join(str(part) for part in first["loc"])
-        raise SettingError(f"{step.driver}.{field_path}: {first['msg']}") from error
+        first_error = error.errors()[0]
+        field_path = ".".join(str(part) for part in first_error["loc"])
+        raise SettingError(f"{step.driver}.{field_path}: {first_error['msg']}") from error
     driver: Driver | None = None
     try:
         driver = driver_type(settings, context)
@@ -189,15 +192,17 @@ def main(environment: Mapping[str, str], *, query_only: bool = False) -> int:
 
     Args:
         environment: The process's environment variables.
-        query_only: Allow only a query of the power state. Such a Job runs without the token in `ENV_RELEASED`.
+        query_only: Allow only a query of the power state, as for a probe. Any other Job needs the token in
+            `ENV_RELEASED`, which shows that the operator unsuspended it.
     """
     clock = JobClock()
     signal.signal(signal.SIGTERM, clock.terminate)
     signal.signal(signal.SIGINT, clock.terminate)
     message_path = environment.get(ENV_MESSAGE, "")
-    secrets = [Path(path) for path in environment.get(ENV_SECRETS, "").split(":") if path]
-    context = DriverContext(secrets, clock, environment.get("JOB_NAME", ""))
-    # The streams are not restored, because libraries also write from other threads and during interpreter exit.
+    secret_dirs = [Path(path) for path in environment.get(ENV_SECRETS, "").split(":") if path]
+    context = DriverContext(secret_dirs, clock, environment.get("JOB_NAME", ""))
+    # Redact credentials from all output. The original streams are never restored, because libraries also write from
+    # other threads and during interpreter exit.
     sys.stdout, sys.stderr = (RedactedStream(stream, context.redactor) for stream in (sys.stdout, sys.stderr))
     if not query_only and not environment.get(ENV_RELEASED):
         text = "this Job was not released by the manager: nothing was sent; claims switch machines"
@@ -208,6 +213,7 @@ def main(environment: Mapping[str, str], *, query_only: bool = False) -> int:
         return _report(ExitCode.SETTING, str(error), message_path, context)
     if query_only and request.action is not Action.QUERY:
         return _report(ExitCode.SETTING, "this Job may only ask: nothing was sent", message_path, context)
+    # The watchdog fires after the drivers' deadline and before the Job's timeout.
     watchdog = threading.Timer(request.timeout - _REPORT_MARGIN / 2, _exit_on_timeout, (context, message_path))
     watchdog.daemon = True
     watchdog.start()

@@ -1,9 +1,11 @@
 """The procedure that all drivers share: read the state, send the command, and poll until it takes effect.
 
-No command is sent after the Job was asked to terminate. Power-off is forced only if the slot allows it and the device
-still reports "on" after the grace period. Success means that this Job observed the new state, or that the machine
-stopped responding after it accepted a shutdown. If the device cannot report the state, the message states that. See
-docs/design/power-drivers.md.
+This code runs in the pod of a Job. No command is sent after the Job was asked to terminate. Power-off is forced only
+under the conditions of the slot's `ForceOffPolicy`.
+
+Success means that this Job observed the new state, or that the machine stopped responding after it accepted a shutdown.
+If the device cannot report the state, an accepted command counts as success, with `PowerSwitcher.confirmed` set to
+False. See docs/design/power-drivers.md.
 """
 
 from __future__ import annotations
@@ -38,7 +40,7 @@ COMMAND_RETRY_TIMEOUT: Final = 60.0
 NO_RESPONSE_PERIOD: Final = 10.0
 """Seconds without a response after which a machine that accepted a shutdown counts as off."""
 IDLE_PERIOD: Final = 30.0
-"""Seconds for which every meter reading must be low before a relay removes power."""
+"""Seconds for which every meter reading must be below `idle_below_watts` before a relay removes power."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +48,8 @@ class ForceOffPolicy:
     """The conditions under which power may be removed without a completed shutdown.
 
     Attributes:
-        after_seconds: Grace period after the shutdown request was accepted. None never forces power off.
+        after_seconds: Force power off if the machine is still on this long after it accepted the shutdown request.
+            None means no such time limit.
         if_unsupported: Force power off at once if the device cannot request a graceful shutdown.
         idle_below_watts: The draw below which a machine behind a relay counts as off, or None.
         while_running: Whether a relay may remove power regardless of the draw.
@@ -81,7 +84,7 @@ class PowerSwitcher:
             PowerError: The state could not be read.
             StoppedError: The Job was asked to terminate.
         """
-        del policy
+        del policy  # Only the relay subclass uses it.
         return self._initial_state()
 
     def power_on(self, policy: ForceOffPolicy) -> str:  # noqa: ARG002 - the relay subclass uses the policy
@@ -148,7 +151,12 @@ class PowerSwitcher:
             self._pause()
 
     def _send_command(self, command: Callable[[], None], target: DeviceState) -> bool:
-        """Send a command, with retries. Return False if it was rejected and the machine is in the target state."""
+        """Send a command, with retries.
+
+        Returns:
+            True if the command was accepted or may have arrived. False if it was rejected and the machine is already in
+            the target state.
+        """
         deadline = min(self._deadline, self._clock.monotonic() + COMMAND_RETRY_TIMEOUT)
         while True:
             try:
@@ -156,9 +164,9 @@ class PowerSwitcher:
                     command()
                 break
             except NotSupportedError:
-                raise  # Unlike other rejections, the caller handles this one.
+                raise  # A subclass of CommandRejectedError. `power_off` may force power off instead.
             except CommandRejectedError as error:
-                # Many devices reject a command for the current state. Read the state again to find out.
+                # Many devices reject a command if the machine is already in the target state.
                 if self._try_read() is target:
                     return False
                 if not isinstance(error, BusyError) or self._clock.monotonic() >= deadline:
@@ -167,7 +175,7 @@ class PowerSwitcher:
                 if self._clock.monotonic() >= deadline:
                     raise
             except CommandFailedError:
-                raise  # Unlike other unconfirmed results, polling cannot resolve this one.
+                raise  # A subclass of UnconfirmedError. The device reported the failure, so polling will not help.
             except UnconfirmedError:
                 break  # The command may have arrived without a response. Polling will show its effect.
             self._pause()
@@ -196,8 +204,8 @@ class PowerSwitcher:
             stopped_responding = no_response_since is not None and now - no_response_since >= NO_RESPONSE_PERIOD
             if target is DeviceState.OFF and self._driver.no_response_means_off and stopped_responding:
                 return f"took the command and fell silent after {now - sent_at - NO_RESPONSE_PERIOD:.0f} s"
-            grace_period_over = policy.after_seconds is not None and now - sent_at >= policy.after_seconds
-            if state is DeviceState.ON and grace_period_over and not forced:
+            force_is_due = policy.after_seconds is not None and now - sent_at >= policy.after_seconds
+            if state is DeviceState.ON and force_is_due and not forced:
                 with self._driver.context.sending_command():
                     self._driver.force_off()
                 forced = True
@@ -206,7 +214,12 @@ class PowerSwitcher:
             self._pause()
 
     def _read_after_command(self, target: DeviceState, *, can_still_force: bool) -> DeviceState | None:
-        """Read the state. Ignore a failed command if the target is reached anyway, or power can still be forced off."""
+        """Return the current state, or None if it cannot be read.
+
+        Raises:
+            CommandFailedError: The device reports that the command failed. This is ignored if the machine reached the
+                target state anyway, or if power can still be forced off.
+        """
         try:
             return self._try_read()
         except CommandFailedError:

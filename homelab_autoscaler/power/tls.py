@@ -17,7 +17,7 @@ _POLL_INTERVAL: Final = 0.005
 _BUFFER_SIZE: Final = 65536
 """Larger than a TLS record, so that no decrypted data stays buffered where `select` cannot see it."""
 _UCRED: Final = struct.Struct("iII")
-"""pid, uid and gid. See SO_PEERCRED in unix(7)."""
+"""The pid, uid and gid of the process at the other end of a Unix socket. See SO_PEERCRED in unix(7)."""
 
 
 def context_for_ca(ca_pem: str, secret_name: str) -> ssl.SSLContext:
@@ -54,42 +54,48 @@ def unary_call(
 
     Talos uses Ed25519 certificates, which the TLS library in grpcio cannot verify
     (https://github.com/grpc/grpc/issues/24252). grpcio therefore connects to a local Unix socket without TLS, and
-    `_Tunnel` copies the bytes. The socket is in the abstract namespace of Linux, so it needs no writable file system.
+    `_Tunnel` copies the bytes between that socket and `connection`. The socket is in the abstract namespace of Linux,
+    so it needs no writable file system.
 
     Args:
         connection: A connection that has negotiated HTTP/2. It cannot be used again afterwards.
         method: `/package.Service/Method`.
-        request: The serialized request.
+        request: The serialized request. It must fit into the socket's send buffer, because the tunnel never blocks.
         metadata: Request headers.
         timeout: Seconds.
 
     Raises:
-        ConnectionLostError: The connection ended first.
+        ConnectionLostError: The connection ended before the server returned a status.
         grpc.RpcError: The server returned an error, or the timeout passed.
     """
     import grpc  # noqa: PLC0415 - a large library that the other users of this module do not need
 
-    name = secrets.token_hex(16)
+    socket_name = secrets.token_hex(16)
     with ExitStack() as stack:
         listener = stack.enter_context(socket.socket(socket.AF_UNIX))
-        listener.bind(f"\0{name}")
+        listener.bind(f"\0{socket_name}")  # A leading NUL selects the abstract namespace.
         listener.listen()
         tunnel = _Tunnel(listener, connection, stack)
         options = [("grpc.default_authority", connection.server_hostname), ("grpc.enable_http_proxy", 0)]
-        channel = stack.enter_context(grpc.insecure_channel(f"unix-abstract:{name}", options))
+        channel = stack.enter_context(grpc.insecure_channel(f"unix-abstract:{socket_name}", options))
         call: grpc.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(method)
-        response = call.future(request, timeout=timeout, metadata=metadata)
-        while not response.done():
+        future = call.future(request, timeout=timeout, metadata=metadata)
+        while not future.done():
             tunnel.forward(_POLL_INTERVAL)
-        tunnel.forward(0)  # Detects whether grpcio closed its end when the call failed.
+        tunnel.forward(timeout=0)  # Detects whether grpcio closed its end when the call failed.
         # grpcio also reports a lost connection as UNAVAILABLE. Callers must not mistake that for the server's answer.
-        if response.code() is grpc.StatusCode.UNAVAILABLE and tunnel.is_broken:
+        if future.code() is grpc.StatusCode.UNAVAILABLE and tunnel.is_broken:
             raise ConnectionLostError(has_responded=tunnel.has_responded)
-        return response.result()
+        return future.result()
 
 
 class _Tunnel:
-    """Copies bytes between the remote connection and the first connection that this process makes to `listener`."""
+    """Copies bytes between the remote connection and the first connection that this process makes to `listener`.
+
+    Attributes:
+        is_broken: One of the two connections has ended.
+        has_responded: The server has sent data.
+    """
 
     def __init__(self, listener: socket.socket, remote: ssl.SSLSocket, cleanup: ExitStack) -> None:
         self.is_broken = False
@@ -97,10 +103,11 @@ class _Tunnel:
         self._listener = listener
         self._remote = remote
         self._cleanup = cleanup
-        self._peers: dict[socket.socket, socket.socket] = {}
+        self._peers: dict[socket.socket, socket.socket] = {}  # From each of the two sockets to the other one.
         remote.setblocking(False)
 
     def forward(self, timeout: float) -> None:
+        """Wait up to `timeout` seconds for a new connection or for data, and handle what has arrived."""
         readable, _, _ = select.select([*self._peers, self._listener], [], [], timeout)
         for source in readable:
             if source is self._listener:
@@ -132,10 +139,10 @@ class _Tunnel:
                 self.has_responded |= source is self._remote
                 self._peers[source].sendall(data)
                 return
-        self._disconnect()
+        self._disconnect()  # The connection was closed, or an OSError occurred.
 
     def _disconnect(self) -> None:
         self.is_broken = True
         if self._peers:
-            self._peers[self._remote].close()
+            self._peers[self._remote].close()  # Closes the local socket, so that grpcio notices.
             self._peers = {}

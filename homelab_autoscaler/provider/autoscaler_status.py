@@ -1,4 +1,4 @@
-"""Checks of Cluster Autoscaler itself that are reported on each Group.
+"""Checks that Cluster Autoscaler is running and configured correctly. Each Group reports the results as conditions.
 
 One check detects that the autoscaler has stopped calling. The other finds missing `--startup-taint` flags. The gRPC
 protocol does not expose flags, so they are read from the autoscaler's Deployment.
@@ -43,12 +43,12 @@ class AutoscalerHeartbeat:
         self._last_call: datetime | None = None
 
     def record_call(self) -> None:
-        """Record that the autoscaler has started a loop."""
+        """Record a `Refresh` call, which the autoscaler makes at the start of each loop."""
         self._quiet_since = self._clock.monotonic()
         self._last_call = self._clock.now()
 
     def conditions(self, current: Sequence[Condition]) -> list[Condition]:
-        """Return the AutoscalerConnected condition, or no condition while a new leader is waiting for a call.
+        """Return the AutoscalerConnected condition, or nothing while a new leader waits for its first call.
 
         The message changes only when the state does. Otherwise every autoscaler loop would cause a status write.
         """
@@ -58,6 +58,7 @@ class AutoscalerHeartbeat:
             message = "Cluster Autoscaler asks for this pool"
             return [new_condition(GroupCondition.AUTOSCALER_CONNECTED, True, "Calls", message)]
         previous = next((entry for entry in current if entry.type == GroupCondition.AUTOSCALER_CONNECTED), None)
+        # `_last_call` is lost on a restart. The previous condition shows whether an earlier leader was called.
         if self._last_call is None and (previous is None or previous.reason == "NeverCalled"):
             message = (
                 "Cluster Autoscaler has not called: machines are switched for claims of people and schedules alone"
@@ -101,7 +102,14 @@ def describe_missing_startup_taints(flag_values: dict[str, list[str]], groups: I
 
 
 class AutoscalerFlags:
-    """Reads the flags of the Deployment `(namespace, name)` on demand and caches them for `ttl` seconds."""
+    """Reads the flags of Cluster Autoscaler's Deployment on demand.
+
+    Args:
+        client: Reads the Deployment.
+        clock: Measures the age of the cached flags.
+        deployment: The Deployment's namespace and name.
+        ttl: Seconds for which the flags are cached.
+    """
 
     def __init__(self, client: Client, clock: Clock, deployment: tuple[str, str], ttl: float) -> None:
         self._client = client
@@ -127,5 +135,5 @@ class AutoscalerFlags:
             self._flag_values = parse_flags(self._client.get(Deployment, self._name, self._namespace))
         except ApiError as error:
             log.warning("failed to read the flags of Cluster Autoscaler", error=str(error))
-            if isinstance(error, NotFoundError):
+            if isinstance(error, NotFoundError):  # After any other error, keep the flags that were read last.
                 self._flag_values = None

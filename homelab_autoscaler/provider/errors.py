@@ -11,7 +11,7 @@ from typing import Final
 
 
 class ErrorCode(Enum):
-    """The gRPC status code of a failed call. The member names match `grpc.StatusCode`."""
+    """The gRPC status code of a failed call. Names match `grpc.StatusCode`, and values say when each applies."""
 
     INVALID_ARGUMENT = "the request is invalid regardless of the pool's state"
     NOT_FOUND = "the group does not exist, or the node never belonged to the pool"
@@ -33,6 +33,8 @@ class CallError(Exception):
         self.message = message
 
 
+# Reasons of warning events on a Group.
 SCALE_UP_REFUSED: Final = "ScaleUpRefused"
 SCALE_DOWN_REFUSED: Final = "ScaleDownRefused"
 INSTANCE_KEPT: Final = "InstanceKept"
+"""The autoscaler asked to delete a node and the call succeeded, but the machine was unexpectedly kept."""

@@ -1,7 +1,7 @@
 """The pod label that lets the gRPC Service select the leader.
 
-Only the leader listens, and its pod has the label `infra.homecluster.dev/leader=true`. A crash leaves the label behind.
-A new leader therefore removes it from the other pods, and every pod removes its own label at startup.
+Only the leader serves gRPC, and its pod has the label `infra.homecluster.dev/leader=true`. A crash leaves the label
+behind. A new leader therefore removes it from the other pods, and every pod removes its own label at startup.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _MANAGER_CONTAINER = "manager"
 class LeaderLabel:
     """Sets and clears the leader label on the operator's own pod. Does nothing outside a pod.
 
-    Failures are only logged. They show up as a Service without endpoints, and exiting would not fix them.
+    API errors are only logged, because exiting would not fix them. Their symptom is a Service without endpoints.
 
     Args:
         client: Patches pods in the operator's namespace.
@@ -37,7 +37,10 @@ class LeaderLabel:
 
     def __init__(self, client: Client, name: str, namespace: str) -> None:
         self.image = ""
-        """This pod's container image, taken from the response to the label patch. "" before the first patch."""
+        """This pod's container image, which is the default image for power driver Jobs.
+
+        It is taken from the response to the label patch, and is "" before the first patch.
+        """
         self._client = client
         self._name = name
         self._namespace = namespace

@@ -54,5 +54,5 @@ class ProviderMetrics:
             self._expiry.labels(name).set(until.timestamp())
 
     def add_unused_connections(self, count: int) -> None:
-        """Count TLS connections that made no call."""
+        """Count TLS connections that made no gRPC call, for example after a failed handshake or a port check."""
         self._unused_connections.inc(count)

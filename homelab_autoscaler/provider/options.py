@@ -1,7 +1,8 @@
 """Per-group autoscaling options for the NodeGroupGetOptions call.
 
-The response replaces all of the autoscaler's options, including with zero values. It therefore starts from the defaults
-in the request and sets every field, in both the legacy and the current format. See docs/design/provider.md.
+The autoscaler uses every option in the response, and reads a missing one as zero. The response therefore starts from
+the defaults in the request and sets every field. Each duration has two fields: the current `...Duration`, and the
+legacy `...Time` for older autoscaler releases. See docs/design/provider.md.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ _NANOSECONDS_PER_MICROSECOND: Final = 1000
 _DEFAULT_UNNEEDED_TIME: Final = timedelta(minutes=10)
 _DEFAULT_UNREADY_TIME: Final = timedelta(minutes=20)
 _DEFAULT_PROVISION_TIME: Final = timedelta(minutes=15)
-_DEFAULT_THRESHOLD: Final = 0.5
+_DEFAULT_UTILIZATION_THRESHOLD: Final = 0.5
 
 
 def has_autoscaling_options(spec: GroupSpec) -> bool:
@@ -54,7 +55,8 @@ def autoscaling_options(
     base = defaults
     if base is None:
         base = pb.NodeGroupAutoscalingOptions(
-            scaleDownUtilizationThreshold=_DEFAULT_THRESHOLD, scaleDownGpuUtilizationThreshold=_DEFAULT_THRESHOLD
+            scaleDownUtilizationThreshold=_DEFAULT_UTILIZATION_THRESHOLD,
+            scaleDownGpuUtilizationThreshold=_DEFAULT_UTILIZATION_THRESHOLD,
         )
     unneeded = _duration_option(
         spec.scale_down_unneeded_time,
@@ -97,6 +99,7 @@ def _duration_option(
     legacy_field_name: str,
     fallback: timedelta,
 ) -> timedelta:
+    """Return the group's value (`override`), else the request's default from either field, else `fallback`."""
     if override is not None:
         return override
     if defaults.HasField(field_name):

@@ -1,7 +1,7 @@
 """Node and pod prices for Cluster Autoscaler's price expander, from the slots' `spec.pricing`.
 
-Without any pricing, both calls return UNIMPLEMENTED. Reporting a price of zero would make the pool win every
-comparison. See docs/design/provider.md.
+If no slot has pricing, both gRPC calls fail with UNIMPLEMENTED. With a price of zero, the expander would always choose
+this pool. See docs/design/provider.md.
 """
 
 from __future__ import annotations
@@ -23,8 +23,9 @@ if TYPE_CHECKING:
 def node_price(views: Iterable[GroupView], name: str, labels: Mapping[str, str], hours: float) -> float:
     """Return the price of running a node for `hours`.
 
-    A real node has the price of its slot. A template node has the price of the cheapest free slot in its group. If the
-    node's slot has no pricing, or no free slot has any, the price of the group's cheapest slot is used instead.
+    A real node has the price of its slot. A template node, which the autoscaler uses to simulate a scale-up, has the
+    price of the cheapest free slot in its group. Slots without pricing are ignored. If that leaves none, the price of
+    the group's cheapest slot is used instead.
 
     Args:
         views: All groups.
@@ -39,8 +40,8 @@ def node_price(views: Iterable[GroupView], name: str, labels: Mapping[str, str],
         node_slot = next((slot for slot in view.slots if slot.spec.kubernetes_node_name == name), None)
         if node_slot is None and view.group.name != labels.get(names.LABEL_GROUP):
             continue
-        preferred = [node_slot] if node_slot else view.free
-        candidates = _slots_with_pricing(preferred) or _slots_with_pricing(view.slots)
+        preferred_slots = [node_slot] if node_slot else view.free
+        candidates = _slots_with_pricing(preferred_slots) or _slots_with_pricing(view.slots)
         if not candidates:
             raise CallError(ErrorCode.UNIMPLEMENTED, f'group "{view.id}": no slot has spec.pricing')
         return float(min(hourly_rate(slot) for slot in candidates) * Decimal(repr(hours)))

@@ -1,4 +1,4 @@
-"""The calls that change the pool: IncreaseSize, DeleteNodes and DecreaseTargetSize.
+"""The gRPC calls with which Cluster Autoscaler resizes a pool: IncreaseSize, DeleteNodes and DecreaseTargetSize.
 
 Each call takes its group's lock, reads the claims from the API server, and then creates or deletes claims. It returns
 without waiting for machines to power on or off. See docs/design/provider.md.
@@ -48,7 +48,8 @@ class Scaler:
 
     Args:
         client: Makes uncached reads and writes.
-        pool: The in-memory state. Every write is applied to it before the call returns.
+        pool: The provider's in-memory copy of all groups, slots and claims. Every write is applied to its `index`
+            before the call returns, so the next call sees the write even if the watch event is late.
         clock: Provides timestamps and deadlines.
         settings: Provides the default provisioning time.
     """
@@ -71,12 +72,12 @@ class Scaler:
         Args:
             group_id: The group.
             delta: The number of additional machines.
-            is_active: Returns whether the client is still waiting. If not, it will retry, so the claims are rolled
-                back.
+            is_active: Returns whether Cluster Autoscaler still waits for the response. If it has given up, it will
+                retry the call, so the claims are rolled back.
             timeout: Seconds after which no further claim is created and the new claims are rolled back.
 
         Returns:
-            The new claims, each verified to own its slot.
+            The new claims. Each is the only active claim of its slot.
 
         Raises:
             CallError: FAILED_PRECONDITION if the group cannot grow by `delta`. Nothing was changed.
@@ -107,11 +108,11 @@ class Scaler:
 
         Args:
             group_id: The group.
-            refs: Nodes or instances.
+            refs: The machines to remove. Each names a Node, or an instance that has no Node.
             warn: Called with a message for each machine that is unexpectedly kept.
 
         Returns:
-            The claims that were deleted or acknowledged.
+            The claims that were deleted, and the failed claims that were marked as acknowledged.
 
         Raises:
             CallError: INVALID_ARGUMENT or NOT_FOUND for a node outside the group, or FAILED_PRECONDITION below minSize;
@@ -160,11 +161,11 @@ class Scaler:
             view = self._read_group(group_id)
             requested = [instance.claim for instance in view.instances if instance.claim.wants_machine]
             unregistered = [claim for claim in requested if not self._pool.has_registered_node(claim)]
-            preferred = [claim for claim in unregistered if source_of(claim).cancelled_first]
+            autoscaler_claims = [claim for claim in unregistered if source_of(claim).cancelled_first]
             try:
-                released = self._cancel_claims(preferred, -delta)
+                released = self._cancel_claims(autoscaler_claims, -delta)
                 if not released:
-                    others = [claim for claim in unregistered if claim not in preferred]
+                    others = [claim for claim in unregistered if claim not in autoscaler_claims]
                     released = self._cancel_claims(others, -delta)
             except ApiError as error:
                 raise to_call_error(f'group "{view.id}": cannot lower the target', error) from error
@@ -190,9 +191,13 @@ class Scaler:
             raise _not_enough_slots_error(view, delta, len(view.free), rejections=[])
 
     def _claim_slots(self, view: GroupView, delta: int, read_at: float, new_claims: list[NodeClaim]) -> None:
-        """Create claims until `delta` of them own their slots.
+        """Claim `delta` free slots. If a slot is rejected, for example because it was just claimed, try another.
 
-        If this raises, `new_claims` holds the claims to roll back.
+        Args:
+            view: The group.
+            delta: The number of slots to claim.
+            read_at: The monotonic time at which `view` was read. If that is too long ago, each slot is read again.
+            new_claims: Receives the claims. If this method raises, the caller must roll them back.
         """
         request = ClaimRequest(AUTOSCALER, max_node_provision_time=self._provision_time(view.group))
         candidates = list(view.free)
@@ -208,16 +213,18 @@ class Scaler:
                 if claim is not None:
                     created.append(claim)
                     new_claims.append(claim)
-            rejected = self._factory.verify(created)
-            rejections.extend(str(error) for error in rejected.values())
-            new_claims[:] = [claim for claim in new_claims if claim.uid not in rejected]
+            # `verify` releases the claims that lost their slot to another claim, so they need no rollback.
+            errors_by_uid = self._factory.verify(created)
+            rejections.extend(str(error) for error in errors_by_uid.values())
+            new_claims[:] = [claim for claim in new_claims if claim.uid not in errors_by_uid]
             for claim in created:
-                if claim.uid not in rejected:
+                if claim.uid not in errors_by_uid:
                     self._pool.index.put(claim, from_watch=False)
 
     def _try_create_claim(
         self, slot: Node, request: ClaimRequest, read_at: float, rejections: list[str]
     ) -> NodeClaim | None:
+        """Create a claim. If the slot is unavailable or the request is denied, add to `rejections` and return None."""
         try:
             return self._factory.create_unverified(slot, request, read_at=read_at)
         except SlotUnavailableError as error:
@@ -252,8 +259,8 @@ class Scaler:
     def _check_can_shrink(self, view: GroupView, to_release: Sequence[NodeClaim]) -> None:
         """Reject a deletion that would go below minSize. Claims without a node can always be deleted.
 
-        Also reject it during a freeze or dry run, when the machine would stay on. The autoscaler then removes its taint
-        from the node.
+        Also reject the deletion during a freeze or dry run, because the machine would stay on. After the error, the
+        autoscaler removes its taint from the node, so pods can use the node again.
         """
         registered = [claim for claim in to_release if self._pool.has_registered_node(claim)]
         if registered and view.freeze is not None:
@@ -282,7 +289,7 @@ class Scaler:
                 self._pool.index.put(patched, from_watch=False)
 
     def _cancel_claims(self, claims: Sequence[NodeClaim], count: int) -> list[NodeClaim]:
-        """Delete up to `count` of the claims and return those. Claims whose power-on has not begun go first."""
+        """Delete up to `count` claims, first those whose power-on has not begun. Return the deleted claims."""
         newest_first = sorted(claims, key=_creation_order, reverse=True)
         pending = [claim for claim in newest_first if claim.phase is ClaimPhase.PENDING and not claim.committed]
         maybe_booting = [claim for claim in newest_first if claim not in pending]
@@ -345,7 +352,7 @@ class Scaler:
         except NotFoundError:
             self._pool.index.remove(claim, from_watch=False)
             return
-        if found.uid != claim.uid:
+        if found.uid != claim.uid:  # The claim is gone, and a new one has the same name.
             self._pool.index.remove(claim, from_watch=False)
         self._pool.index.put(found, from_watch=False)
 

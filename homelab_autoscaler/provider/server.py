@@ -86,7 +86,8 @@ class ProviderOptions:
         certificate: PEM file to use instead of the operator's own CA. Requires `key` and `client_ca`.
         key: PEM file with the certificate's private key.
         client_ca: PEM file with the CA of client certificates.
-        clients: Certificate names that may call. With PEM files, the default is any certificate from `client_ca`.
+        clients: Names of the client certificates that may call. The default is the client certificate that the operator
+            issues or, with PEM files, any certificate from `client_ca`.
         threads: Maximum number of worker threads. They are started on demand.
         call_timeout: Seconds allowed for a call that uses the API server. The autoscaler waits 5 by default.
         certificate_check_interval: Seconds between certificate checks.
@@ -127,7 +128,7 @@ class ProviderServer:
         clock: The manager's clock.
         settings: The operator's settings.
         recorder: Publishes rejected calls as events on Groups. None disables the events.
-        namespace: The pool's namespace. With None, all are served and group IDs are `<namespace>/<name>`.
+        namespace: The pool's namespace. With None, all namespaces are served and group IDs are `<namespace>/<name>`.
         options: The server's settings.
         registry: The registry for the provider's metrics.
     """
@@ -150,6 +151,7 @@ class ProviderServer:
         self.scaler = Scaler(client, self.pool, clock, settings)
         self.leader_label = LeaderLabel.from_environment(client)
         self.heartbeat = AutoscalerHeartbeat(clock)
+        """Tracks when Cluster Autoscaler last called. Unrelated to the kubelet's heartbeat."""
         self._client = client
         self._clock = clock
         self._recorder = recorder
@@ -164,7 +166,7 @@ class ProviderServer:
         """The port that the server listens on, or 0 before it has started."""
 
     def expiry(self) -> dict[str, datetime]:
-        """Return the expiry time of each certificate by role. Empty before startup and without TLS."""
+        """Return the expiry time of each certificate by role (`ca`, `server`, `client`). Empty until TLS is set up."""
         return self._expiry
 
     def wait_serving(self, timeout: float) -> bool:
@@ -191,7 +193,7 @@ class ProviderServer:
         self.port = self._bind(server)
         server.start()
         try:
-            self.leader_label.acquire()
+            self.leader_label.acquire()  # The gRPC Service selects the pod with this label.
             for name in (health.OVERALL_HEALTH, SERVICE_NAME):
                 health_service.set(name, health_pb2.HealthCheckResponse.SERVING)
             tls = not self.options.plaintext
@@ -202,7 +204,7 @@ class ProviderServer:
             self._serving.clear()
             health_service.enter_graceful_shutdown()
             self.leader_label.clear()
-            # A handler that is still running delays the stop event beyond the grace period.
+            # Limit the wait, because a running handler can keep the server from stopping within `_STOP_GRACE`.
             server.stop(_STOP_GRACE).wait(_STOP_GRACE + 1)
             executor.shutdown(wait=False)
 
@@ -269,17 +271,17 @@ class ProviderServer:
         return self._credentials.for_server()
 
     def _maintain_tls(self, stop: StopSignal) -> None:
-        """Report failed connections and renew certificates until stopped."""
+        """Report TLS connections that made no call, and renew certificates. Blocks until `stop` is set."""
         interval = self.options.certificate_check_interval
         next_renewal = self._clock.monotonic() + interval
         while not self._clock.sleep(min(HANDSHAKE_TIMEOUT, interval), stop):
-            if unused := self._connections.pop_unused():
-                self._metrics.add_unused_connections(unused)
+            if unused_count := self._connections.pop_unused():
+                self._metrics.add_unused_connections(unused_count)
                 log.warning(
                     "TLS connections made no call: the client has no certificate from the provider's CA, does not "
                     "trust that CA, or only probed the port. In the cloud-config of Cluster Autoscaler, set cert, "
                     "key and cacert to the files of the client Secret",
-                    connections=unused,
+                    connections=unused_count,
                 )
             if self._clock.monotonic() >= next_renewal:
                 next_renewal = self._clock.monotonic() + interval

@@ -1,4 +1,8 @@
-"""The CloudProvider gRPC service: converts between protobuf messages and the provider's own types."""
+"""The CloudProvider gRPC service: converts between protobuf messages and the provider's own types.
+
+A *view* (`GroupView`) is everything that the provider reports about one group. A new view replaces it when the group
+changes. Some protobuf fields exist twice: a *legacy* field for older Cluster Autoscaler releases, and a current one.
+"""
 
 from __future__ import annotations
 
@@ -72,16 +76,16 @@ class CloudProviderService:
     which makes the autoscaler skip its loop safely. The three scaling calls use the API server directly.
 
     Args:
-        client: Used by Refresh.
-        pool: Answers reads.
+        client: The API client. Only `Refresh` uses it.
+        pool: The in-memory state of all groups. It answers reads.
         scaler: Performs writes.
         metrics: Records every call.
         publish_warning: Reports rejected scaling calls as events.
         clock: Enforces timeouts.
-        connections: Records the peer of every call.
+        connections: Records the peer of every call, to detect TLS handshakes that no call follows.
         allowed_clients: Certificate names that may call. If empty, any certificate from the trusted CA is accepted.
         call_timeout: Seconds allowed for a call that uses the API server. The autoscaler waits 5 seconds.
-        on_refresh: Called when an authorized client starts a loop.
+        on_refresh: Called on each authorized `Refresh`, with which the autoscaler starts every loop.
     """
 
     def __init__(
@@ -119,7 +123,7 @@ class CloudProviderService:
             self._on_refresh()
             try:
                 with time_limit(self._clock, self._call_timeout):
-                    # Only success matters. The selector keeps the cost independent of the number of groups.
+                    # Only success matters. The selector matches one group at most, so the response stays small.
                     self._client.list(Group, self._pool.namespace, field_selector="metadata.name=reachability-check")
                     self._reread_unconfirmed()
             except ApiError as error:
@@ -141,7 +145,7 @@ class CloudProviderService:
     def NodeGroupForNode(
         self, request: pb.NodeGroupForNodeRequest, context: grpc.ServicerContext
     ) -> pb.NodeGroupForNodeResponse:
-        """Return the group of a node or instance. An empty ID tells the autoscaler not to manage it."""
+        """Return the group of a node or instance, or an empty group if the autoscaler must not manage the node."""
 
         def respond() -> pb.NodeGroupForNodeResponse:
             view = self._pool.group_of(_to_node_ref(request.node))
@@ -182,8 +186,8 @@ class CloudProviderService:
             cached = self._templates.get(view.id)
             if cached is None or cached.view is not view:
                 nodes = [self._pool.index.node(slot.spec.kubernetes_node_name) for slot in view.slots]
-                node = template_node(view.group, view.slots, [node for node in nodes if node is not None])
-                cached = _CachedTemplate(view, node.SerializeToString(deterministic=True))
+                template = template_node(view.group, view.slots, [node for node in nodes if node is not None])
+                cached = _CachedTemplate(view, template.SerializeToString(deterministic=True))
                 self._templates[view.id] = cached
             return pb.NodeGroupTemplateNodeInfoResponse(nodeInfo=cached.node_bytes, nodeBytes=cached.node_bytes)
 
@@ -211,7 +215,7 @@ class CloudProviderService:
         """Claim `delta` more machines, either all of them or none."""
 
         def respond() -> pb.NodeGroupIncreaseSizeResponse:
-            # Without a deadline, grpcio reports a very large number of seconds.
+            # If the client set no deadline, `time_remaining` is a very large number and `_call_timeout` applies.
             timeout = min(self._call_timeout, context.time_remaining() * _DEADLINE_SHARE)
             with self._warn_on_error(request.id, SCALE_UP_REFUSED):
                 self._scaler.increase(request.id, request.delta, is_active=context.is_active, timeout=timeout)
@@ -225,8 +229,8 @@ class CloudProviderService:
         """Delete the claims of the given nodes."""
 
         def respond() -> pb.NodeGroupDeleteNodesResponse:
-            limit = time_limit(self._clock, self._call_timeout)
-            with self._warn_on_error(request.id, SCALE_DOWN_REFUSED), limit:
+            call_time_limit = time_limit(self._clock, self._call_timeout)
+            with self._warn_on_error(request.id, SCALE_DOWN_REFUSED), call_time_limit:
                 warn_kept = partial(self.warn, request.id, INSTANCE_KEPT)
                 self._scaler.delete(request.id, [_to_node_ref(node) for node in request.nodes], warn=warn_kept)
             return pb.NodeGroupDeleteNodesResponse()
@@ -239,8 +243,8 @@ class CloudProviderService:
         """Cancel claims that have no node yet."""
 
         def respond() -> pb.NodeGroupDecreaseTargetSizeResponse:
-            limit = time_limit(self._clock, self._call_timeout)
-            with self._warn_on_error(request.id, SCALE_DOWN_REFUSED), limit:
+            call_time_limit = time_limit(self._clock, self._call_timeout)
+            with self._warn_on_error(request.id, SCALE_DOWN_REFUSED), call_time_limit:
                 self._scaler.decrease(request.id, request.delta)
             return pb.NodeGroupDecreaseTargetSizeResponse()
 
@@ -323,7 +327,10 @@ class CloudProviderService:
         return [view.group for view in self._pool.views()]
 
     def _reread_unconfirmed(self) -> None:
-        """Read again the objects that no watch has confirmed. They may have been deleted without an event."""
+        """Read again the objects that are known only from an API response and not yet from a watch event.
+
+        They may have been deleted without an event, and would then stay in the index.
+        """
         index = self._pool.index
         index.prune_overlay()
         for indexed in index.unconfirmed():
@@ -332,7 +339,7 @@ class CloudProviderService:
             except NotFoundError:
                 index.remove(indexed, from_watch=False)
             else:
-                if found.uid != indexed.uid:
+                if found.uid != indexed.uid:  # The object was deleted and created again.
                     index.remove(indexed, from_watch=False)
                 index.put(found, from_watch=False)
 
@@ -362,8 +369,9 @@ class CloudProviderService:
 def _log_failure(method: str, error: Exception) -> CallError:
     """Log a failed call and return the error to send to the client."""
     if isinstance(error, CallError):
-        level = log.debug if error.code is ErrorCode.UNIMPLEMENTED else log.warning
-        level("call rejected", method=method, code=error.code.name, why=error.message)
+        # UNIMPLEMENTED is the normal answer to an optional call that is not configured.
+        log_at_level = log.debug if error.code is ErrorCode.UNIMPLEMENTED else log.warning
+        log_at_level("call rejected", method=method, code=error.code.name, why=error.message)
         return error
     if isinstance(error, ApiError):
         failure = to_call_error(method, error)

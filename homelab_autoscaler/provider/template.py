@@ -1,7 +1,9 @@
 """Template nodes, with which Cluster Autoscaler simulates scaling up from zero, and their GPU labels.
 
 Every group must have a valid template. One unusable template stops the autoscaler from scaling any group, and a
-response without a node crashes it. See docs/design/provider.md.
+response without a node crashes the autoscaler. See docs/design/provider.md.
+
+This module also parses Kubernetes quantities, to validate and compare the machines' resources.
 """
 
 from __future__ import annotations
@@ -93,7 +95,7 @@ def _capacity_and_allocatable(
     if not capacity and not allocatable:
         capacity = _minimum_resources([valid_quantities(node.status.capacity) for node in nodes])
         allocatable = _minimum_resources([valid_quantities(node.status.allocatable) for node in nodes])
-    # A resource that is missing from one of the two is taken from the other, or else from the defaults.
+    # A resource that is missing from `capacity` is taken from `allocatable` and vice versa, or else from the defaults.
     defaults = {"pods": DEFAULT_PODS, "cpu": "0", "memory": "0"}
     return defaults | allocatable | capacity, defaults | capacity | allocatable
 
@@ -155,8 +157,8 @@ def _shared_labels(slots: Sequence[Node], nodes: Iterable[CoreNode]) -> dict[str
     """Return the labels that all slots set, plus the OS and architecture labels of registered nodes."""
     labels: dict[str, str] = {}
     for node in nodes:
-        seen = {key: node.metadata.labels[key] for key in _DEFAULT_LABELS if key in node.metadata.labels}
-        labels = {**seen, **labels}
+        platform_labels = {key: node.metadata.labels[key] for key in _DEFAULT_LABELS if key in node.metadata.labels}
+        labels = {**platform_labels, **labels}  # If nodes differ, the first one wins.
     if slots:
         first = slots[0].spec.node_labels
         others = [slot.spec.node_labels for slot in slots[1:]]
@@ -176,7 +178,8 @@ def gpu_label(groups: Iterable[Group]) -> str:
     """Return the label that identifies GPU nodes, or "" if there is none.
 
     It is the first label, by name, that contains "gpu" or "accelerator" and is set on exactly the groups with a GPU.
-    The autoscaler treats a node that has this label but no allocatable GPU as permanently unready.
+    Other groups must not have it, because the autoscaler treats a node with this label and no allocatable GPU as
+    permanently unready.
     """
     with_gpu: list[Mapping[str, str]] = []
     without_gpu: list[Mapping[str, str]] = []

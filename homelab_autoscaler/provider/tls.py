@@ -20,12 +20,12 @@ if TYPE_CHECKING:
 CLIENT_NAME: Final = "cluster-autoscaler"
 """Common name of the client certificate that the operator issues. By default, no other client is allowed."""
 HANDSHAKE_TIMEOUT: Final = 10.0
-"""Seconds."""
+"""Seconds after which a connection that has made no call counts as unused."""
 _MAX_KNOWN_PEERS: Final = 1024
 
 
 class ConnectionTracker:
-    """Counts TLS connections that never made a provider call. Thread-safe.
+    """Counts unused TLS connections, which never made a provider call and probably failed the handshake. Thread-safe.
 
     grpcio has no callback for failed handshakes. The count is the number of handshakes that started, minus the number
     of distinct peer addresses (with port) from which a call arrived.
@@ -43,7 +43,10 @@ class ConnectionTracker:
             self._handshake_times.append(self._clock.monotonic())
 
     def record_call(self, peer: str) -> None:
-        """Record a call. The first call from a peer accounts for the most recent handshake."""
+        """Record a call. The first call from a peer marks one handshake as used.
+
+        Handshakes are recorded without a peer address, so the most recent one is assumed to be this peer's.
+        """
         with self._lock:
             if peer in self._peers:
                 return

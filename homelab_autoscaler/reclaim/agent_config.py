@@ -1,7 +1,7 @@
 """Manages the node label that schedules the reclaim agent and the ConfigMap that configures it.
 
 Both are removed when the node has no process patterns. The node owns the ConfigMap, so it is garbage collected with the
-node even while no manager is running. See finos/5-spot, emergency reclaim, "Opt-in installation".
+node even while no manager is running. See docs/design/reclaim.md.
 """
 
 from __future__ import annotations
@@ -66,16 +66,19 @@ class AgentConfigWriter:
 
     def _is_enabled_by_other_operator(self, node: CoreNode) -> bool:
         """Return whether another installation set the label. Every installation sees all nodes, but not all slots."""
-        enabled_by = node.metadata.annotations.get(names.ANNOTATION_AGENT_ENABLED_BY)
-        return bool(enabled_by and self._watched_namespace) and enabled_by != self._watched_namespace
+        enabled_by_namespace = node.metadata.annotations.get(names.ANNOTATION_AGENT_ENABLED_BY)
+        if not enabled_by_namespace or not self._watched_namespace:
+            return False  # An operator that watches all namespaces treats every label as its own.
+        return enabled_by_namespace != self._watched_namespace
 
     def _remove(self, node: CoreNode) -> None:
         """Remove the ConfigMap and the label. The label goes last, so that the next sync cleans up after a crash."""
         try:
             self.delete_config_map(node.name)
         except ApiError as error:
-            # If the delete is denied, remove the label anyway. Otherwise every retry of an ejection would fail here.
-            if error.status:  # The API server responded.
+            # If the API server responded, remove the label anyway. The caller's retry then skips this step, so a delete
+            # that keeps failing cannot block a reclaim.
+            if error.status:
                 self._set_label(node, None)
             raise
         self._set_label(node, None)

@@ -1,14 +1,19 @@
 """Disables a machine's schedule on reclaim, and decides when the machine returns automatically.
 
 One patch sets `enabled: false` and an annotation that identifies the reclaim request. If the schedule is later enabled
-while that annotation is present, a user has re-enabled it, and the machine returns. A machine that was only powered on
-manually returns when its next window opens.
+while that annotation is present, a user has re-enabled it, and the machine returns. This is an "automatic return".
+Repeated automatic returns use an increasing delay, because the process that caused the reclaim may still be running and
+would trigger it again.
 
-A manual reclaim never ends this way, because a GitOps tool may reapply `enabled: true` every minute. Repeated returns
-use an increasing delay, because the process that caused the reclaim may still be running and would trigger it again.
+There are two exceptions. Enabling the schedule never ends a manual reclaim, because a GitOps tool may reapply
+`enabled: true` every minute. A machine that counts as reclaimed only because its owner powered it on returns when its
+next window opens.
 
-See docs/design/reclaim.md and finos/5-spot, emergency reclaim, "Why the exit is Disabled, not Pending" and "User-facing
-re-enable flow".
+A ScheduledMachine refers to a slot or creates a Cluster API ("capi") machine. For both, the functions here compute the
+reclaim record, `status.reclaim`.
+
+See docs/design/reclaim.md. The design follows the emergency reclaim documentation of the finos/5-spot project, sections
+"Why the exit is Disabled, not Pending" and "User-facing re-enable flow".
 """
 
 from __future__ import annotations
@@ -58,7 +63,7 @@ class ScheduleDisabler:
         body = {
             "metadata": {
                 "resourceVersion": machine.metadata.resource_version,
-                "annotations": {ANNOTATION_RECLAIM_DISABLED: request_id, **_clear_return_now(machine)},
+                "annotations": {ANNOTATION_RECLAIM_DISABLED: request_id, **_return_now_removal(machine)},
             },
             "spec": {"schedule": {"enabled": False}},
         }
@@ -74,15 +79,18 @@ class ScheduleDisabler:
         body = {
             "metadata": {
                 "uid": machine.uid,
-                "annotations": {ANNOTATION_RECLAIM_DISABLED: None, **_clear_return_now(machine)},
+                "annotations": {ANNOTATION_RECLAIM_DISABLED: None, **_return_now_removal(machine)},
             }
         }
         with suppress(NotFoundError):
             self._client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch(body))
 
 
-def _clear_return_now(machine: ScheduledMachine) -> dict[str, None]:
-    """Return the patch entry that removes the return-now annotation, so that it cannot affect a later reclaim."""
+def _return_now_removal(machine: ScheduledMachine) -> dict[str, None]:
+    """Return the patch entry that removes the return-now annotation, if the ScheduledMachine has it.
+
+    A user sets that annotation to return a Cluster API machine without delay. It must not affect a later reclaim.
+    """
     return {ANNOTATION_RETURN_NOW: None} if ANNOTATION_RETURN_NOW in machine.metadata.annotations else {}
 
 
@@ -131,13 +139,20 @@ def _recent_return_count(machine: ScheduledMachine, now: datetime) -> int:
 
 
 def _was_disabled_by(machine: ScheduledMachine, record: ReclaimStatus, reclaim_uid: str) -> bool:
-    """Return whether the reclaim-disabled annotation names this reclaim, by its request or by its NodeReclaim's UID."""
+    """Return whether the reclaim-disabled annotation names this reclaim.
+
+    The annotation holds the request ID, or the NodeReclaim's UID if that was created without a request.
+    """
     request_id = f"{record.node_uid}/{record.requested_at}"
     return machine.metadata.annotations.get(ANNOTATION_RECLAIM_DISABLED) in {request_id, reclaim_uid}
 
 
 def with_disabled_generation(machine: ScheduledMachine, record: ReclaimStatus, reclaim_uid: str = "") -> ReclaimStatus:
-    """Return the record with `disabledGeneration` set, once the ScheduledMachine has this reclaim's annotation."""
+    """Return the record with `disabledGeneration` set, once the ScheduledMachine has this reclaim's annotation.
+
+    The field remembers that the schedule was disabled, even after a user removes the annotation. `reclaim_uid` is the
+    UID of the slot's NodeReclaim, or "" for a Cluster API machine.
+    """
     if record.disabled_generation is not None or not _was_disabled_by(machine, record, reclaim_uid):
         return record
     return record.model_copy(update={"disabled_generation": machine.metadata.generation})

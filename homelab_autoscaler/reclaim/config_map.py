@@ -2,7 +2,7 @@
 
 Each `killIfCommands` pattern is matched both as an exact process name and as a substring of the command line. The
 prefix `comm:` or `argv:` selects only one of the two. The kernel truncates process names to 15 bytes, so a longer
-pattern is only matched against the command line.
+pattern without a prefix is only matched against the command line.
 """
 
 from __future__ import annotations
@@ -26,27 +26,27 @@ _ARGV_PREFIX: Final = "argv:"
 
 def split_patterns(patterns: Sequence[str]) -> tuple[list[str], list[str]]:
     """Split patterns into process names and command-line substrings, in order and without duplicates."""
-    commands: list[str] = []
-    arguments: list[str] = []
+    process_names: list[str] = []
+    substrings: list[str] = []
     for pattern in patterns:
         if pattern.startswith(_COMM_PREFIX):
-            commands.append(pattern.removeprefix(_COMM_PREFIX))
+            process_names.append(pattern.removeprefix(_COMM_PREFIX))
         elif pattern.startswith(_ARGV_PREFIX):
-            arguments.append(pattern.removeprefix(_ARGV_PREFIX))
+            substrings.append(pattern.removeprefix(_ARGV_PREFIX))
         else:
-            arguments.append(pattern)
+            substrings.append(pattern)
             if len(pattern.encode()) <= _MAX_COMM_BYTES:
-                commands.append(pattern)
-    return list(dict.fromkeys(commands)), list(dict.fromkeys(arguments))
+                process_names.append(pattern)
+    return list(dict.fromkeys(process_names)), list(dict.fromkeys(substrings))
 
 
 def render_config(patterns: Sequence[str]) -> str:
     """Return the content of `reclaim.toml` for the patterns."""
-    commands, arguments = split_patterns(patterns)
+    process_names, substrings = split_patterns(patterns)
     return (
         "# Written by homelab-autoscaler from killIfCommands. Do not edit.\n"
-        f"match_commands = {_toml_array(commands)}\n"
-        f"match_argv_substrings = {_toml_array(arguments)}\n"
+        f"match_commands = {_toml_array(process_names)}\n"
+        f"match_argv_substrings = {_toml_array(substrings)}\n"
         f"poll_interval_ms = {POLL_INTERVAL_MS}\n"
     )
 

@@ -1,11 +1,14 @@
 """Ejects the cluster's workloads from a reclaimed machine as fast as possible, unless its node is protected.
 
-All writes are sent in one go without waiting: delete the power Jobs, remove the agent's label and ConfigMap, cordon the
-node, delete its pods, fail its claims and disable its schedules. The results are then awaited for at most 30 seconds.
-After that, anything left is reported and the reclaim completes anyway.
+All writes are sent in one go without waiting: delete the startup and shutdown Jobs, remove the agent's label and
+ConfigMap, cordon the node, delete its pods, fail its claims and disable its schedules. The results are then awaited for
+at most 30 seconds. After that, anything left is reported and the reclaim completes anyway.
 
-Every step is idempotent, also across managers. An ejection never sends a power command and never touches the owner's
-processes or another node. See docs/design/reclaim.md and finos/5-spot, emergency reclaim, "Sequence of operations".
+`ReclaimProtection` decides which nodes are protected: the control plane, and a node that the manager cannot leave.
+
+Every step is idempotent, so a new leader can repeat it. An ejection never sends a power command and never touches the
+owner's processes or another node. See docs/design/reclaim.md. The steps follow the emergency reclaim of
+https://github.com/finos/5-spot.
 """
 
 from __future__ import annotations
@@ -81,7 +84,7 @@ class Ejector:
         Args:
             snapshot: The reclaimed slot.
             reclaim: The slot's NodeReclaim.
-            request_id: The identity of the reclaim request.
+            request_id: Identifies the reclaim request, so that a schedule is disabled only once per request.
 
         Raises:
             ConflictError: The node, a claim or a schedule has changed since it was read.
@@ -95,10 +98,11 @@ class Ejector:
                 self._deps.claim_status.fail(
                     claim, Reason.EMERGENCY_RECLAIM, f"the machine went back to its owner: {reason}"
                 )
+        # Schedules stay enabled if the owner only powered the machine on, because a window may end that kind of
+        # reclaim. They also stay enabled if the machine was returned, which deletes the NodeReclaim.
         if reclaim.spec.source is not ReclaimSource.POWER_BUTTON and not reclaim.deleting:
-            # If the NodeReclaim is being deleted, the user has returned the machine and its schedule must stay enabled.
-            for machine in snapshot.schedules:
-                self._disabler.disable(machine, request_id, reason)
+            for schedule in snapshot.schedules:
+                self._disabler.disable(schedule, request_id, reason)
         job_pods_running = self._deps.jobs.stop_orphaned_pods(snapshot.slot)
         timed_out = self._has_timed_out(reclaim.uid)
         if snapshot.node is not None and (timed_out or not remaining):
@@ -123,21 +127,21 @@ class Ejector:
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN):
             self._deps.jobs.delete(job)
 
-    def keep_empty(self, snapshot: SlotSnapshot, *, recorded: bool) -> None:
+    def keep_empty(self, snapshot: SlotSnapshot, *, include_own_pod: bool) -> None:
         """Keep a reclaimed node cordoned and empty, even if it was recreated or manually uncordoned.
 
         Args:
             snapshot: The reclaimed slot.
-            recorded: The slot records the ejection as finished, so the manager's own pod may be deleted too.
+            include_own_pod: Also delete the manager's own pod. This is safe once the slot records the ejection.
         """
         if snapshot.node is None:
             return
         node, _ = self._deps.node_patcher.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoExecute"))
 
         def is_spared(pod: Pod) -> bool:
-            return not recorded and self._protection.is_own_pod(pod)
+            return not include_own_pod and self._protection.is_own_pod(pod)
 
-        self._deps.evictor.eject(node, is_spared, self._force_after)
+        self._deps.evictor.eject(node, keep=is_spared, force_after=self._force_after)
 
     def forget(self, reclaim: NodeReclaim) -> None:
         """Drop the timer of a finished ejection."""
@@ -145,18 +149,22 @@ class Ejector:
             self._started_at.pop(reclaim.uid, None)
 
     def _cordon_and_delete_pods(self, snapshot: SlotSnapshot) -> list[str]:
-        """Also remove the agent's label and ConfigMap. Return the pods that still exist."""
+        """Remove the agent's label and ConfigMap, cordon the node and delete its pods. Return the pods that remain."""
         if snapshot.node is None:
             return []
         self._agent_config.sync(snapshot.node, patterns=())
+        # NoExecute would also evict the manager's own pod. `keep_empty` sets it at the end of the ejection.
         node, _ = self._deps.node_patcher.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoSchedule"))
-        return self._deps.evictor.eject(node, self._protection.is_own_pod, self._force_after)
+        return self._deps.evictor.eject(node, keep=self._protection.is_own_pod, force_after=self._force_after)
 
-    def _has_timed_out(self, uid: str) -> bool:
-        """Return whether the wait has timed out. The timer is in memory, so a new leader waits the full time again."""
+    def _has_timed_out(self, reclaim_uid: str) -> bool:
+        """Return whether the wait has timed out. The first call for a reclaim starts its timer.
+
+        The timer is in memory, so a new leader waits the full time again.
+        """
         now = self._deps.clock.monotonic()
         with self._lock:
-            return now - self._started_at.setdefault(uid, now) >= EJECT_TIMEOUT
+            return now - self._started_at.setdefault(reclaim_uid, now) >= EJECT_TIMEOUT
 
 
 def _progress_condition(condition_type: ReclaimCondition, remaining: list[str], *, timed_out: bool) -> Condition:
@@ -176,12 +184,12 @@ _PROTECTION_RECHECK_INTERVAL: Final = 60.0
 
 @dataclass(frozen=True, slots=True)
 class ReclaimProtection:
-    """Protects the control plane and the manager itself from a reclaim. Both schedule backends use it.
+    """Protects the control plane and the manager itself from a reclaim, of a slot or a Cluster API machine.
 
     Attributes:
         own_node: The node that runs this manager, or "" if unknown.
         own_pod: `<namespace>/<name>` of this manager's pod, or "" if unknown.
-        nodes: Returns all nodes of the cluster.
+        nodes: Returns all nodes of the cluster. The default returns none.
     """
 
     own_node: str = ""
@@ -190,8 +198,9 @@ class ReclaimProtection:
 
     def protection_reason(self, node: CoreNode, slot: Node | None = None) -> str:
         """Return why no pods may be ejected from the node, or "" if it is not protected."""
-        # Only role labels count here. Otherwise a compromised node could keep its owner from reclaiming it.
         control_plane_allowed = slot is not None and slot.spec.allow_control_plane
+        # Only role labels count, because a kubelet cannot set them. With any other sign of a control plane, a
+        # compromised node could keep its owner from reclaiming it.
         if has_control_plane_role(node) and not control_plane_allowed:
             return f"node {node.name} has a control-plane role"
         if node.name == self.own_node and not self._can_manager_move():
@@ -221,7 +230,8 @@ def _can_run_manager(node: CoreNode) -> bool:
     ready = node.condition("Ready")
     if ready is None or ready.status != "True":
         return False
-    if node.spec.unschedulable or names.LABEL_GROUP in node.metadata.labels:
+    is_in_pool = names.LABEL_GROUP in node.metadata.labels  # The manager's node affinity excludes these nodes.
+    if node.spec.unschedulable or is_in_pool:
         return False
     return all(
         taint.effect == "PreferNoSchedule" or (taint.key, taint.effect) == _MANAGER_TOLERATION

@@ -1,8 +1,9 @@
-"""Runs a slot's `reclaimPodSpec`, the Job that makes a reclaimed machine leave the cluster and keep running.
+"""Runs the *leave Job*: a slot's `reclaimPodSpec`, which makes a reclaimed machine leave the cluster and keep running.
 
-It is the only Job that runs during a reclaim, and it must not power anything off. It is only unsuspended while the
-NodeReclaim exists and is not being deleted, and while the slot has no other unfinished Job. There are up to three
-attempts, one minute apart. Each attempt is recorded on the NodeReclaim before it starts.
+The leave Job is the only Job that runs during a reclaim, and it must not power anything off. It is created suspended.
+It is only unsuspended while the NodeReclaim exists and is not being deleted, and while the slot has no other unfinished
+Job. There are up to three attempts, one minute apart. Each attempt is a new Job, and its number is recorded in an
+annotation of the NodeReclaim before it starts.
 """
 
 from __future__ import annotations
@@ -64,15 +65,15 @@ class LeaveJobRunner:
 
     def reconcile(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> LeaveJobResult:
         """Advance the leave Job by one step. Do nothing if the slot has no `reclaimPodSpec`."""
-        pod = snapshot.slot.spec.reclaim_pod_spec
-        recorded = reclaim.metadata.annotations.get(names.ANNOTATION_LEAVE_ATTEMPTS, "0")
-        if pod is None or recorded == _DONE:
+        pod_spec = snapshot.slot.spec.reclaim_pod_spec
+        recorded_attempt = reclaim.metadata.annotations.get(names.ANNOTATION_LEAVE_ATTEMPTS, "0")
+        if pod_spec is None or recorded_attempt == _DONE:
             return LeaveJobResult()
-        attempts = annotation_values.read_count(recorded) or 0
+        attempts = annotation_values.read_count(recorded_attempt) or 0
         name = _leave_job_name(snapshot.slot, reclaim, attempts)
         job = next((entry for entry in snapshot.jobs if entry.name == name), None)
         if job is not None and not job.finished:
-            return self._monitor(snapshot, reclaim, job, recorded)
+            return self._monitor(snapshot, reclaim, job, recorded_attempt)
         if job is not None and job.succeeded:
             self._record_attempt(reclaim, _DONE)
             return LeaveJobResult((new_condition(ReclaimCondition.LEFT_CLUSTER, True, "Left"),))
@@ -82,26 +83,34 @@ class LeaveJobRunner:
             retry_at = (job_ended_at(job) or snapshot.now) + _RETRY_DELAY
             if snapshot.now < retry_at:
                 return _in_progress(f"Job {name} failed{self._failure_details(job)}, and is tried again", retry_at)
-        return self._start_attempt(snapshot, reclaim, pod, attempts + 1)
+        return self._start_attempt(snapshot, reclaim, pod_spec, attempts + 1)
 
     def _start_attempt(
-        self, snapshot: SlotSnapshot, reclaim: NodeReclaim, pod: MinimalPodSpec, number: int
+        self, snapshot: SlotSnapshot, reclaim: NodeReclaim, pod_spec: MinimalPodSpec, number: int
     ) -> LeaveJobResult:
         attempt = str(number)
         self._record_attempt(reclaim, attempt)
         name = _leave_job_name(snapshot.slot, reclaim, number)
-        command = PowerCommand(pod)
+        command = PowerCommand(pod_spec)
         body = build_job(
-            name, names.JOB_TYPE_RECLAIM, snapshot.slot, None, command, self._options, self._deps.pool_node_names()
+            name,
+            names.JOB_TYPE_RECLAIM,
+            snapshot.slot,
+            claim=None,
+            command=command,
+            options=self._options,
+            pool_nodes=self._deps.pool_node_names(),
         )
         job = self._deps.jobs.ensure(body, snapshot.slot.uid)
         return self._unsuspend(snapshot, reclaim, job, attempt)
 
     def _monitor(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, job: Job, attempt: str) -> LeaveJobResult:
+        """Handle an unfinished Job: unsuspend it if it is new, or report why its pod cannot start."""
         if job.suspended and names.ANNOTATION_UNSUSPEND_TOKEN not in template_annotations(job):
             return self._unsuspend(snapshot, reclaim, job, attempt)
-        # The Job was suspended again externally. It would never finish and would block all other Jobs of the slot.
         if job.suspended:
+            # The token shows that the operator has unsuspended the Job, so something else has suspended it again. It
+            # would never finish and would block all other Jobs of the slot.
             self._deps.jobs.delete(job)
         problem, requeue_at = self._deps.pods.check_start_problem(job, snapshot.now)
         if not problem:
@@ -120,9 +129,13 @@ class LeaveJobRunner:
             (existing.type, existing.reason) == (condition_type, "GivenUp") for existing in reclaim.status.conditions
         ):
             return LeaveJobResult()
-        failed = f"Job {name} failed{self._failure_details(job)}, and so did {attempts - 1} before it"
+        failure_text = f"Job {name} failed{self._failure_details(job)}, and so did {attempts - 1} before it"
         return LeaveJobResult(
-            (new_condition(condition_type, False, "GivenUp", f"{failed}: the machine may still be in the cluster"),)
+            (
+                new_condition(
+                    condition_type, False, "GivenUp", f"{failure_text}: the machine may still be in the cluster"
+                ),
+            )
         )
 
     def _failure_details(self, job: Job | None) -> str:
@@ -135,8 +148,9 @@ class LeaveJobRunner:
     def _unsuspend(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, job: Job, attempt: str) -> LeaveJobResult:
         """Unsuspend the Job if the machine is still reclaimed and no other Job is running for it.
 
-        A paused former leader may get here with an outdated attempt, so the attempt is checked against the API server.
-        The check is repeated afterwards, because the owner may return the machine at the same moment.
+        A manager that stalled and lost its leadership may get here with an outdated attempt, so the attempt is checked
+        against the API server. The check is repeated after unsuspending, because the owner may return the machine at
+        the same moment.
         """
         requeue_at = None
         if not self._is_current_attempt(reclaim, attempt):
@@ -160,7 +174,10 @@ class LeaveJobRunner:
         return current.metadata.annotations.get(names.ANNOTATION_LEAVE_ATTEMPTS) == attempt
 
     def _record_attempt(self, reclaim: NodeReclaim, attempt: str) -> None:
-        """Record an attempt on the NodeReclaim. The resourceVersion stops a former leader from starting one."""
+        """Record an attempt number or `_DONE` on the NodeReclaim.
+
+        The resourceVersion makes the patch fail for a former leader with outdated data, so that it starts no attempt.
+        """
         metadata = {
             "uid": reclaim.uid,
             "resourceVersion": reclaim.metadata.resource_version,

@@ -1,7 +1,7 @@
 """Treats a machine that its owner powered on manually as reclaimed, so that it is not powered off.
 
-The reclaim lasts until the machine is off again, the owner returns it, or a schedule window opens that claims it. See
-docs/design/reclaim.md and finos/5-spot, emergency reclaim, "Why emergency reclaim exists".
+The reclaim lasts until the machine is off again, the owner returns it, or a schedule claims it for a new window. See
+docs/design/reclaim.md, and "Why emergency reclaim exists" in the documentation of https://github.com/finos/5-spot.
 """
 
 from __future__ import annotations
@@ -43,7 +43,13 @@ class ManualPowerOn:
         self._events.event(slot, "Normal", events.OWNER_AT_WORK, text)
 
     def lend_to_schedule(self, slot: Node, handled: HandledReclaimRequest) -> None:
-        """Record that a schedule window takes the machine over. If that fails, the machine stays with its owner.
+        """Record that a schedule window takes the machine, although its owner has not returned it.
+
+        Call this before deleting the NodeReclaim, so that the machine stays with its owner if this write fails.
+
+        Args:
+            slot: The machine's slot.
+            handled: The slot's record of this reclaim. It is written back with `taken_by_schedule` set.
 
         Raises:
             ConflictError: The slot has changed since it was read.

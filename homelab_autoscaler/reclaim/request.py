@@ -23,7 +23,7 @@ _REQUEST_ANNOTATIONS: Final = (
 
 
 def set_request_time(client: Client, node: CoreNode, now: datetime) -> None:
-    """Set the time of a request that has no valid one. The time distinguishes a request from the next.
+    """Set the timestamp of a request that lacks a valid one. Timestamps tell successive requests apart.
 
     Raises:
         ConflictError: The node has changed since it was read.
@@ -32,7 +32,7 @@ def set_request_time(client: Client, node: CoreNode, now: datetime) -> None:
         "resourceVersion": node.metadata.resource_version,
         "annotations": {names.ANNOTATION_RECLAIM_REQUESTED_AT: format_time(now)},
     }
-    client.patch(CoreNode, node.name, None, MergePatch({"metadata": metadata}))
+    client.patch(CoreNode, node.name, namespace=None, patch=MergePatch({"metadata": metadata}))
 
 
 def clear_request(client: Client, node: CoreNode) -> None:
@@ -47,10 +47,11 @@ def clear_request(client: Client, node: CoreNode) -> None:
         preconditions.append({"op": "test", "path": _json_pointer(time_key), "value": annotations[time_key]})
     removals = [{"op": "remove", "path": _json_pointer(key)} for key in present]
     try:
-        client.patch(CoreNode, node.name, None, JsonPatch([*preconditions, *removals]))
+        client.patch(CoreNode, node.name, namespace=None, patch=JsonPatch([*preconditions, *removals]))
     except (PatchTestError, NotFoundError):
         return
 
 
 def _json_pointer(annotation: str) -> str:
+    """Return the JSON Pointer (RFC 6901) to an annotation."""
     return f"/metadata/annotations/{annotation.replace('~', '~0').replace('/', '~1')}"

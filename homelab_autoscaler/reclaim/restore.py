@@ -1,7 +1,7 @@
 """Restores the slot and the node after the owner returns a reclaimed machine.
 
-The machine stays on for a grace period without a claim, because the owner may still be using it. The node stays
-unschedulable until a claim needs it, but pods are no longer evicted from it.
+The machine stays on without a claim for the return grace period, because the owner may still be using it. The node
+stays unschedulable until a claim needs it, but pods are no longer evicted from it.
 
 Every write is idempotent. The grace period is written first, because the next reconcile of the slot could otherwise
 power off the machine while the owner is using it.
@@ -45,7 +45,7 @@ class Restorer:
     def restore(self, snapshot: SlotSnapshot, since: datetime) -> None:
         """Apply the remaining writes of a return that started at `since`.
 
-        A machine that is confirmed off gets no grace period. If it comes on again, its owner powered it on.
+        A machine that is confirmed off gets no return grace period, because its owner is not using it.
 
         Raises:
             ConflictError: The slot has changed since it was read.
@@ -71,6 +71,8 @@ class Restorer:
 
     def finish_missed_return(self, snapshot: SlotSnapshot) -> bool:
         """Finish returning a machine whose NodeReclaim was force-deleted.
+
+        Such a machine is no longer reclaimed, but its node still has the reclaim taint.
 
         Returns:
             True if there was such a return. The slot may then have been patched and must be read again.

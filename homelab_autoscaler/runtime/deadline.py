@@ -1,7 +1,7 @@
 """A per-reconcile deadline, stored in a context variable.
 
-Python cannot interrupt a thread. Instead, the client checks the deadline before each request and shortens its
-timeout to the remaining time. Code with a long loop should call `check` itself.
+Python cannot interrupt a thread. Instead, the API client checks the deadline before each request and shortens the
+request's timeout to the remaining time. Code with a long loop should call `check` itself.
 """
 
 from __future__ import annotations
@@ -20,7 +20,10 @@ _deadline: ContextVar[float | None] = ContextVar("reconcile_deadline", default=N
 
 
 class time_limit:  # noqa: N801 - named like a function, as contextlib.suppress is
-    """Sets a deadline `seconds` from now for the enclosed code. None sets none, and an earlier outer deadline wins."""
+    """A context manager that sets a deadline `seconds` from now, or does nothing if `seconds` is None.
+
+    If blocks are nested, the earliest deadline applies.
+    """
 
     __slots__ = ("_clock", "_seconds", "_token")
 
@@ -49,7 +52,7 @@ def remaining(clock: Clock) -> float | None:
 
 
 def check(clock: Clock) -> float | None:
-    """Return `remaining`, or raise if the deadline has passed.
+    """Return the seconds until the deadline, or None if there is no deadline.
 
     Raises:
         DeadlineExceededError: The deadline has passed.

@@ -3,7 +3,7 @@
 The class is chosen by the `reason` of the Status, or else by the HTTP code. Three misleading responses have their own
 classes: admission denials, which can have any code, failed JSON patch tests, and kinds that are not served.
 
-`ApiError.refused` distinguishes a permanent denial from a temporary failure:
+`ApiError.refused` is True if the failure is permanent, so that a retry cannot help:
 
 | Response | Permanent |
 |---|---|
@@ -36,7 +36,7 @@ _ADMISSION_DENIAL: Final = re.compile(
     r'admission webhook "[^"]*" denied the request|'
     r"ValidatingAdmissionPolicy '[^']*' with binding '[^']*' denied request"
 )
-_NOT_UNDERSTOOD: Final = frozenset({405, 406, 413, 414, 415, 431})
+_NOT_UNDERSTOOD_CODES: Final = frozenset({405, 406, 413, 414, 415, 431})
 _MAX_BODY_IN_MESSAGE: Final = 300
 _NO_DRY_RUN: Final = "does not support dry run"
 
@@ -84,7 +84,7 @@ class ApiError(Exception):
     @property
     def refused(self) -> bool:
         """Whether the denial is permanent, so that the request keeps failing until a user changes something."""
-        return self.status in _NOT_UNDERSTOOD
+        return self.status in _NOT_UNDERSTOOD_CODES
 
     @property
     def webhook_unreachable(self) -> bool:
@@ -98,7 +98,7 @@ class ApiError(Exception):
 
     @property
     def dry_run_unsupported(self) -> bool:
-        """Whether a webhook does not support dry runs, so the result does not predict the real request."""
+        """Whether a dry run failed only because a webhook does not support it. The real request may still succeed."""
         return self.status == 400 and _NO_DRY_RUN in self.message
 
     def causes(self) -> list[StatusCause]:
@@ -142,7 +142,8 @@ class ForbiddenError(ApiError):
 class DeniedError(ForbiddenError):
     """An admission webhook or a ValidatingAdmissionPolicy denied the request.
 
-    Its author can choose any code. The denial must not be mistaken for a missing object, a conflict or an overload.
+    A webhook or policy can respond with any HTTP code. This class keeps its denial from being mistaken for a missing
+    object, a conflict or an overload.
     """
 
 
@@ -290,7 +291,10 @@ _BY_CODE: Mapping[int, type[ApiError]] = {
 
 
 def from_status(status: JsonObject, code: int | None = None, retry_after: float | None = None) -> ApiError:
-    """Return the exception for a Status object from a response body or a watch ERROR event."""
+    """Return the exception for a Status object from a response body or a watch ERROR event.
+
+    `code` and `retry_after` come from the HTTP response. If given, they override the values in the Status.
+    """
     status_code = code if code is not None else int(status.get("code") or 0)
     reason = str(status.get("reason") or "")
     details = status.get("details")
@@ -309,6 +313,7 @@ def _error_class(status_code: int, reason: str, details: JsonObject, message: st
     fallback = InternalServerError if status_code >= 500 else ApiError
     error_class = _BY_REASON.get(reason) or _BY_CODE.get(status_code, fallback)
     # A 404 for a missing object has the object's name in its details, and a validation error has the object's kind.
+    # Without them, the 404 is for the URL path itself, and the 422 is for a JSON patch that could not be applied.
     if error_class is NotFoundError and not details.get("name"):
         return KindNotServedError
     if error_class is InvalidError and not details.get("kind"):
@@ -346,7 +351,7 @@ def parse_retry_after(text: str | None, now: datetime) -> float | None:
 
 
 def is_too_large_resource_version(error: ApiError) -> bool:
-    """Return whether the server has not reached the requested version, because it lags or was restored."""
+    """Return whether the server has not reached the requested resourceVersion, because it lags or was restored."""
     if any(cause.reason == "ResourceVersionTooLarge" for cause in error.causes()):
         return True
     return isinstance(error, ServerTimeoutError) and "too large resource version" in error.message.lower()

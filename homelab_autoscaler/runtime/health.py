@@ -23,7 +23,8 @@ class CheckReport:
 class HealthChecks:
     """The liveness and readiness checks of a manager.
 
-    Add checks before the manager starts. Readiness must not depend on leadership, because a standby is also ready.
+    Add checks before the manager starts. Readiness must not depend on leadership, because a standby replica is also
+    ready.
     """
 
     def __init__(self) -> None:
@@ -40,7 +41,7 @@ class HealthChecks:
         self._add("readyz", name, check)
 
     def freeze(self) -> None:
-        """Reject any further checks."""
+        """Make `add_healthz` and `add_readyz` raise from now on."""
         self._frozen = True
 
     def handle(self, path: str, query: Mapping[str, list[str]]) -> CheckReport | None:
@@ -52,7 +53,7 @@ class HealthChecks:
         checks = self._checks.get(endpoint)
         if checks is None:
             return None
-        checks = checks or {"ping": _ping}
+        checks = checks or {"ping": _ping}  # An endpoint without checks always passes.
         if name:
             check = checks.get(name)
             if check is None:

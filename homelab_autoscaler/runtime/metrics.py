@@ -1,4 +1,7 @@
-"""Prometheus metrics with the names that controller-runtime and client-go use, so existing dashboards work."""
+"""Prometheus metrics with the names that controller-runtime and client-go use, so existing dashboards work.
+
+In the help texts, a "pass" is one reconcile.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +41,7 @@ RECONCILE_BUCKETS = (
 
 
 class Metrics:
-    """The runtime metrics of one manager. Each has its own registry, so a process can run several managers."""
+    """The runtime metrics of one manager. Each instance has its own registry, so a process can run several managers."""
 
     def __init__(self, registry: CollectorRegistry | None = None) -> None:
         self.registry = registry or CollectorRegistry()
@@ -117,11 +120,19 @@ class Metrics:
             registry=registry,
         )
         self.webhook_panics = _counter(
-            "controller_runtime_webhook_panics_total", "Admission calls that ended in a bug", (), registry
+            "controller_runtime_webhook_panics_total",
+            "Admission calls that ended in a bug",
+            labels=(),
+            registry=registry,
         )
-        self.certificate_reads = _counter("certwatcher_read_certificate_total", "Certificates read", (), registry)
+        self.certificate_reads = _counter(
+            "certwatcher_read_certificate_total", "Certificates read", labels=(), registry=registry
+        )
         self.certificate_errors = _counter(
-            "certwatcher_read_certificate_errors_total", "Certificates that could not be read", (), registry
+            "certwatcher_read_certificate_errors_total",
+            "Certificates that could not be read",
+            labels=(),
+            registry=registry,
         )
         self.events_dropped = _counter(
             "event_recorder_dropped_total", "Events not written, by cause", ("cause",), registry
@@ -137,7 +148,7 @@ class Metrics:
         self._informers.cache = cache
 
     def observe_response(self, request_info: RequestInfo, error: ApiError | None) -> None:
-        """Count a permanently denied request. Use it as a `Client` observer. Dry runs count as writes."""
+        """Count a permanently denied request. Use it as a `Client` observer. `dryRun` requests count as writes."""
         if error is not None and error.refused:
             verb = f"{request_info.verb}/{request_info.subresource}" if request_info.subresource else request_info.verb
             counter = self.refused_reads if request_info.is_read else self.refused_writes
@@ -150,6 +161,7 @@ class Metrics:
 
     def observe_request(self, host: str) -> RequestObserver:
         """Return a `Transport` observer that counts the requests to a host."""
+        # The status is 0 if there was no response.
         return lambda method, status: self.rest_requests.labels(status or "<error>", method, host).inc()
 
 
@@ -171,14 +183,14 @@ class _InformerCollector(Collector):
         )
         for informer in self.cache.informers() if self.cache else ():
             resource = informer.kind.resource
-            values = [informer.namespace or "all", resource.group, resource.version, resource.plural]
-            queued.add_metric(values, informer.pending)
-            objects.add_metric(values, len(informer.store))
-            text = informer.store.version
-            version.add_metric(values, float(text) if text.isdigit() else 0.0)
-            silence.add_metric(values, informer.silence)
+            label_values = [informer.namespace or "all", resource.group, resource.version, resource.plural]
+            queued.add_metric(label_values, informer.pending)
+            objects.add_metric(label_values, len(informer.store))
+            resource_version = informer.store.version
+            version.add_metric(label_values, float(resource_version) if resource_version.isdigit() else 0.0)
+            silence.add_metric(label_values, informer.silence)
         return queued, objects, version, silence
 
 
-def _counter(name: str, text: str, labels: Iterable[str], registry: CollectorRegistry) -> Counter:
-    return Counter(name, text, tuple(labels), registry=registry)
+def _counter(name: str, help_text: str, labels: Iterable[str], registry: CollectorRegistry) -> Counter:
+    return Counter(name, help_text, tuple(labels), registry=registry)

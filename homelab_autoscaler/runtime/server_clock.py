@@ -34,7 +34,7 @@ class ServerClock(Clock):
     """A clock with the API server's wall-clock time and the local monotonic time.
 
     `now` starts at the local time. After the first response, it stays within `TOLERANCE` plus one second of the
-    server's time, even if the local wall clock changes. It jumps only if the server's clock jumps, if this machine
+    server's time, even if the local wall clock changes. It jumps only if the server's clock jumps, if this computer
     was suspended, or if several API servers have different times.
 
     Args:
@@ -49,9 +49,10 @@ class ServerClock(Clock):
         self._listeners: list[Callable[[float], None]] = []
 
     def on_step(self, listener: Callable[[float], None]) -> None:
-        """Register a fast callback that receives the size in seconds of each jump of `now`.
+        """Register a callback that receives the size in seconds of each jump of `now`.
 
-        Code that waits until a timestamp uses it to recalculate its delay. It runs in the requesting thread.
+        Code that waits until a timestamp can then recalculate its delay. The callback must be fast, because it runs in
+        the thread that made the API request.
         """
         self._listeners.append(listener)
 
@@ -80,7 +81,7 @@ class ServerClock(Clock):
             sent_at: The monotonic time at which the request was sent. A slow response is ignored, because its date
                 can be as old as the request.
         """
-        if not date or date == self._last_date:
+        if not date or date == self._last_date:  # Responses within the same second have the same header.
             return
         self._last_date = date
         try:

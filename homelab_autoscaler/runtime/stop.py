@@ -21,9 +21,10 @@ class StopSignal:
     def __init__(self) -> None:
         self._condition = threading.Condition()
         self._set = False
+        # Weak references, so that a long-lived signal does not accumulate children that are no longer used.
         self._children: weakref.WeakSet[StopSignal] = weakref.WeakSet()
         self._callbacks: dict[int, Callable[[], None]] = {}
-        self._next_id = 0
+        self._next_callback_id = 0
 
     def set(self) -> None:
         """Set the signal. Further calls have no effect."""
@@ -76,13 +77,13 @@ class StopSignal:
         """
         with self._condition:
             if not self._set:
-                key = self._next_id
-                self._next_id += 1
-                self._callbacks[key] = callback
+                callback_id = self._next_callback_id
+                self._next_callback_id += 1
+                self._callbacks[callback_id] = callback
 
                 def remove() -> None:
                     with self._condition:
-                        self._callbacks.pop(key, None)
+                        self._callbacks.pop(callback_id, None)
 
                 return remove
         callback()

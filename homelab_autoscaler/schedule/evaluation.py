@@ -42,7 +42,7 @@ class ScheduleState:
         change: The next opening or closing of a window, or None if there is none within the search horizon.
         opens_at: When the next window opens, or None.
         valid_until: When this state may become outdated without a change to the object, or None for never. During an
-            exception, this includes the time at which a window would have opened.
+            exception, this is no later than the time at which a window would have opened.
     """
 
     enabled: bool
@@ -77,9 +77,10 @@ def evaluate_schedule(machine: ScheduledMachine, now: datetime) -> ScheduleState
     """Validate and evaluate the schedule at `now`. The cost grows with the size of the schedule."""
     spec = machine.spec
     if spec.unreadable_field:
+        # A newer version of the operator accepted a value that this version does not know.
         field, value = spec.unreadable_field
         unsupported = FieldError(
-            field, value, "run the newer manager again, or change it", Blocks.SCHEDULE, "is too new"
+            field, value, problem="is too new", fix="run the newer manager again, or change it", blocks=Blocks.SCHEDULE
         )
         return ScheduleState(spec.schedule.enabled, spec.kill_switch, errors=(unsupported,))
     annotations = machine.metadata.annotations
@@ -121,10 +122,11 @@ def _next_exception_change(calendar: Calendar, now: datetime, exception: Schedul
     """Return the next time at which the exception in effect may change, or None if there are no exceptions."""
     if not calendar.exceptions:
         return None
-    # Compare the next change with and without exceptions. Overrides do not matter here.
+    # An exception is in effect while it keeps a window closed, so the times of the suppressed windows matter too.
     changes = [next_change(calendar, now), next_change(replace(calendar, exceptions=()), now)]
     times = [change.at for change in changes if change is not None]
     if exception is not None:
+        # Exceptions are dates, so a different one may apply after midnight.
         tomorrow = now.astimezone(calendar.zone).date() + timedelta(days=1)
         times.append(datetime.combine(tomorrow, time(), calendar.zone).astimezone(UTC))
     return min(times, default=None)

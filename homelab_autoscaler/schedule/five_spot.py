@@ -25,7 +25,7 @@ class FiveSpotDetector:
     """Checks whether 5-spot holds its leader Lease. The result is cached for five seconds."""
 
     recheck_interval: Final = timedelta(seconds=15)
-    """How long to wait before checking again. This is the duration of 5-spot's Lease."""
+    """The duration of 5-spot's Lease, and so how long a caller should wait before it checks again."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
@@ -40,6 +40,7 @@ class FiveSpotDetector:
             ApiError: The request failed with a transient error. A denied request counts as no controller.
         """
         with self._lock:
+            # A negative age means that the clock was set back, so the result does not count as fresh.
             fresh = self._checked_at is not None and timedelta() <= now - self._checked_at < _CACHE_TTL
             if not fresh:
                 self._cached_result = self._check_lease(now)
@@ -48,7 +49,7 @@ class FiveSpotDetector:
 
     def _check_lease(self, now: datetime) -> str | None:
         try:
-            leases = self._client.list(Lease, None, field_selector=f"metadata.name={FIVE_SPOT_LEASE}").items
+            leases = self._client.list(Lease, namespace=None, field_selector=f"metadata.name={FIVE_SPOT_LEASE}").items
         except ApiError as error:
             if not error.refused:
                 raise

@@ -47,7 +47,7 @@ def grace_period(
     length = timedelta()
     if may_run_pods:
         length = duration_or_default(machine.spec.graceful_shutdown_timeout, DEFAULT_TIMEOUT)
-    # Continue a period that has already started. A new one starts when the window closed, or else now.
+    # Continue a period that has already started. A new one starts at the window's end if that was recent, or else now.
     started_at = _recorded_start(machine, schedule, now)
     if started_at is None:
         started_at = _recent_window_end(machine, now, length)
@@ -86,11 +86,11 @@ def drain_timeout(machine: ScheduledMachine) -> timedelta:
 
 
 def skip_until(schedule: ScheduleState, released_at: datetime, now: datetime) -> datetime | None:
-    """Return when the schedule may claim a machine again whose claim was deliberately ended at `released_at`.
+    """Return when the schedule may claim its machine again, after the claim was deliberately ended at `released_at`.
 
     Returns:
-        The end of the window that was open at `released_at`, at most 24 hours later. None if no window was open then or
-        that time has passed.
+        The end of the window that was open at `released_at`, but at most 24 hours after `released_at`. None if no
+        window was open then, or if the skip is already over.
     """
     if schedule.calendar is None or not is_window_open(schedule.calendar, released_at, schedule.override):
         return None

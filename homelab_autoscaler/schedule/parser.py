@@ -1,7 +1,10 @@
 """Parses and validates the spec of a ScheduledMachine. The webhook and the controller share these rules.
 
-Days, hours and durations have the same meaning as in finos/5-spot. Validation does not stop at the first problem. Each
-invalid value gives a `FieldError`, which also states what the error prevents.
+ScheduledMachine comes from the 5-spot project (finos/5-spot), and days, hours and durations have the same meaning as
+there. Validation does not stop at the first problem. Each invalid value gives a `FieldError`, which also states what
+the error prevents.
+
+This module also parses and formats the override annotation, which forces a schedule open or closed until a given time.
 """
 
 from __future__ import annotations
@@ -46,8 +49,8 @@ _EVERY_DAY: Final = frozenset(range(len(DAYS)))
 MAX_DURATION: Final = timedelta(hours=24)
 """Maximum value of `gracefulShutdownTimeout` and `nodeDrainTimeout`."""
 
-# An hour such as `9`, and a duration such as `90s`. Leading zeros are not captured, because int() rejects strings with
-# thousands of digits.
+# An hour such as `9`, and a duration such as `90s`. Any number of leading zeros is allowed. They are left out of the
+# captured number, because int() rejects strings with thousands of digits.
 _HOUR: Final = re.compile(r"[+]?0*([0-9]{1,2})")
 _DURATION: Final = re.compile(r"[+]?0*([0-9]{1,5})([smh])")
 _UNITS: Final = {"s": timedelta(seconds=1), "m": timedelta(minutes=1), "h": timedelta(hours=1)}
@@ -59,9 +62,9 @@ _OVERRIDE: Final = re.compile(
 )
 
 _MAX_PARTS: Final = 256
-"""Maximum number of days, hours or ranges in one list. The CRD has no limit, and each one can produce an error."""
+"""Maximum number of days, hours or ranges in one list. The CRD has no limit, so this bounds the number of errors."""
 _MAX_WINDOWS: Final = 64
-"""The same limit as in the CRD. A request sent directly to the webhook has not been validated against the CRD."""
+"""Repeats the CRD's limit, because a request sent directly to the webhook has not been validated against the CRD."""
 
 _MAX_ABBREVIATION_LENGTH: Final = 4
 """Names up to this length, such as CEST, get no fuzzy suggestion, because a similar name would be another zone."""
@@ -126,7 +129,7 @@ def parse_override(annotations: Mapping[str, str]) -> ScheduleOverride | None:
 
 
 def validate_override(annotations: Mapping[str, str]) -> FieldError | None:
-    """Return the error of an invalid override annotation, or None. An invalid override is ignored."""
+    """Return the error of an invalid override annotation, or None. Such an annotation has no effect."""
     text = annotations.get(ANNOTATION_OVERRIDE)
     if text is None or _parse_override_value(text) is not None:
         return None
@@ -201,6 +204,7 @@ def _parse_calendar(schedule: Schedule, errors: list[FieldError]) -> Calendar:
 
 
 def _parse_zone(name: str, errors: list[FieldError]) -> ZoneInfo:
+    """Return the time zone. If it is unknown, append an error and return UTC, so that validation can continue."""
     try:
         return zones.load_zone(name)
     except ValueError:
@@ -212,6 +216,7 @@ def _parse_zone(name: str, errors: list[FieldError]) -> ZoneInfo:
 
 def _suggest_zone(name: str) -> str:
     """Suggest a time zone for a mistyped zone or city name. Return "" if nothing is close enough."""
+    # Maps both "berlin" and "europe/berlin" to "Europe/Berlin".
     known = {zone.rpartition("/")[2].lower(): zone for zone in sorted(zones.zone_names())}
     known |= {zone.lower(): zone for zone in zones.zone_names()}
     normalized = name.strip().replace(" ", "_").lower()
@@ -231,10 +236,11 @@ def _parse_ranges(field: str, texts: Sequence[str], syntax: _RangeSyntax, errors
     numbers: set[int] = set()
     for index, text in enumerate(texts):
         for part in text.split(","):
-            ends = [syntax.parse(end.strip()) for end in part.split("-", 2)]
-            first, last = ends[0], ends[-1]
-            if first is None or last is None or len(ends) > 2:
-                value = part.strip() or text
+            # A single value has one bound and a range has two. A third one, as in `9-12-17`, is an error.
+            bounds = [syntax.parse(bound.strip()) for bound in part.split("-", 2)]
+            first, last = bounds[0], bounds[-1]
+            if first is None or last is None or len(bounds) > 2:
+                value = part.strip() or text  # For an empty part, as in `mon,,wed`, quote the whole entry.
                 is_empty_part = bool(text) and not part.strip()
                 problem = "has nothing between two commas or at an end" if is_empty_part else syntax.problem
                 errors.append(FieldError(f"{field}[{index}]", value, syntax.fix(part), Blocks.SCHEDULE, problem))
@@ -255,8 +261,8 @@ def _parse_day(text: str) -> int | None:
 
 
 def _day_fix(part: str) -> str:
-    """Suggest a fix for an invalid day. Full names and capitals are common and get an exact suggestion."""
-    short_names = [end.strip().lower()[:3] for end in part.split("-", 2)]
+    """Suggest a fix for an invalid day. Common mistakes such as `Monday` get an exact suggestion."""
+    short_names = [bound.strip().lower()[:3] for bound in part.split("-", 2)]
     if len(short_names) <= 2 and all(word in DAYS for word in short_names):
         return f'write "{"-".join(short_names)}"'
     return "write mon, tue, wed, thu, fri, sat or sun, or a range like mon-fri"
@@ -269,7 +275,14 @@ def _parse_hour(text: str) -> int | None:
 
 @dataclass(frozen=True, slots=True)
 class _RangeSyntax:
-    """Describes how to parse a list of days or hours, and the messages for invalid entries."""
+    """Describes how to parse a list of days or hours, and the messages for invalid entries.
+
+    Attributes:
+        size: The number of days or hours after which a range wraps around.
+        parse: Converts one day or hour to a number from 0 to `size - 1`, or to None if it is invalid.
+        problem: The `FieldError.problem` of an invalid entry.
+        fix: Returns the `FieldError.fix` for an invalid entry.
+    """
 
     size: int
     parse: Callable[[str], int | None]
@@ -299,6 +312,7 @@ def _parse_window(field: str, entry: TimeWindow, errors: list[FieldError]) -> We
 
 
 def _parse_time_of_day(field: str, text: str, fix: str, errors: list[FieldError]) -> int | None:
+    """Return `HH:MM` as minutes since midnight, or append an error and return None."""
     match = _TIME_OF_DAY.fullmatch(text)
     if match is None:
         errors.append(FieldError(field, text, fix, Blocks.SCHEDULE, "is no time of day"))
@@ -307,6 +321,7 @@ def _parse_time_of_day(field: str, text: str, fix: str, errors: list[FieldError]
 
 
 def _parse_exception(field: str, entry: ScheduleException, errors: list[FieldError]) -> ClosedDays | None:
+    """Parse an entry of `spec.schedule.exceptions`: days on which no window opens, such as holidays."""
     first = _parse_date(f"{field}.from", entry.from_, errors)
     last = _parse_date(f"{field}.to", entry.to, errors) if entry.to else first
     if first is None or last is None:
@@ -319,11 +334,12 @@ def _parse_exception(field: str, entry: ScheduleException, errors: list[FieldErr
 
 
 def _parse_date(field: str, text: str, errors: list[FieldError]) -> int | None:
+    """Return `YYYY-MM-DD` as a day number (`date.toordinal`), or append an error and return None."""
     try:
         if _DATE.fullmatch(text):
             return date.fromisoformat(text).toordinal()
         problem = "is no date"
-    except ValueError:
+    except ValueError:  # The format is right but the day does not exist, as in 2026-02-30.
         problem = "is in no calendar"
     errors.append(FieldError(field, text, _DATE_HINT, Blocks.SCHEDULE, problem))
     return None

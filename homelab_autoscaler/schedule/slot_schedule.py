@@ -27,12 +27,12 @@ _NO_CREATION_TIME: Final = datetime.min.replace(tzinfo=UTC)
 
 def effective_schedule(machines: Iterable[ScheduledMachine]) -> ScheduledMachine | None:
     """Return the ScheduledMachine that the slot follows, out of all that refer to it, or None."""
-    candidates = [machine for machine in machines if not machine.deleting]
+    candidates = [schedule for schedule in machines if not schedule.deleting]
     return min(candidates, key=_creation_order, default=None)
 
 
-def _creation_order(machine: ScheduledMachine) -> tuple[datetime, str]:
-    return (machine.metadata.creation_timestamp or _NO_CREATION_TIME, machine.uid)
+def _creation_order(schedule: ScheduledMachine) -> tuple[datetime, str]:
+    return (schedule.metadata.creation_timestamp or _NO_CREATION_TIME, schedule.uid)
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +42,7 @@ class ClosedSchedule:
     Attributes:
         message: A human-readable explanation, worded to follow `<slot name>: `.
         until: When the next window opens. None if there is none, or if a user must change the spec first.
-        killed: The kill switch is on, so even a claim with the outside-window annotation is rejected.
+        killed: The kill switch is on, so even a claim that is annotated to run outside the window is rejected.
     """
 
     message: str
@@ -58,49 +58,53 @@ class SlotSchedules:
 
     def closed_reason(self, machines: Iterable[ScheduledMachine], now: datetime) -> ClosedSchedule | None:
         """Return why the schedule does not allow claiming the slot now, or None if it does."""
-        machine = effective_schedule(machines)
-        if machine is None:
+        schedule = effective_schedule(machines)
+        if schedule is None:
             return None
-        schedule = self._states.get(machine, now)
-        if schedule.is_open:
+        state = self._states.get(schedule, now)
+        if state.is_open:
             return None
-        return ClosedSchedule(
-            _closed_message(machine, schedule), until=_next_opening(schedule), killed=schedule.kill_switch
-        )
+        return ClosedSchedule(_closed_message(schedule, state), until=_next_opening(state), killed=state.kill_switch)
 
     def describe(self, machines: Iterable[ScheduledMachine], now: datetime) -> str:
         """Return a human-readable summary of the slot's schedule, or "" if it has none."""
-        machine = effective_schedule(machines)
-        if machine is None:
+        schedule = effective_schedule(machines)
+        if schedule is None:
             return ""
-        schedule = self._states.get(machine, now)
-        if not schedule.is_open or schedule.calendar is None:
-            return _closed_message(machine, schedule)
-        effect = "wants the machine" if machine.spec.mode is Mode.ALWAYS else "lets others claim it"
-        summary = f'schedule "{machine.name}" {effect}'
-        if schedule.change is None:
+        state = self._states.get(schedule, now)
+        if not state.is_open or state.calendar is None:
+            return _closed_message(schedule, state)
+        effect = "wants the machine" if schedule.spec.mode is Mode.ALWAYS else "lets others claim it"
+        summary = f'schedule "{schedule.name}" {effect}'
+        if state.change is None:
             return summary
-        return f"{summary} until {format_window_time(schedule.change.at, schedule.calendar.zone)}"
+        return f"{summary} until {format_window_time(state.change.at, state.calendar.zone)}"
 
     def requires_machine(self, machines: Iterable[ScheduledMachine], now: datetime) -> bool:
-        """Return whether a schedule in mode Always is open, regardless of which claim has the slot."""
-        machine = effective_schedule(machines)
-        return machine is not None and machine.spec.mode is Mode.ALWAYS and self._states.get(machine, now).is_open
+        """Return whether the schedule has mode Always and its window is open, even if the slot is already claimed."""
+        schedule = effective_schedule(machines)
+        return schedule is not None and schedule.spec.mode is Mode.ALWAYS and self._states.get(schedule, now).is_open
 
     def is_claim_due(self, machines: Iterable[ScheduledMachine], now: datetime) -> bool:
-        """Return whether the schedule requires the machine now and the window is not skipped after a manual release."""
-        all_machines = tuple(machines)
-        machine = effective_schedule(all_machines)
-        skip_until = machine.status.skip_until if machine is not None else None
-        return self.requires_machine(all_machines, now) and (skip_until is None or now >= skip_until)
+        """Return whether the schedule should claim the machine now.
+
+        After a user deletes the schedule's claim, the schedule does not create another before `status.skipUntil`.
+        """
+        schedules = tuple(machines)
+        schedule = effective_schedule(schedules)
+        skip_until = schedule.status.skip_until if schedule is not None else None
+        return self.requires_machine(schedules, now) and (skip_until is None or now >= skip_until)
 
     def next_change_at(self, machines: Iterable[ScheduledMachine], now: datetime) -> datetime | None:
-        """Return when the window next opens or closes, or None if it never does or the schedule is not in effect."""
-        machine = effective_schedule(machines)
-        if machine is None:
+        """Return when the window next opens or closes, or None if it never does.
+
+        The result is also None if the schedule is disabled or its kill switch is on.
+        """
+        schedule = effective_schedule(machines)
+        if schedule is None:
             return None
-        schedule = self._states.get(machine, now)
-        return schedule.change.at if schedule.change is not None and schedule.in_effect else None
+        state = self._states.get(schedule, now)
+        return state.change.at if state.change is not None and state.in_effect else None
 
 
 def schedules_for_slot(machines: Lister[ScheduledMachine], slot: Node) -> list[ScheduledMachine]:
@@ -109,7 +113,7 @@ def schedules_for_slot(machines: Lister[ScheduledMachine], slot: Node) -> list[S
 
 
 class CachedScheduleLookup:
-    """Implements `ScheduleLookup` with the cached ScheduledMachines and the current time."""
+    """Implements the lifecycle's `ScheduleLookup` protocol with the cached ScheduledMachines and the current time."""
 
     def __init__(self, machines: Lister[ScheduledMachine], states: ScheduleStateCache, clock: Clock) -> None:
         self._machines = machines
@@ -127,30 +131,30 @@ class CachedScheduleLookup:
 
     def is_closed(self, slot: Node) -> bool:
         """Return whether the slot follows an enabled, valid schedule whose window is closed."""
-        machine = effective_schedule(schedules_for_slot(self._machines, slot))
-        if machine is None:
+        schedule = effective_schedule(schedules_for_slot(self._machines, slot))
+        if schedule is None:
             return False
-        schedule = self._states.get(machine, self._clock.now())
-        return schedule.enabled and schedule.calendar is not None and not schedule.in_window
+        state = self._states.get(schedule, self._clock.now())
+        return state.enabled and state.calendar is not None and not state.in_window
 
 
-def _next_opening(schedule: ScheduleState) -> datetime | None:
-    return schedule.opens_at if schedule.in_effect else None
+def _next_opening(state: ScheduleState) -> datetime | None:
+    return state.opens_at if state.in_effect else None
 
 
-def _closed_message(machine: ScheduledMachine, schedule: ScheduleState) -> str:
-    name = f'schedule "{machine.name}"'
-    if schedule.kill_switch:
+def _closed_message(schedule: ScheduledMachine, state: ScheduleState) -> str:
+    name = f'schedule "{schedule.name}"'
+    if state.kill_switch:
         return f"the kill switch of {name} is on"
-    if not schedule.enabled:
+    if not state.enabled:
         return f"{name} is switched off"
-    if schedule.calendar is None:
-        if not schedule.errors:
+    if state.calendar is None:  # The schedule could not be parsed.
+        if not state.errors:
             return name
-        return f"{name} cannot be read: {schedule.errors[0]}"
-    opens_at = _next_opening(schedule)
-    until = f"it opens {format_window_time(opens_at, schedule.calendar.zone)}" if opens_at else "no window is ahead"
-    if schedule.exception is not None:
-        reason = f" ({schedule.exception.reason})" if schedule.exception.reason else ""
-        return f"{name} has a day off{reason}: {until}"
-    return f"it is outside the hours of {name}: {until}"
+        return f"{name} cannot be read: {state.errors[0]}"
+    opens_at = _next_opening(state)
+    outlook = f"it opens {format_window_time(opens_at, state.calendar.zone)}" if opens_at else "no window is ahead"
+    if state.exception is not None:  # An entry of `spec.schedule.exceptions`, such as a holiday.
+        reason = f" ({state.exception.reason})" if state.exception.reason else ""
+        return f"{name} has a day off{reason}: {outlook}"
+    return f"it is outside the hours of {name}: {outlook}"

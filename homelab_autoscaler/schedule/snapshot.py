@@ -27,7 +27,7 @@ class ScheduleTimestamps:
     Attributes:
         shutdown_started_at: When the current grace period or removal started.
         grace_ends_at: When the grace period ends.
-        skip_until: Until when an open window does not claim the machine.
+        skip_until: Until when the schedule does not claim the machine, even though a window is open.
     """
 
     shutdown_started_at: datetime | None = None
@@ -42,7 +42,7 @@ class ScheduleSnapshot:
     Attributes:
         machine: The ScheduledMachine.
         schedule: The state of its schedule.
-        observed: The machine's state as observed by the backend.
+        observed: The state of the slot or of the Cluster API machine.
         rule: The matching rule of the decision table.
         timestamps: The timestamps to store in the status.
         now: The API server's time.
@@ -106,13 +106,14 @@ def build_schedule_snapshot(
 def _skip_deadline(
     machine: ScheduledMachine, schedule: ScheduleState, observed: ObservedMachine, now: datetime
 ) -> datetime | None:
-    """Return until when the machine is not claimed again after a deliberate release, or None.
+    """Return until when the schedule must not claim the machine, or None.
 
-    A spec change or a new manual claim cancels the skip.
+    If a user or the autoscaler deliberately ends the machine's claim, the schedule skips the rest of the window. A spec
+    change or a new manual claim cancels the skip.
     """
     status = machine.status
-    call = observed.refs.claim.call if observed.refs.claim is not None else None
-    cancelled_by_claim = call is not None and SOURCES[call].cancels_schedule_skip
+    source_key = observed.refs.claim.call if observed.refs.claim is not None else None
+    cancelled_by_claim = source_key is not None and SOURCES[source_key].cancels_schedule_skip
     if status.observed_generation != machine.metadata.generation or cancelled_by_claim:
         return None
     if observed.released_at is not None:
@@ -132,6 +133,7 @@ def _shutdown_timestamps(
         case ScheduleAction.REMOVE | ScheduleAction.KILL if observed.exists:
             return ScheduleTimestamps(shutdown_started_at=started or now.replace(microsecond=0))
         case ScheduleAction.FINISH_REMOVAL | ScheduleAction.KILL | ScheduleAction.REMOVE:
+            # The removal has already begun or nothing is left to remove, so no new shutdown starts.
             return ScheduleTimestamps(shutdown_started_at=started)
         case _:
             return ScheduleTimestamps()

@@ -1,6 +1,6 @@
 """Staggers scheduled startups, so that machines with the same window do not overload an electrical circuit.
 
-The state is in memory, so a new leader may start one machine immediately.
+The state is only in memory. After a leader change, the first machine may therefore start without any delay.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 _RESERVATION_TTL: Final = timedelta(minutes=1)
-"""A reservation that is not used within this time is dropped."""
+"""A reservation is dropped if it is still unused this long after its start time."""
 
 
 class StartupStagger:
@@ -19,24 +19,25 @@ class StartupStagger:
     def __init__(self, spread: float) -> None:
         self._spread = timedelta(seconds=spread)
         self._lock = threading.Lock()
-        self._last_start: datetime | None = None
+        self._last_reserved: datetime | None = None
         self._reservations: dict[str, datetime] = {}
 
     def reserve(self, key: str, now: datetime) -> datetime:
-        """Reserve and return the start time for `key`.
+        """Reserve and return the start time for the schedule that `key` identifies.
 
-        A result of `now` means go ahead, and uses up the reservation.
+        A result of `now` means that the machine may start, and uses up the reservation. With a later time, call again
+        at that time.
         """
         if not self._spread:
             return now
         with self._lock:
-            expired = [other for other, start_at in self._reservations.items() if start_at + _RESERVATION_TTL < now]
-            for other in expired:
-                del self._reservations[other]
+            expired_keys = [other_key for other_key, at in self._reservations.items() if at + _RESERVATION_TTL < now]
+            for expired_key in expired_keys:
+                del self._reservations[expired_key]
             start_at = self._reservations.get(key)
             if start_at is None:
-                start_at = now if self._last_start is None else max(now, self._last_start + self._spread)
-                self._last_start = self._reservations[key] = start_at
+                start_at = now if self._last_reserved is None else max(now, self._last_reserved + self._spread)
+                self._last_reserved = self._reservations[key] = start_at
             if start_at > now:
                 return start_at
             del self._reservations[key]

@@ -1,7 +1,7 @@
 """Builds the status of a ScheduledMachine: its phase, conditions, references and next change.
 
-This module does no I/O. The timestamps that must survive a manager restart are computed in `snapshot` and only copied
-into the status here.
+This module does no I/O. The timestamps that must survive a manager restart are computed in `snapshot.py` and only
+copied into the status here. The "backend" adds and removes the machine, through either a claim or Cluster API objects.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ def build_schedule_status(snapshot: ScheduleSnapshot, result: BackendResult) -> 
     timestamps = snapshot.timestamps
     phase = _phase(snapshot, result)
     reported = {entry.type: entry for entry in (*observed.conditions, *result.conditions)}
-    # During an open window, the backend's condition explains why there is no machine. Otherwise the schedule does.
+    # The backend's Scheduled condition explains why there is no machine, but it only applies in an open window.
     scheduled = reported.pop(MachineCondition.SCHEDULED, None)
     if scheduled is None or not schedule.is_open:
         scheduled = _scheduled_condition(snapshot)
@@ -81,13 +81,15 @@ def build_schedule_status(snapshot: ScheduleSnapshot, result: BackendResult) -> 
     machine_text = machine_ready.message if machine_ready is not None else ""
     message = result.error or _message(phase, snapshot, scheduled.message, machine_text)
     reason = _reason(phase, snapshot, result)
-    changes = [
+    conditions = [
         _ready_condition(phase, reason, machine_ready, message),
         scheduled,
         _spec_valid_condition(schedule),
         *reported.values(),
     ]
-    current_types = {entry.type for entry in changes}
+    # Stored conditions of other types are dropped. Those that are kept supply their transition times.
+    current_types = {entry.type for entry in conditions}
+    stored_conditions = [entry for entry in machine.status.conditions if entry.type in current_types]
     refs = result.refs or observed.refs
     status = ScheduledMachineStatus(
         phase=phase,
@@ -106,9 +108,7 @@ def build_schedule_status(snapshot: ScheduleSnapshot, result: BackendResult) -> 
         claim_ref=refs.claim,
         applied_node_taints=list(refs.taints),
         reclaim=result.reclaim or machine.status.reclaim,
-        conditions=merge_conditions(
-            [entry for entry in machine.status.conditions if entry.type in current_types], changes, snapshot.now
-        ),
+        conditions=merge_conditions(stored_conditions, conditions, snapshot.now),
         observed_generation=machine.metadata.generation,
     )
     return ScheduleStatusUpdate(phase, reason, message, status.to_replacement_patch())
@@ -127,7 +127,7 @@ def _phase(snapshot: ScheduleSnapshot, result: BackendResult) -> MachinePhase:
     reclaimed_outside_window = action is ScheduleAction.STAY_RECLAIMED and not snapshot.schedule.is_open
     if action is ScheduleAction.IDLE or reclaimed_outside_window:
         return MachinePhase.INACTIVE if snapshot.schedule.enabled else MachinePhase.DISABLED
-    return snapshot.rule.phases[0]
+    return snapshot.rule.phases[0]  # The first phase is the rule's default.
 
 
 def _reason(phase: MachinePhase, snapshot: ScheduleSnapshot, result: BackendResult) -> MachineReason:
@@ -160,7 +160,8 @@ def _scheduled(status: bool | None, reason: MachineReason, text: str) -> Conditi
 
 def _scheduled_while_disabled(snapshot: ScheduleSnapshot) -> Condition:
     machine = snapshot.machine
-    if ANNOTATION_RECLAIM_DISABLED not in machine.metadata.annotations:
+    disabled_by_reclaim = ANNOTATION_RECLAIM_DISABLED in machine.metadata.annotations
+    if not disabled_by_reclaim:
         return _scheduled(False, MachineReason.SCHEDULE_DISABLED, "never, while spec.schedule.enabled is false")
     reclaim = machine.status.reclaim
     detail = f" ({reclaim.reason})" if reclaim is not None and reclaim.reason else ""
@@ -182,6 +183,7 @@ def _scheduled_in_window(snapshot: ScheduleSnapshot, zone: ZoneInfo) -> Conditio
     text = f"closes {format_window_time(closing.at, zone)}" if closing is not None else "open without an end"
     skip_until = snapshot.timestamps.skip_until
     if skip_until is not None and action is ScheduleAction.WAIT:
+        # The claim was deliberately ended during this window, so the schedule does not request the machine again yet.
         text = f"again {format_window_time(skip_until, zone)}: its claim was ended"
         return _scheduled(False, MachineReason.ENDED_BY_HAND, text)
     if action is ScheduleAction.STAY_RECLAIMED:
@@ -212,7 +214,8 @@ def _ready_condition(
 def _message(phase: MachinePhase, snapshot: ScheduleSnapshot, schedule_text: str, machine_text: str) -> str:
     """Return a one-sentence explanation of the phase."""
     if phase is MachinePhase.DISABLED and is_manually_reclaimed(snapshot.machine):
-        # Use the Inactive message, because the advice to enable the schedule would not return this machine.
+        # Use the Inactive message, because the Disabled one advises enabling the schedule, which would not end a
+        # manual reclaim.
         phase = MachinePhase.INACTIVE
     if phase in _FIXED_MESSAGES:
         return _FIXED_MESSAGES[phase]

@@ -1,9 +1,10 @@
 """The decision table of a ScheduledMachine. It maps the current state to an action and a phase.
 
-The first matching rule applies. The controller and the documentation generator both use this table. The reported phase
-is not an input, so editing it has no effect.
+The first matching rule applies. The controller and the documentation generator both use this table. `status.phase` is
+not an input, so editing it has no effect.
 
-The phases come from finos/5-spot, with additional transitions so that none is a dead end. See docs/design/schedules.md.
+The phases come from the finos/5-spot project, with additional transitions so that no phase is a dead end. See
+docs/design/schedules.md.
 """
 
 from __future__ import annotations

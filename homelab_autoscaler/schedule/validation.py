@@ -1,7 +1,7 @@
 """Validation errors of a ScheduledMachine, and the checks for all fields except the schedule and durations.
 
 Values that become labels, annotations or taints are checked against the Kubernetes rules here, so that a mistake is
-reported before the machine is created. `parser` validates the schedule and durations.
+reported before the machine is created. The `parser` module validates the schedule and durations.
 """
 
 from __future__ import annotations
@@ -62,6 +62,7 @@ class FieldError:
         return f"{self.field}: {self.message}"
 
 
+# The API groups that `bootstrapSpec` and `infrastructureSpec` may use. k0smotron is a Cluster API provider for both.
 K0SMOTRON: Final = "k0smotron.io"
 BOOTSTRAP_GROUPS: Final = ("bootstrap.cluster.x-k8s.io", K0SMOTRON)
 INFRASTRUCTURE_GROUPS: Final = ("infrastructure.cluster.x-k8s.io", K0SMOTRON)
@@ -79,9 +80,9 @@ TAINT_EFFECTS: Final = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 MAX_LABEL_LENGTH: Final = 63
 _MAX_DOMAIN_LENGTH: Final = 253
 MAX_PATTERN_BYTES: Final = 256
-"""Maximum length of a process pattern in bytes."""
+"""Maximum length in bytes of a pattern, which is an entry of `killIfCommands`."""
 MAX_COMM_BYTES: Final = 15
-"""The kernel truncates process names to this many bytes."""
+"""The kernel truncates a process name (`/proc/<pid>/comm`) to this many bytes."""
 SHORT_PATTERN_LENGTH: Final = 3
 """Patterns with fewer characters cause a warning, because they are likely to match unrelated processes."""
 
@@ -100,8 +101,8 @@ def validate_machine_fields(spec: ScheduledMachineSpec, name: str) -> list[Field
     if len(name) > MAX_LABEL_LENGTH:
         fix = f"make a new one under a name of at most {MAX_LABEL_LENGTH} characters: it becomes the value of a label"
         errors.append(FieldError("metadata.name", name, fix, Blocks.CREATION, "is too long"))
-    if spec.slot_ref is None:
-        errors += _validate_capi_fields(spec)
+    if spec.slot_ref is None:  # Without a slot, the machine is created with Cluster API.
+        errors += _validate_cluster_api_fields(spec)
     return errors
 
 
@@ -151,12 +152,15 @@ def validate_patterns(patterns: Sequence[str]) -> Iterator[FieldError]:
 
 
 def _split_prefix(pattern: str) -> tuple[str, str]:
-    """Split a pattern into its prefix (`comm:`, `argv:` or "") and the text to match."""
+    """Split a pattern into its prefix (`comm:`, `argv:` or "") and the text to match.
+
+    `comm:` matches only the process name, and `argv:` only the command line.
+    """
     prefix = next((prefix for prefix in ("comm:", "argv:") if pattern.startswith(prefix)), "")
     return prefix, pattern.removeprefix(prefix)
 
 
-def _validate_capi_fields(spec: ScheduledMachineSpec) -> Iterator[FieldError]:
+def _validate_cluster_api_fields(spec: ScheduledMachineSpec) -> Iterator[FieldError]:
     if not spec.cluster_name or not is_label_value(spec.cluster_name):
         yield FieldError(
             "spec.clusterName", spec.cluster_name or "", _VALUE_HINT, Blocks.CREATION, "is no name of a cluster"
@@ -164,37 +168,39 @@ def _validate_capi_fields(spec: ScheduledMachineSpec) -> Iterator[FieldError]:
     yield from _validate_embedded_object("spec.bootstrapSpec", spec.bootstrap_spec, BOOTSTRAP_GROUPS)
     yield from _validate_embedded_object("spec.infrastructureSpec", spec.infrastructure_spec, INFRASTRUCTURE_GROUPS)
     if spec.machine_template is not None:
-        yield from _validate_metadata("spec.machineTemplate.labels", spec.machine_template.labels, labels=True)
+        yield from _validate_metadata("spec.machineTemplate.labels", spec.machine_template.labels, are_labels=True)
         yield from _validate_metadata(
-            "spec.machineTemplate.annotations", spec.machine_template.annotations, labels=False
+            "spec.machineTemplate.annotations", spec.machine_template.annotations, are_labels=False
         )
     yield from _validate_taints(spec.node_taints or ())
 
 
-def _validate_embedded_object(field: str, entry: EmbeddedObject | None, groups: Sequence[str]) -> Iterator[FieldError]:
-    if entry is None:
+def _validate_embedded_object(
+    field: str, embedded: EmbeddedObject | None, groups: Sequence[str]
+) -> Iterator[FieldError]:
+    if embedded is None:
         yield FieldError(
             field, "", "write apiVersion, kind and spec, or name a slot in slotRef", Blocks.CREATION, "is no object"
         )
         return
-    group, _, version = entry.api_version.rpartition("/")
+    group, _, version = embedded.api_version.rpartition("/")
     if group not in groups or not version:
         fix = f"write one of {' or '.join(groups)} with its version, like {groups[0]}/v1beta1"
-        yield FieldError(f"{field}.apiVersion", entry.api_version, fix, Blocks.CREATION, "is not allowed here")
-    if not entry.kind:
+        yield FieldError(f"{field}.apiVersion", embedded.api_version, fix, Blocks.CREATION, "is not allowed here")
+    if not embedded.kind:
         yield FieldError(
             f"{field}.kind", "", "write the name of a kind, like K0sWorkerConfig", Blocks.CREATION, "is no kind"
         )
 
 
-def _validate_metadata(field: str, entries: Mapping[str, str], *, labels: bool) -> Iterator[FieldError]:
+def _validate_metadata(field: str, entries: Mapping[str, str], *, are_labels: bool) -> Iterator[FieldError]:
     for key, value in entries.items():
         if key.startswith(RESERVED_METADATA_PREFIXES):
             yield _reserved_key_error(f"{field}[{key}]", key, RESERVED_METADATA_PREFIXES)
-        elif not is_label_key(key if labels else key.lower()):
+        elif not is_label_key(key if are_labels else key.lower()):
             # Kubernetes lowercases an annotation key before validating it.
             yield FieldError(f"{field}[{key}]", key, _KEY_HINT, Blocks.CREATION, "is not a key")
-        if labels and not is_label_value(value):
+        if are_labels and not is_label_value(value):
             yield FieldError(f"{field}[{key}]", value, _VALUE_HINT, Blocks.CREATION, "is not the value of a label")
 
 

@@ -26,7 +26,9 @@ MINUTES_PER_DAY: Final = 1440
 MinuteRange: TypeAlias = tuple[int, int]
 """A half-open range [start, end) of minutes within a local day."""
 _Day: TypeAlias = tuple[MinuteRange, ...]
+"""The open minutes of one day."""
 _Week: TypeAlias = tuple[_Day, ...]
+"""The open minutes of each weekday, starting with Monday."""
 _MAX_ORDINAL: Final = 1 << 32
 """Greater than any day ordinal."""
 
@@ -63,7 +65,7 @@ class ClosedDays:
 
 @dataclass(frozen=True, slots=True)
 class Calendar:
-    """A parsed schedule: the open times in one time zone. It does not include `enabled`.
+    """A parsed schedule: the open times in one time zone. It ignores `spec.schedule.enabled`.
 
     Attributes:
         zone: The schedule's time zone.
@@ -78,8 +80,10 @@ class Calendar:
     hours: frozenset[int] = frozenset()
     windows: tuple[WeeklyWindow, ...] = ()
     exceptions: tuple[ClosedDays, ...] = field(default=(), hash=False)
+    # The carryover is the part after midnight of a window that starts on the previous day.
     _without_carryover: _Week = field(init=False, repr=False, compare=False)
     _with_carryover: _Week = field(init=False, repr=False, compare=False)
+    # `exceptions` as sorted, half-open ranges of day ordinals.
     _closed_days: tuple[tuple[int, int], ...] = field(init=False, repr=False, compare=False)
 
     def __post_init__(self) -> None:
@@ -103,7 +107,7 @@ class Calendar:
         ]
 
     def _ranges_carried_into(self, weekday: int) -> list[MinuteRange]:
-        """Return the carryover: the parts after midnight of windows that start on the previous day."""
+        """Return the carryover from the previous day's windows."""
         previous_day = (weekday - 1) % 7
         return [
             (0, window.end - MINUTES_PER_DAY)
@@ -119,7 +123,7 @@ class Calendar:
         if self._is_closed(day):
             return ()
         if self._is_closed(day - 1):
-            return self._without_carryover[weekday]
+            return self._without_carryover[weekday]  # A window that would start on a closed day is closed entirely.
         return self._with_carryover[weekday]
 
     def is_open_at(self, local_time: datetime) -> bool:
@@ -223,6 +227,7 @@ def next_change(calendar: Calendar, when: datetime, override: ScheduleOverride |
     limit = when.astimezone(UTC) + SEARCH_HORIZON  # Add in UTC, because a local day can have 23 or 25 hours.
     if override is None or when >= override.until:
         return _search_next_change(calendar, to_utc_second(when), limit)
+    # The override is in effect. Its expiry is a change only if the calendar then differs from the override.
     if override.until > limit:
         return None
     if is_window_open(calendar, override.until) is not override.open:
@@ -230,21 +235,27 @@ def next_change(calendar: Calendar, when: datetime, override: ScheduleOverride |
     return _search_next_change(calendar, to_utc_second(override.until), limit)
 
 
-def _search_next_change(calendar: Calendar, now: datetime, limit: datetime) -> WindowChange | None:
-    """Search from one UTC offset change to the next. Between them, local time is UTC plus a fixed offset."""
-    is_open = calendar.is_open_at(_to_local(calendar, now))
+def _search_next_change(calendar: Calendar, start: datetime, limit: datetime) -> WindowChange | None:
+    """Return the first change between two UTC times, or None.
+
+    The search goes from one UTC offset change to the next. Between them, local time is UTC plus a fixed offset.
+    """
+    is_open = calendar.is_open_at(_to_local(calendar, start))
+    cursor = start
     while True:
-        offset = utc_offset(calendar.zone, now)
-        local_change = _next_local_change(calendar, _naive(now + offset), _naive(limit + offset), is_open=is_open)
-        until = limit if local_change is None else local_change.replace(tzinfo=UTC) - offset
-        offset_change = next_offset_change(calendar.zone, now, min(until, limit))
+        offset = utc_offset(calendar.zone, cursor)
+        local_change = _next_local_change(calendar, _naive(cursor + offset), _naive(limit + offset), is_open=is_open)
+        candidate = limit if local_change is None else local_change.replace(tzinfo=UTC) - offset
+        # The candidate is correct only if the offset stays the same until then.
+        offset_change = next_offset_change(calendar.zone, cursor, min(candidate, limit))
         if offset_change is None:
-            if local_change is None or until > limit:
+            if local_change is None or candidate > limit:
                 return None
-            return WindowChange(until, opens=not is_open)
+            return WindowChange(candidate, opens=not is_open)
+        # The jump of the wall clock may itself enter or leave a window.
         if calendar.is_open_at(_to_local(calendar, offset_change)) is not is_open:
             return WindowChange(offset_change, opens=not is_open)
-        now = offset_change
+        cursor = offset_change
 
 
 def _next_local_change(calendar: Calendar, local_time: datetime, limit: datetime, *, is_open: bool) -> datetime | None:
@@ -253,7 +264,7 @@ def _next_local_change(calendar: Calendar, local_time: datetime, limit: datetime
     for day in range(local_time.toordinal(), limit.toordinal() + 1):
         for start, end in calendar.open_ranges(day):
             if is_open and start <= minute < end:
-                minute = end
+                minute = end  # Skip to the end of the open range. If that is midnight, the next day may continue it.
             elif not is_open and minute < end:
                 return _local_datetime(day, start)
         if is_open and minute < MINUTES_PER_DAY:

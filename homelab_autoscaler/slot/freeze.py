@@ -1,13 +1,14 @@
 """Freezes: periods in which the operator does not power any machine of a pool on or off.
 
-A user freezes a pool with an annotation on its Group, which includes the end time. An unreadable annotation freezes the
-pool until it is fixed or removed, because the user may be about to cut the power or open a machine. Dry run mode and a
-Group with a newer schema have the same effect.
+A user freezes a pool with an annotation on its Group. The annotation includes the end time. An unreadable annotation
+freezes the pool until it is fixed or removed, because the user may be about to cut the power or open a machine. A pool
+is also frozen in dry run mode, and while its Group has a setting that only a newer version of the operator supports.
 
-Claim timers pause during a freeze. A single write stores the remaining time on the claim and moves its deadline past
-the freeze. A freeze that ends on time therefore needs no further write, and a crash loses nothing. If the freeze ends
-early, the deadline is recomputed from the stored time. A freeze that began and ended while the operator was down is
-still credited, as long as its annotation exists.
+A claim's timers do not run during a freeze. Its startup deadline is paused, and its other timeouts restart afterwards.
+A single write stores the remaining time on the claim and moves the deadline past the freeze. A freeze that ends on time
+therefore needs no further write, and a crash loses nothing. If the freeze ends early, the deadline is recomputed from
+the stored time. A freeze that began and ended while the operator was down also extends the deadline, as long as its
+annotation exists.
 
 See docs/design/state-machine.md.
 """
@@ -213,19 +214,22 @@ def _new_pause(claim: NodeClaim, previous: ClaimPause | None, *, began: datetime
     until = until.replace(microsecond=0)
     paused_at = max(began, claim.metadata.creation_timestamp or began)
     if previous is not None:
-        paused_at = max(paused_at, previous.until)
+        paused_at = max(paused_at, previous.until)  # Do not count the previous pause twice.
     if paused_at >= until:
         return None
     deadline = claim.spec.deadline_at if claim.in_boot_window else None
     if deadline is None:
         return ClaimPause(until)
     if deadline <= paused_at:
-        return None
+        return None  # The deadline had already passed.
     return ClaimPause(until, remaining=deadline - paused_at)
 
 
 def timer_start_after_freeze(since: datetime, claim: NodeClaim | None, group: Group | None, now: datetime) -> datetime:
-    """Return the effective start of a timer that began at `since`. Timers restart when a freeze ends."""
+    """Return the effective start of a timer that began at `since`.
+
+    Unlike the startup deadline, which is paused, such a timer restarts from zero when a freeze ends.
+    """
     start = since
     pause = ClaimPause.read(claim) if claim is not None else None
     if pause is not None:

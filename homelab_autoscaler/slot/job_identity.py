@@ -2,7 +2,7 @@
 
 The identity is read from the container's environment variables, which are immutable once the Job exists. Labels and
 owner references are not trusted, because a user who can edit Jobs could change them and hide a running Job from the
-operator. They are only a fallback for Jobs created by older versions.
+operator. Both are only a fallback for Jobs created by older versions of the operator.
 
 All code that looks for a slot's Jobs must use this module.
 """
@@ -52,8 +52,8 @@ def identify_job(job: Job) -> JobIdentity | None:
     env = _environment(job)
     labels = job.metadata.labels
     operation = env.get(ENV_OPERATION) or labels.get(names.LABEL_JOB_TYPE, "")
-    owners = (owner.name for owner in job.metadata.owner_references if owner.kind == "Node")
-    slot = env.get(ENV_SLOT) or next(owners, "") or labels.get(names.LABEL_NODE, "")
+    owning_slots = (owner.name for owner in job.metadata.owner_references if owner.kind == "Node")
+    slot = env.get(ENV_SLOT) or next(owning_slots, "") or labels.get(names.LABEL_NODE, "")
     if operation not in LIFECYCLE_JOB_TYPES or not slot:
         return None
     requester_uid = env.get(ENV_CLAIM_UID) or env.get(ENV_SLOT_UID, "")

@@ -1,9 +1,11 @@
 """Parse the operation lock in a slot's annotations and compute when it expires.
 
-Other tools also read and write the kind, owner, timestamp and timeout annotations, so their format is fixed. The
-operator adds two annotations of its own. One names the leader election Lease under which the lock was taken. It
-includes the owner, so it no longer applies after another tool takes the lock over. The other records when a lock
-without a usable expiry was first seen.
+Other tools also read and write the kind, owner, timestamp and timeout annotations, so their format is fixed. "Owner"
+here means the process that holds the lock, not the machine's owner. The operator adds two annotations of its own:
+
+- The leader election Lease under which the lock was taken, so that a later leader need not wait for the lock to expire.
+  The value includes the lock's owner, so it no longer applies after another tool takes the lock over.
+- When the operator first saw a lock that is unreadable or dated in the future. Such a lock's expiry counts from then.
 
 An unreadable lock is still respected, because its writer meant to keep others out. See docs/design/state-machine.md.
 """
@@ -41,7 +43,11 @@ class LockKind(StrEnum):
 
 
 class LockHolder(NamedTuple):
-    """The process that holds a lock. `lease_transitions` is -1 if the lock's owner value does not include it."""
+    """The process that holds a lock.
+
+    `lease_transitions` is the `leaseTransitions` of its leader election Lease, which grows with each new leader. It is
+    -1 if the owner annotation does not include that number.
+    """
 
     identity: str
     lease_transitions: int
@@ -86,16 +92,17 @@ class SlotLock:
         Args:
             now: The current time.
             default_timeout: Seconds for which an unreadable lock is respected after it was first seen.
-            max_timeout: The upper limit in seconds for the lock's own timeout. A lock dated in the future counts from
-                when it was first seen, so that a wrong clock cannot block a machine for a year.
+            max_timeout: The upper limit in seconds for the lock's own timeout.
         """
         first_seen = min(self.first_seen_at or now, now)
         default_expiry = first_seen + timedelta(seconds=default_timeout)
         if self.taken_at is None or self.timeout is None:
             return default_expiry
+        # A lock dated in the future counts from when it was first seen, so that a wrong clock cannot block a machine.
         in_future = self.taken_at > first_seen + _CLOCK_TOLERANCE
         start = first_seen if in_future else self.taken_at
         expiry = start + timedelta(seconds=min(self.timeout, max_timeout))
+        # At this point only the kind or the owner can be unreadable.
         return max(expiry, default_expiry) if self.unreadable else expiry
 
     def describe(self) -> str:
@@ -122,13 +129,13 @@ def read_lock(slot: Node) -> SlotLock | None:
         names.ANNOTATION_LOCK_TIMEOUT: timeout is None,
     }
     invalid_keys = [key for key, invalid in is_invalid.items() if invalid]
-    uid, _, holder = slot_annotations.get(names.ANNOTATION_LOCK_LEASE, "").partition("/")
+    lease_uid, _, lease_owner = slot_annotations.get(names.ANNOTATION_LOCK_LEASE, "").partition("/")
     return SlotLock(
         kind=kind,
         owner=owner,
         taken_at=taken_at,
         timeout=timeout,
-        lease_uid=uid if owner and holder == owner else "",
+        lease_uid=lease_uid if owner and lease_owner == owner else "",
         first_seen_at=_read_first_seen(
             slot_annotations.get(names.ANNOTATION_LOCK_SEEN, ""), lock_fingerprint(kind, owner, taken_at)
         ),

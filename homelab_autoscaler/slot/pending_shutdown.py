@@ -5,9 +5,12 @@ just before its power-on command, when it gets the operator's finalizer. It then
 shutdown Job succeeds, or until its machine loses its heartbeat after having been ready.
 
 Users can delete claims, finalizers and Jobs, so the slot also records the pending shutdown in an annotation. It is set
-in the patch that takes the lock, before any power command can be sent, and completed in the patch that releases the
-lock. `needs_shutdown` applies while the claim exists with its finalizer, and `find_orphaned_shutdown` applies after
-that.
+in the patch that takes the slot lock for the startup, before any power command can be sent. It is marked as completed
+in the patch that releases the lock after the shutdown. `needs_shutdown` applies while the claim exists with its
+finalizer, and `find_orphaned_shutdown` applies after that.
+
+The `*_annotation` functions return the annotation changes for such a patch. `with_finalizer` and `without_finalizer`
+handle the slot's own finalizer, which keeps a deleted slot until its machine is off.
 
 An unreadable annotation counts as a pending shutdown. If a user removes the annotation, the claim's finalizer is the
 only record left. See docs/design/crash-safety.md.
@@ -94,6 +97,7 @@ class PendingShutdown:
 
     def as_completed(self, at: datetime) -> PendingShutdown:
         """Return the record after a shutdown Job succeeded at the given time."""
+        # `read` ignores a completion unless there is a commit time at or before it.
         committed_at = min(self.committed_at, at) if self.committed_at else at
         return replace(
             self, committed_at=committed_at, completed_at=max(at, committed_at), carried_over=False, cancelled=False
@@ -118,14 +122,15 @@ def record_for_commit(slot: Node, claim_uid: str, now: datetime) -> PendingShutd
         return PendingShutdown(claim_uid, now)
     if record.claim_uid == claim_uid and record.committed_at is not None and record.committed_at <= now:
         return None
+    # The pending record is another claim's, or its commit time is unreadable or in the future.
     return PendingShutdown(claim_uid, now, carried_over=True)
 
 
 def find_orphaned_shutdown(slot: Node, claims: Iterable[NodeClaim], jobs: Iterable[Job]) -> PendingShutdown | None:
     """Return a pending shutdown that only the slot records, because its claim is gone or has no finalizer.
 
-    Return None if there is none. A claim that ended in a reclaim leaves none, because the machine's owner controls its
-    power from then on.
+    Return None if there is none. A claim that ended in a reclaim leaves no pending shutdown, because the owner controls
+    the machine's power from then on.
     """
     record = PendingShutdown.read(slot)
     if record is None or not record.is_pending:
@@ -143,8 +148,8 @@ def _read_uid(value: object) -> str:
 def completes_shutdown(job: Job, claim: NodeClaim) -> bool:
     """Return whether the Job is a successful shutdown that followed the claim's commit.
 
-    The claim's own shutdown Jobs always follow it. Any other Job counts only if it was created in a later second. Job
-    timestamps have a resolution of one second, and a shutdown just before a startup must not count for it.
+    The claim's own shutdown Jobs always count. Any other Job must have been created in a later second than the commit.
+    Timestamps have a resolution of one second, so a Job from the same second may have come before the commit.
     """
     if job_type(job) != names.JOB_TYPE_SHUTDOWN or not job.succeeded:
         return False
@@ -167,13 +172,15 @@ def needs_shutdown(
             counts as powering off.
         record: The slot's annotation. It can show that this claim's shutdown completed even after the Job was deleted.
     """
+    # A completed claim was confirmed off or abandoned, even if its finalizer has not been removed yet.
+    # `inherited_debt` means that the claim took over the pending shutdown of a superseded claim.
     if claim.phase is ClaimPhase.COMPLETED or not (claim.committed or claim.status.inherited_debt):
-        # A completed claim was confirmed off or abandoned, even if its finalizer has not been removed yet.
         return False
     if record is not None and record.claim_uid == claim.uid and not record.is_pending:
         return False
     if any(completes_shutdown(job, claim) for job in jobs):
         return False
+    # Only a ready claim can fail with MACHINE_GONE.
     was_ready = claim.phase is ClaimPhase.READY or claim.status.reason is Reason.MACHINE_GONE
     return not (heartbeat_lost and was_ready)
 
@@ -186,11 +193,8 @@ def pending_annotation(slot: Node, claim_uid: str, now: datetime) -> dict[str, s
 
 def completed_annotation(slot: Node, at: datetime) -> dict[str, str | None]:
     """Return the annotation that records a successful shutdown, so that the result outlives the Job."""
-    return {
-        names.ANNOTATION_PENDING_SHUTDOWN: (PendingShutdown.read(slot) or PendingShutdown())
-        .as_completed(at)
-        .serialize()
-    }
+    record = PendingShutdown.read(slot) or PendingShutdown()
+    return {names.ANNOTATION_PENDING_SHUTDOWN: record.as_completed(at).serialize()}
 
 
 def is_completed_by(slot: Node, job: Job) -> bool:

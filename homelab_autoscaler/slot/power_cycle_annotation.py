@@ -29,8 +29,8 @@ class PowerCycleTestAnnotation:
 
     Attributes:
         until: When the test ends.
-        previous_call: The source of the claim to recreate afterwards. None if there is none, for example because the
-            machine was off.
+        previous_call: The claim source (`Call` in the API) of the claim to recreate afterwards. None if there is no
+            such claim, for example because the machine was off.
         started_by: Who started the test, for messages.
     """
 
@@ -50,6 +50,7 @@ class PowerCycleTestAnnotation:
             return None
         if until is None:
             return None
+        # `serialize` stores None as "off", which matches no claim source.
         previous_call = next((call for call in Call if call == stored_call), None)
         return cls(until, previous_call, started_by)
 
@@ -60,5 +61,5 @@ class PowerCycleTestAnnotation:
         )
 
     def is_active(self, now: datetime) -> bool:
-        """Return whether the test is still running. An end too far ahead is invalid and counts as over."""
+        """Return whether the test is still running. An `until` beyond the maximum duration counts as ended."""
         return now < self.until <= now + MAX_POWER_CYCLE_TEST_DURATION + _CLOCK_SKEW_ALLOWANCE

@@ -1,6 +1,8 @@
 """Reclaim requests: node annotations with which a machine's owner takes it back immediately.
 
-A request is identified by the node's UID and its timestamp. The timestamp is only compared for equality, as a string,
+This module also reads the return grace period, which follows a reclaim.
+
+A request is identified by its timestamp and the node's UID. The timestamp is only compared for equality, as a string,
 because the machine's clock may be wrong by years. The last handled request is stored on the slot, so that a repeat is
 recognized even after a leader change.
 
@@ -68,7 +70,8 @@ class HandledReclaimRequest:
         node_uid: The UID of the node that had the request.
         requested_at: The request's timestamp, unparsed.
         reclaim_uid: The UID of the NodeReclaim that carried it out.
-        taken_by_schedule: A schedule window took the machine over without the owner returning it.
+        taken_by_schedule: A schedule's window put the machine back in the cluster, although its owner had not
+            returned it.
     """
 
     node_uid: str
@@ -138,7 +141,7 @@ def pending_reclaim_request(
 
 
 def return_grace_end(slot: Node) -> datetime | None:
-    """Return the end of the grace period after the machine's last return, or None if there is none."""
+    """Return the end of the machine's last return grace period, which may be in the past, or None."""
     return annotation_values.read_time(slot.metadata.annotations.get(names.ANNOTATION_RETURN_UNTIL))
 
 

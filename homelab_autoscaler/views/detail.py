@@ -45,7 +45,8 @@ class MachineDetailReader:
     """Builds machine details from a snapshot and from data that is not cached.
 
     It reads the Lease of a node that is not Ready and the termination messages of Jobs from the API server. A value is
-    unknown if its request fails or times out. `flags` are appended to every suggested command.
+    unknown if its request fails or times out. `flags` are appended to every suggested command, so that the command
+    reaches the cluster that is shown.
     """
 
     def __init__(
@@ -56,43 +57,47 @@ class MachineDetailReader:
         schedule_cache: ScheduleStateCache,
         flags: tuple[str, ...],
     ) -> None:
-        self._flags = "".join(f" {shlex.quote(flag)}" for flag in flags)
+        self._command_suffix = "".join(f" {shlex.quote(flag)}" for flag in flags)
         self._client = client
         self._clock = clock
         self._settings = settings
         self._schedule_cache = schedule_cache
         self._heartbeat = HeartbeatTracker(client, clock, settings.lease_silence)
-        self._termination_message = lru_cache(_MESSAGE_CACHE_SIZE)(self._read_termination_message)
+        # Only finished Jobs are looked up, and their message does not change.
+        self._cached_termination_message = lru_cache(_MESSAGE_CACHE_SIZE)(self._read_termination_message)
 
     def read(self, machine: MachineObjects, snapshot: PoolSnapshot) -> MachineDetail:
         """Return the details of a machine from this snapshot."""
         now = machine.at
-        windows = SlotSchedules(self._schedule_cache)
-        schedule_text = windows.describe(machine.schedules, now)
-        closure = windows.closed_reason(machine.schedules, now)
-        newest_first = sorted(machine.jobs, key=lambda job: job.metadata.creation_timestamp or now, reverse=True)
+        slot_schedules = SlotSchedules(self._schedule_cache)
+        schedule_text = slot_schedules.describe(machine.schedules, now)
+        closed_schedule = slot_schedules.closed_reason(machine.schedules, now)
+        jobs_newest_first = sorted(machine.jobs, key=lambda job: job.metadata.creation_timestamp or now, reverse=True)
         with time_limit(self._clock, _REQUEST_TIME_LIMIT):
             slot_snapshot = self._slot_snapshot(machine, snapshot) if machine.has_read(*DECISION_KINDS) else None
-            jobs = tuple(self._job_report(job, machine) for job in newest_first)
+            job_reports = tuple(self._job_report(job, machine) for job in jobs_newest_first)
         report = machine_report(machine, machine_energy(machine), self._schedule_cache, self._settings)
         explanation = None
         commands: tuple[str, ...] = ()
         if slot_snapshot:
-            explanation = tuple(explain_slot(slot_snapshot, self._settings, schedule_text, closure))
-            commands = tuple(line + self._flags for line in suggested_commands(slot_snapshot, closure))
+            explanation = tuple(explain_slot(slot_snapshot, self._settings, schedule_text, closed_schedule))
+            commands = tuple(
+                command + self._command_suffix for command in suggested_commands(slot_snapshot, closed_schedule)
+            )
         return MachineDetail(
             machine=report,
             facts=explanation,
             commands=commands,
             transitions=phase_transitions(machine.slot),
             boots=recent_boots(machine.slot),
-            jobs=jobs if machine.has_read(Job) else None,
+            jobs=job_reports if machine.has_read(Job) else None,
             claims=tuple(_claim_reports(machine)) if machine.has_read(NodeClaim) else None,
         )
 
-    def _slot_snapshot(self, machine: MachineObjects, snapshot: PoolSnapshot) -> SlotSnapshot:
+    def _slot_snapshot(self, machine: MachineObjects, pool_snapshot: PoolSnapshot) -> SlotSnapshot:
+        """Build the slot's state as the controllers see it, which `explain_slot` needs."""
         claim = responsible_claim(find_owning_claim(machine.claims))
-        identities = IdentityChecker.from_lists(snapshot.slots, snapshot.nodes)
+        identities = IdentityChecker.from_lists(pool_snapshot.slots, pool_snapshot.nodes)
         node = identities.get_node(recorded_node_name(claim, machine.slot))
         heartbeat = Heartbeat.UNKNOWN
         with contextlib.suppress(ApiError, DeadlineExceededError):
@@ -116,23 +121,28 @@ class MachineDetailReader:
         failed = job.condition("Failed")
         if job.finished:
             with contextlib.suppress(ApiError, DeadlineExceededError):
-                message = self._termination_message(job.namespace, job.uid)
+                message = self._cached_termination_message(job.namespace, job.uid)
         if not message and failed is not None:
             message = failed.message or failed.reason
         started = job.status.start_time or job.metadata.creation_timestamp
         return JobReport(
-            job.name, job_type(job), job_state(job, machine.slot, machine.reclaim), started, message or None
+            name=job.name,
+            type=job_type(job),
+            state=job_state(job, machine.slot, machine.reclaim),
+            started_at=started,
+            end=message or None,
         )
 
-    def _read_termination_message(self, namespace: str, uid: str) -> str:
-        pods = self._client.list(Pod, namespace, label_selector=f"controller-uid={uid}").items
+    def _read_termination_message(self, namespace: str, job_uid: str) -> str:
+        """Return the first line of the Job's newest termination message, or "" if no container has terminated."""
+        pods = self._client.list(Pod, namespace, label_selector=f"controller-uid={job_uid}").items
         now = self._clock.now()
         for pod in sorted(pods, key=lambda pod: pod.metadata.creation_timestamp or now, reverse=True):
             for container in (*pod.status.container_statuses, *pod.status.init_container_statuses):
                 if container.terminated is not None:
-                    code, message = container.terminated
+                    exit_code, message = container.terminated
                     first_line = redact_command_line(message).strip().partition("\n")[0]
-                    return sanitize_message(first_line, _MAX_MESSAGE_LENGTH) or f"exit code {code}"
+                    return sanitize_message(first_line, _MAX_MESSAGE_LENGTH) or f"exit code {exit_code}"
         return ""
 
 

@@ -1,8 +1,9 @@
 """Computes uptime, energy, cost and savings for machines, pools and claims.
 
-Each figure is the stored record plus the time since that record was last written. Unknown values are None, never 0.
-That unrecorded time is the "open interval". A "tally" holds the seconds and joules of a period.
-Cost uses the pool's current price. See docs/design/energy.md.
+A slot's energy record (`status.energy`) has totals up to the machine's last change of power state. The time since then
+is the "open interval", which this module adds to those totals. A "tally" holds the seconds and joules of a period.
+
+Unknown values are None, never 0. Cost uses the pool's current price. See docs/design/energy.md.
 """
 
 from __future__ import annotations
@@ -40,7 +41,10 @@ if TYPE_CHECKING:
     from homelab_autoscaler.phase.energy import CounterValues
 
 _TOTALS_LAG: Final = 5
-"""Seconds by which monotonic totals lag behind. The write that closes the open interval may still be in flight."""
+"""Seconds to leave out at the end of a total that must never decrease.
+
+A write that ends the open interval may still be in flight, so the last few seconds may not belong to that interval.
+"""
 
 
 class EnergyPeriod(IntEnum):
@@ -80,8 +84,8 @@ class EnergyUsage:
         time_zone: The time zone that defines a day. None for a sum over different time zones.
         since: When recording began, or None if there is no record yet.
         watts_now: The current power draw. Always an estimate, because meters are not polled.
-        kwh_total: The total since recording began. It must never decrease while the slots exist, so a metered session
-            is added only when it ends.
+        kwh_total: The total since recording began. It must never decrease while the slots exist. A meter's final
+            reading may be lower than the estimate, so a metered machine's use is added only after it powers off.
     """
 
     periods: Mapping[EnergyPeriod, Figures]
@@ -94,60 +98,62 @@ class EnergyUsage:
 def slot_energy(
     slot: Node, group: Group | None, now: datetime, periods: Iterable[EnergyPeriod] = EnergyPeriod
 ) -> EnergyUsage:
-    """Return the energy use of one machine. `group` is its pool."""
+    """Return the energy use of one machine, by default for all periods. `group` is its pool."""
     tariff = pool_tariff(group)
-    stored = slot.status.energy
+    packed_record = slot.status.energy
     zone = zone_or_utc(tariff.time_zone)
-    if stored is None:
-        return EnergyUsage(dict.fromkeys(periods, Figures()), str(zone))
-    record = stored.without_days()
-    days = stored.days()
+    if packed_record is None:
+        return EnergyUsage(dict.fromkeys(periods, Figures()), time_zone=str(zone))
+    record = packed_record.without_days()
+    tallies_by_iso_date = packed_record.days()
     today = now.astimezone(zone).date()
     open_interval = EnergyInterval.from_open(slot, record.open, epoch_seconds(now), manager_outages(group))
     has_estimate = estimated_watts(slot, EnergyState.ON).used is not None
     figures = {}
     for period in periods:
         first_day = today - timedelta(days=period - 1)
-        first_day_key = first_day.isoformat()
-        recorded_days = [day_tally for date, day_tally in days.items() if date >= first_day_key]
+        first_iso_date = first_day.isoformat()
+        recorded_days = [tally for iso_date, tally in tallies_by_iso_date.items() if iso_date >= first_iso_date]
         figures[period] = _tally_figures(
             sum_tallies([*recorded_days, open_interval.tally(start_of_day(first_day, zone))]),
             tariff,
             has_estimate=has_estimate,
         )
-    total = record.total_joules + _confirmed_interval(slot, record, now).tally().joules
-    kwh_total = total / JOULES_PER_KWH if total or has_estimate else None
-    return EnergyUsage(figures, str(zone), record.since, _watts_now(slot, record), kwh_total)
+    total_joules = record.total_joules + _confirmed_interval(slot, record, now).tally().joules
+    kwh_total = total_joules / JOULES_PER_KWH if total_joules or has_estimate else None
+    return EnergyUsage(
+        figures, time_zone=str(zone), since=record.since, watts_now=_watts_now(slot, record), kwh_total=kwh_total
+    )
 
 
 def sum_energy(machines: Sequence[EnergyUsage], periods: Iterable[EnergyPeriod] = EnergyPeriod) -> EnergyUsage:
     """Add up the energy use of several machines. Each of them must have figures for all `periods`."""
     zones = {machine.time_zone for machine in machines}
     return EnergyUsage(
-        {period: _sum_figures([machine.periods[period] for machine in machines]) for period in periods},
-        zones.pop() if len(zones) == 1 else None,
-        min((machine.since for machine in machines if machine.since), default=None),
-        _sum_known(machine.watts_now for machine in machines),
-        _sum_known(machine.kwh_total for machine in machines),
+        periods={period: _sum_figures([machine.periods[period] for machine in machines]) for period in periods},
+        time_zone=zones.pop() if len(zones) == 1 else None,
+        since=min((machine.since for machine in machines if machine.since), default=None),
+        watts_now=_sum_known(machine.watts_now for machine in machines),
+        kwh_total=_sum_known(machine.kwh_total for machine in machines),
     )
 
 
 def claim_figures(claim: NodeClaim, slot: Node | None, group: Group | None, now: datetime) -> Figures:
     """Return a claim's energy use so far, or its final use if it has ended. Claims have no savings."""
     if slot and claim.active:
-        return _usage_figures(claim_energy(claim, slot, manager_outages(group), now), group)
-    return _usage_figures(claim.status.energy, group)
+        return _claim_energy_figures(claim_energy(claim, slot, manager_outages(group), now), group)
+    return _claim_energy_figures(claim.status.energy, group)
 
 
 def last_claim_figures(last_claim: LastClaim, group: Group | None) -> Figures:
     """Return the energy use of the last claim recorded in a slot's status."""
-    return _usage_figures(last_claim.energy, group)
+    return _claim_energy_figures(last_claim.energy, group)
 
 
 def energy_counters(
     slot: Node, group: Group | None, since: datetime, now: datetime
 ) -> tuple[CounterValues, int | None] | None:
-    """Return the slot's counters and its estimated watts, or None if it has no energy record.
+    """Return the slot's counter metrics and its current estimated watts, or None if it has no energy record.
 
     The counters cover the time since `since`, which is when this operator process became the leader.
     """
@@ -160,24 +166,24 @@ def energy_counters(
 
 def _confirmed_interval(slot: Node, record: EnergyRecord, now: datetime) -> EnergyInterval:
     """Return the part of the open interval that is safe to add to a total that must never decrease."""
-    return EnergyInterval.from_open(slot, record.open, epoch_seconds(now) - _TOTALS_LAG).without_provisional(
-        record.open
-    )
+    open_interval = EnergyInterval.from_open(slot, record.open, end=epoch_seconds(now) - _TOTALS_LAG)
+    return open_interval.without_provisional(record.open)
 
 
 def _watts_now(slot: Node, record: EnergyRecord) -> int | None:
     state = record.open.state
     if state is EnergyState.OFF and possibly_on_since(slot):
-        return None
+        return None  # The machine is reported as off, but may really be on.
     return estimated_watts(slot, state).used
 
 
 def _tally_figures(tally: EnergyTotals, tariff: Tariff, *, has_estimate: bool) -> Figures:
     """Convert a tally to figures. `has_estimate` tells whether the slot has estimated watts."""
-    if tally.unknown_seconds and not (tally.on_seconds or tally.joules or tally.saved_joules):
-        has_estimate = False  # The power state is unknown for the whole period.
-    kwh = tally.joules / JOULES_PER_KWH if tally.joules or has_estimate else None
-    saved = tally.saved_joules / JOULES_PER_KWH if tally.saved_joules or has_estimate else None
+    has_only_unknown_time = tally.unknown_seconds and not (tally.on_seconds or tally.joules or tally.saved_joules)
+    # Zero joules can mean "nothing was used" or "nothing is known". Only the first is reported as 0.
+    zero_is_known = has_estimate and not has_only_unknown_time
+    kwh = tally.joules / JOULES_PER_KWH if tally.joules or zero_is_known else None
+    saved = tally.saved_joules / JOULES_PER_KWH if tally.saved_joules or zero_is_known else None
     return Figures(
         on_hours=tally.on_seconds / 3600,
         unknown_hours=tally.unknown_seconds / 3600,
@@ -187,11 +193,12 @@ def _tally_figures(tally: EnergyTotals, tariff: Tariff, *, has_estimate: bool) -
         saved_kwh=saved,
         saved_cost=_cost(saved, tariff),
         currency=tariff.currency,
+        # Unrated seconds are uptime with neither a meter reading nor estimated watts.
         partial=kwh is not None and tally.unrated_seconds > 0,
     )
 
 
-def _usage_figures(usage: ClaimEnergy | None, group: Group | None) -> Figures:
+def _claim_energy_figures(usage: ClaimEnergy | None, group: Group | None) -> Figures:
     if usage is None:
         return Figures()
     kwh = None if usage.joules is None else usage.joules / JOULES_PER_KWH
@@ -215,6 +222,7 @@ def _sum_figures(parts: Sequence[Figures]) -> Figures:
     sources = {part.source for part in known if part.kwh} or {part.source for part in known}
     currencies = {part.currency for part in known}
     currency = currencies.pop() if len(currencies) == 1 else None
+    # A machine without kWh leaves a gap in the sum, unless it is known that the machine was never on.
     has_unknown_use = any(part.partial or (part.kwh is None and part.on_hours != 0) for part in parts)
     return Figures(
         on_hours=_sum_known(part.on_hours for part in parts),
@@ -251,8 +259,8 @@ class EnergySummary:
     Attributes:
         machines: The use of each machine, by slot name.
         groups: The sum over each pool's machines, by pool name.
-        claims: Active claims, and claims that ended within the longest period and still exist or are a slot's last
-            claim.
+        claims: Active claims, and claims that ended within the longest period. Of the deleted claims, only each
+            slot's last one is known.
         warnings: Problems with a pool's `spec.energy`.
     """
 
@@ -290,6 +298,7 @@ class EnergySummary:
                 for row in _claim_rows(slot, group, claims_by_slot[slot.name], now)
                 if epoch_seconds(row.ended or now) >= cutoff
             ]
+        # Slots without a pool have the pool name "" and get no total.
         pool_totals = {name: sum_energy(usage, periods) for name, usage in usage_by_pool.items() if name}
         warnings = []
         for name, usage in pool_totals.items():
@@ -305,6 +314,7 @@ class EnergySummary:
 def _claim_rows(
     slot: Node, group: Group | None, claims: Sequence[NodeClaim], now: datetime
 ) -> Iterator[ClaimEnergyRow]:
+    """Yield a row for each claim, and one for the slot's `status.lastClaim` if that claim was deleted."""
     last_claim = slot.status.last_claim
     if last_claim is not None and all(claim.uid != last_claim.uid for claim in claims):
         yield ClaimEnergyRow(

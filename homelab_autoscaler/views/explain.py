@@ -1,6 +1,11 @@
 """Explains why a machine is on or off, what happens next, and what the user can do.
 
-The `explain` command and the web UI show these lines. See docs/design/decision-table.md for the rules.
+An explanation is a list of lines, each with a title and a text. The `explain` command and the web UI show them. There
+is one explanation for slots, and one for Cluster API ("capi") machines, which have no slot.
+
+Some titles differ from the terms in the code: "held" is reclaimed, "hours" is the schedule, "row" is the matching rule,
+"fires now" is the operation that is due, and "owed" is the pending shutdown. See docs/design/decision-table.md for the
+rules.
 """
 
 from __future__ import annotations
@@ -57,6 +62,7 @@ _USER_ACTIONS: Final = {
 _COMMAND_IN_TEXT: Final = re.compile(r"homelab-autoscaler \w+ [\w.-]+(?: --force)?")
 """Matches `homelab-autoscaler VERB SLOT`, with an optional `--force`, in a suggested action."""
 _GUARD_CONDITIONS: Final = (SlotCondition.WAITING, SlotCondition.LOCKED, SlotCondition.PROTECTED)
+"""The conditions in which the operator reports a guard that blocks an operation."""
 
 
 def explain_slot(
@@ -99,12 +105,12 @@ def explain_slot(
 
 def _input_lines(snapshot: SlotSnapshot, schedule_text: str) -> list[Line]:
     """Return the lines that describe the input of the decision table."""
-    reclaimed = "no"
+    reclaimed_text = "no"
     if snapshot.reclaim:
-        reclaimed = f"yes: {sanitize_message(snapshot.reclaim.spec.reason) or 'reclaimed'}"
+        reclaimed_text = f"yes: {sanitize_message(snapshot.reclaim.spec.reason) or 'reclaimed'}"
     lines = [
         Line("slot", f"{snapshot.slot.name} in pool {snapshot.slot.group or '(none)'}, node {snapshot.node_name}"),
-        Line("held", reclaimed),
+        Line("held", reclaimed_text),
         Line("claim", _describe_claim(snapshot)),
     ]
     if snapshot.freeze:
@@ -112,8 +118,8 @@ def _input_lines(snapshot: SlotSnapshot, schedule_text: str) -> list[Line]:
     if schedule_text:
         lines.append(Line("hours", schedule_text))
     lines.append(Line("power", f"{wording.power_from_snapshot(snapshot)}: {wording.describe_power(snapshot)}"))
-    usable = "yes" if snapshot.unusable_reason is None else f"no: {snapshot.unusable_reason}"
-    lines.append(Line("usable", usable))
+    usable_text = "yes" if snapshot.unusable_reason is None else f"no: {snapshot.unusable_reason}"
+    lines.append(Line("usable", usable_text))
     return lines
 
 
@@ -136,6 +142,7 @@ def _suggested_action(snapshot: SlotSnapshot, rule_name: RuleName, closure: Clos
     text = _USER_ACTIONS[rule_name]
     claim_command = "homelab-autoscaler claim {slot}"
     if closure is not None and text.startswith(claim_command):
+        # The schedule forbids claims now. `--force` overrides a closed window, but not the kill switch.
         forced_command = f"{claim_command} --force"
         text = "switch the schedule's killSwitch off" if closure.killed else text.replace(claim_command, forced_command)
     return text.format(slot=snapshot.slot.name)
@@ -166,8 +173,9 @@ def _describe_next_operation(snapshot: SlotSnapshot, operation: Operation, setti
     if is_pool_in_dry_run(snapshot.group):
         return f"nothing: {operation} would, but its manager only watches"
     claim_uid = snapshot.owning_claim.uid if snapshot.owning_claim else ""
+    # Some guards need state that only the running operator has, and they pass with an empty `OperatorState`. If one of
+    # them blocks, the operator has reported that in the slot's conditions.
     blocked = first_blocker(GuardInput(operation, snapshot, settings, OperatorState(), claim_uid))
-    # Some guards need state that only the operator has. Their results are in the slot's conditions.
     reported = (entry.message for entry in snapshot.slot.status.conditions if entry.type in _GUARD_CONDITIONS)
     message = blocked.message if blocked else next(reported, "")
     return f"nothing: {operation} is blocked: {message}" if message else str(operation)
@@ -216,12 +224,12 @@ def _deadline_lines(snapshot: SlotSnapshot, settings: Settings) -> list[Line]:
         lines.append(Line("until", "the boot has to be done", claim.spec.deadline_at))
     if claim is not None and claim.wants_machine and claim.spec.expires_at:
         lines.append(Line("until", "its claim ends, and the machine is switched off", claim.spec.expires_at))
-    drain = _drain_deadline_line(snapshot)
-    if drain:
-        lines.append(drain)
-    settle = snapshot.settle_until()
-    if settle is not None:
-        lines.append(Line("until", "the machine may look on though it was switched off", settle))
+    drain_line = _drain_deadline_line(snapshot)
+    if drain_line:
+        lines.append(drain_line)
+    settle_until = snapshot.settle_until()
+    if settle_until is not None:
+        lines.append(Line("until", "the machine may look on though it was switched off", settle_until))
     last_claim = snapshot.slot.status.last_claim
     backoff_until = exhausted_until(last_claim, settings) if is_exhausted(last_claim, snapshot.now, settings) else None
     if backoff_until and (claim is None or claim.phase is not ClaimPhase.READY):
@@ -269,8 +277,8 @@ def _capi_lines(machine: ScheduledMachine) -> Iterator[tuple[str, str]]:
         since = (
             f"since {format_time(reclaim_status.handled_at)}" if reclaim_status.handled_at else "it is being cleared"
         )
-        how = "by hand" if reclaim_status.by_hand else "yes"
-        yield "held", f"{how}, {since}: {reclaim_status.reason}"
+        reclaimed_text = "by hand" if reclaim_status.by_hand else "yes"
+        yield "held", f"{reclaimed_text}, {since}: {reclaim_status.reason}"
     yield "reports", f"{status.phase}: {status.message}"
     for entry in status.conditions:
         if entry.type == MachineCondition.SCHEDULED:

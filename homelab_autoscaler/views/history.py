@@ -20,9 +20,9 @@ DAY: Final = timedelta(hours=24)
 def phase_timeline(slot: Node, now: datetime, limits: HistoryLimits) -> tuple[Span, ...]:
     """Return the slot's phases over the last 24 hours, as far back as its history reaches.
 
-    The history is a ring buffer. If it is not full, entries were dropped only because of their age, so the phase before
-    the first entry has lasted since the start of the retention window. If it is full, the time before the first entry
-    is unknown.
+    The history keeps at most `history_ring` transitions, each for `history_window` seconds. If it has fewer, none was
+    dropped for lack of space, so the phase before the first transition has lasted since the start of that window. If
+    the history is full, the time before the first transition is unknown and is left out.
     """
     status = slot.status
     entries = status.recent_transitions
@@ -35,11 +35,11 @@ def phase_timeline(slot: Node, now: datetime, limits: HistoryLimits) -> tuple[Sp
         if since < entries[0].at:
             starts.insert(0, (since, entries[0].from_phase, ""))
     cutoff = now - DAY
-    ends = [*(at for at, _, _ in starts[1:]), None]
+    ends = [*(at for at, _, _ in starts[1:]), None]  # The current phase has no end.
     return tuple(
         Span(phase, max(at, cutoff), end, reason or None)
         for (at, phase, reason), end in zip(starts, ends, strict=False)
-        if end is None or (end > cutoff and end >= at)
+        if end is None or (end > cutoff and end >= at)  # `end < at` means that the clock was set back.
     )
 
 
@@ -65,11 +65,16 @@ def _transition_reasons(slot: Node) -> Iterator[str]:
 
 
 def recent_boots(slot: Node) -> tuple[Boot, ...]:
-    """Return the boots that the slot counted and still has transitions for, newest first."""
+    """Return the slot's recent boots, newest first.
+
+    `status.recentActivations` lists when each boot began. The transition at that time and the following one give the
+    boot's duration and result. A boot whose transition is no longer in the history is left out.
+    """
     entries = slot.status.recent_transitions
     activation_times = set(slot.status.recent_activations)
     result = []
     for entry, following in zip_longest(entries, entries[1:]):
+        # A transition out of `booting` ends a boot. It is not a start, even if it has the same time as one.
         if entry.at not in activation_times or entry.from_phase is SlotPhase.BOOTING:
             continue
         if entry.to is SlotPhase.READY:  # The operator did not observe the start of this boot.

@@ -1,4 +1,4 @@
-"""Groups the objects of a snapshot by slot, iterating over each kind only once."""
+"""Groups the objects of a `PoolSnapshot` by slot, iterating over each kind only once."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class MachineObjects:
 
     Attributes:
         key: `<namespace>/<slot>`.
-        claim: The active claim that owns the slot.
+        claim: The owning claim if it is active, otherwise None.
         claims: All claims for the slot, including finished ones.
         duplicate_slots: The names of other slots that refer to the same node.
         pod_count: Unfinished pods on the node, excluding DaemonSet pods. None if pods were not read.
@@ -66,11 +66,11 @@ class MachineObjects:
 
         The Group's status is excluded, so that an update of its counters does not invalidate every machine.
         """
-        parts = (self.slot, self.reclaim, self.node, *self.claims, *self.jobs, *self.schedules)
-        pool = self.group.metadata if self.group else None
+        objects = (self.slot, self.reclaim, self.node, *self.claims, *self.jobs, *self.schedules)
+        group_meta = self.group.metadata if self.group else None
         return (
-            *(part.metadata.resource_version if part else None for part in parts),
-            (pool.uid, pool.generation, *pool.annotations.items()) if pool else None,
+            *(obj.metadata.resource_version if obj else None for obj in objects),
+            (group_meta.uid, group_meta.generation, *group_meta.annotations.items()) if group_meta else None,
             self.duplicate_slots,
             self.pod_count,
             self.unread,
@@ -81,6 +81,7 @@ class MachineObjects:
 def group_by_slot(snapshot: PoolSnapshot) -> list[MachineObjects]:
     """Return one entry per slot, sorted by namespace, pool and name."""
     groups = {(group.namespace, group.name): group for group in snapshot.groups}
+    # A NodeReclaim has the same name as its slot.
     reclaims = {f"{reclaim.namespace}/{reclaim.name}": reclaim for reclaim in snapshot.reclaims}
     nodes = {node.name: node for node in snapshot.nodes}
     claims = _index_by(snapshot.claims, slot_of_claim)

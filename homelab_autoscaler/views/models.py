@@ -1,7 +1,9 @@
 """The data that the web UI shows and the JSON API serves.
 
 These classes are a public API. Fields may be added, but not removed or changed. None means unknown or not applicable.
-Timestamps are in UTC.
+Timestamps are in UTC. The docstrings of the classes and fields are published in the API's JSON Schema.
+
+A resource is "not read" if the snapshot behind the report does not include its kind. See `PoolSnapshot.unread`.
 """
 
 from dataclasses import dataclass
@@ -80,9 +82,9 @@ class ClaimReport(JsonView):
 
     name: str
     phase: str
-    call: str | None
+    call: str | None  # The claim source.
     reason: str | None
-    withdrawn: bool
+    withdrawn: bool  # Whether the claim was released.
     requested_at: datetime | None
     deadline_at: datetime | None
     """The boot deadline. Null once the boot has ended."""
@@ -100,7 +102,7 @@ class ScheduleReport(JsonView):
     """Null for a Cluster API machine."""
     phase: str | None
     message: str
-    open: bool
+    open: bool  # Whether the schedule allows the machine to be in the cluster now.
     changes_at: datetime | None
     """When the window closes if it is open, or opens if it is closed."""
 
@@ -127,10 +129,10 @@ class MachineReport(JsonView):
     name: str
     group: str
     phase: str | None
-    since: datetime | None
+    since: datetime | None  # When the phase last changed.
     power: str | None
     """The power state, as the `status` command shows it."""
-    why: str
+    why: str  # Why the slot is in this phase, or what it is waiting for.
     on: bool | None
     """Null if unknown, which includes a machine that has no heartbeat but is not known to be off."""
     wanted: bool | None
@@ -186,7 +188,7 @@ class Transition(JsonView):
     """A phase change of a slot."""
 
     at: datetime
-    before: str | None
+    before: str | None  # The previous phase.
     phase: str
     claim: str | None
     reason: str | None

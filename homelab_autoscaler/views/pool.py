@@ -38,7 +38,7 @@ class _CachedReport(NamedTuple):
 class PoolReporter:
     """Builds pool reports and caches the report of each machine. Not thread-safe.
 
-    The same report object is returned for a machine until its `version` changes.
+    The same report object is returned for a machine until `MachineObjects.version` changes.
     """
 
     def __init__(self, settings: Settings, schedule_cache: ScheduleStateCache) -> None:
@@ -47,29 +47,34 @@ class PoolReporter:
         self._cache: dict[str, _CachedReport] = {}
 
     def report(self, snapshot: PoolSnapshot) -> PoolReport:
-        """Return the report for everything in the snapshot, sorted by namespace and name."""
+        """Return the report for everything in the snapshot.
+
+        Machines are sorted by namespace, pool and name. Pools, reclaims and schedules are sorted by namespace and name.
+        A value is None if it depends on a kind that the snapshot did not read.
+        """
+        # Replacing the dict drops the machines that no longer exist.
         self._cache = {machine.key: self._get_or_build(machine) for machine in group_by_slot(snapshot)}
         entries = list(self._cache.values())
-        unread = snapshot.unread
-        schedules = sorted(snapshot.schedules, key=lambda entry: (entry.namespace, entry.name))
-        blockers: list[Refusal] = []
+        unread_kinds = snapshot.unread
+        schedules = sorted(snapshot.schedules, key=lambda schedule: (schedule.namespace, schedule.name))
+        refusals: list[Refusal] = []
         for group in snapshot.groups:
-            blockers += blocking_conditions(group, GroupCondition, group.status.conditions)
+            refusals += blocking_conditions(group, GroupCondition, group.status.conditions)
         for entry in entries:
-            blockers += entry.report.refusals
+            refusals += entry.report.refusals
         for schedule in schedules:
-            blockers += blocking_conditions(schedule, MachineCondition, schedule.status.conditions)
-        schedule_reports = tuple(schedule_report(entry, self._schedule_cache, snapshot.at) for entry in schedules)
-        reclaim_reports = tuple(sorted(_reclaim_reports(snapshot), key=lambda entry: (entry.namespace, entry.name)))
+            refusals += blocking_conditions(schedule, MachineCondition, schedule.status.conditions)
+        schedule_reports = tuple(schedule_report(schedule, self._schedule_cache, snapshot.at) for schedule in schedules)
+        reclaim_reports = tuple(sorted(_reclaim_reports(snapshot), key=lambda report: (report.namespace, report.name)))
         return PoolReport(
             counts=_count_machines(entries, snapshot),
             energy=energy_report(sum_energy([entry.energy for entry in entries])),
             groups=tuple(_group_reports(entries, snapshot)),
             machines=tuple(entry.report for entry in entries),
-            refusals=tuple(blockers),
-            refusing=len(blockers) if unread.isdisjoint({Group, NodeClaim, ScheduledMachine}) else None,
-            reclaims=None if NodeReclaim in unread else reclaim_reports,
-            schedules=None if ScheduledMachine in unread else schedule_reports,
+            refusals=tuple(refusals),
+            refusing=len(refusals) if unread_kinds.isdisjoint({Group, NodeClaim, ScheduledMachine}) else None,
+            reclaims=None if NodeReclaim in unread_kinds else reclaim_reports,
+            schedules=None if ScheduledMachine in unread_kinds else schedule_reports,
         )
 
     def _get_or_build(self, machine: MachineObjects) -> _CachedReport:
@@ -77,12 +82,15 @@ class PoolReporter:
         version = machine.version
         if previous is not None and previous.version == version:
             return previous
-        time.sleep(0)  # Release the GIL. Otherwise a controller thread would wait 5 ms for it after each API request.
+        # Building reports is CPU-bound, so release the GIL between machines. Otherwise a controller thread would wait
+        # for Python's thread switch interval (5 ms) after each of its API requests.
+        time.sleep(0)
         energy = machine_energy(machine)
         return _CachedReport(version, machine_report(machine, energy, self._schedule_cache, self._settings), energy)
 
 
 def _group_reports(entries: Sequence[_CachedReport], snapshot: PoolSnapshot) -> Iterator[GroupReport]:
+    """Yield a report for each Group, including empty ones, and for each missing Group that a slot names."""
     health = {(group.namespace, group.name): group.status.health for group in snapshot.groups}
     members: dict[tuple[str, str], list[_CachedReport]] = {key: [] for key in health}
     for entry in entries:
@@ -94,33 +102,34 @@ def _group_reports(entries: Sequence[_CachedReport], snapshot: PoolSnapshot) -> 
 
 def _count_machines(entries: Sequence[_CachedReport], snapshot: PoolSnapshot) -> Counts:
     reports = [entry.report for entry in entries]
-    unread = snapshot.unread
+    unread_kinds = snapshot.unread
     return Counts(
         machines=len(reports),
-        on=None if CoreNode in unread else sum(report.on is True for report in reports),
-        off=None if CoreNode in unread else sum(report.on is False for report in reports),
-        wanted=None if NodeClaim in unread else sum(report.wanted is True for report in reports),
-        free=sum(report.free is True for report in reports) if unread.isdisjoint(DECISION_KINDS) else None,
+        on=None if CoreNode in unread_kinds else sum(report.on is True for report in reports),
+        off=None if CoreNode in unread_kinds else sum(report.on is False for report in reports),
+        wanted=None if NodeClaim in unread_kinds else sum(report.wanted is True for report in reports),
+        free=sum(report.free is True for report in reports) if unread_kinds.isdisjoint(DECISION_KINDS) else None,
         exhausted=sum(report.exhausted for report in reports),
         reclaimed=[report.phase for report in reports].count(SlotPhase.RECLAIMED),
     )
 
 
 def _reclaim_reports(snapshot: PoolSnapshot) -> Iterator[ReclaimReport]:
+    """Yield the NodeReclaims, then the reclaims of Cluster API machines, which only their schedule's status records."""
     for reclaim in snapshot.reclaims:
         spec = reclaim.spec
         since = spec.requested_at or reclaim.metadata.creation_timestamp
         yield ReclaimReport(
             reclaim.namespace, reclaim.name, reclaim.slot_name, reclaim.status.phase, spec.source, spec.reason, since
         )
-    for machine in snapshot.schedules:
-        reclaim_status = machine.status.reclaim
-        if machine.spec.slot_ref is None and reclaim_status is not None and is_capi_reclaimed(machine):
+    for schedule in snapshot.schedules:
+        reclaim_status = schedule.status.reclaim
+        if schedule.spec.slot_ref is None and reclaim_status is not None and is_capi_reclaimed(schedule):
             phase = ReclaimPhase.HELD if reclaim_status.handled_at else ReclaimPhase.EJECTING
             source = ReclaimSource.MANUAL if reclaim_status.by_hand else ReclaimSource.AGENT
             yield ReclaimReport(
-                namespace=machine.namespace,
-                name=machine.name,
+                namespace=schedule.namespace,
+                name=schedule.name,
                 slot=None,
                 phase=phase,
                 source=source,

@@ -1,4 +1,4 @@
-"""Builds the reports for a single machine, claim or schedule, including the conditions that block it."""
+"""Builds the reports for a single machine, claim or schedule, and for energy use and blocking conditions."""
 
 from __future__ import annotations
 
@@ -40,8 +40,8 @@ def machine_report(
     """Build the report for a slot."""
     slot = machine.slot
     claim = machine.claim
-    windows = SlotSchedules(schedule_cache)
-    summary = summarize_slot(machine, windows)
+    slot_schedules = SlotSchedules(schedule_cache)
+    summary = summarize_slot(machine, slot_schedules)
     schedule = effective_schedule(machine.schedules)
     claim_conditions = claim.status.conditions if claim else ()
     blockers = blocking_conditions(slot, SlotCondition, [*claim_conditions, *slot.status.conditions])
@@ -56,7 +56,7 @@ def machine_report(
         why=summary.reason,
         on=_is_on(machine, uncertain=bool(blocker_types & _UNCERTAIN_POWER_CONDITIONS)),
         wanted=(claim is not None and claim.wants_machine) if machine.has_read(NodeClaim) else None,
-        free=SlotCondition.INVALID_SLOT not in blocker_types and _is_available(machine, windows, settings),
+        free=SlotCondition.INVALID_SLOT not in blocker_types and _is_available(machine, slot_schedules, settings),
         exhausted=is_exhausted(slot.status.last_claim, machine.at, settings),
         claim=claim_report(claim, machine) if claim else None,
         schedule=schedule_report(schedule, schedule_cache, machine.at) if schedule else None,
@@ -67,7 +67,10 @@ def machine_report(
 
 
 def _is_on(machine: MachineObjects, *, uncertain: bool) -> bool | None:
-    """Return whether the machine is on, or None if that is unknown."""
+    """Return whether the machine is on, or None if that is unknown.
+
+    A slot that needs a newer version of the operator counts as on, because this version leaves its machine as it is.
+    """
     if wording.kubelet_reports_status(machine.node) or machine.slot.spec.unsupported_reason:
         return True
     if machine.has_read(CoreNode) and machine.slot.status.phase is SlotPhase.OFF and not uncertain:
@@ -75,7 +78,7 @@ def _is_on(machine: MachineObjects, *, uncertain: bool) -> bool | None:
     return None
 
 
-def _is_available(machine: MachineObjects, windows: SlotSchedules, settings: Settings) -> bool | None:
+def _is_available(machine: MachineObjects, slot_schedules: SlotSchedules, settings: Settings) -> bool | None:
     """Return whether the slot could be claimed now, or None if a required kind was not read."""
     if not machine.has_read(*DECISION_KINDS):
         return None
@@ -87,7 +90,7 @@ def _is_available(machine: MachineObjects, windows: SlotSchedules, settings: Set
     return (
         machine.group is not None
         and not any(find_obstacles(slot_state, now, settings))
-        and windows.closed_reason(machine.schedules, now) is None
+        and slot_schedules.closed_reason(machine.schedules, now) is None
         and find_active_freeze(machine.group, now, dry_run=is_pool_in_dry_run(machine.group)) is None
     )
 
@@ -123,7 +126,8 @@ def schedule_report(schedule: ScheduledMachine, schedule_cache: ScheduleStateCac
 def machine_energy(machine: MachineObjects) -> EnergyUsage:
     """Return the machine's energy use.
 
-    All figures are unknown if Groups were not read. The Group holds the time zone and the periods without accounting.
+    All figures are unknown if Groups were not read. The Group holds the time zone, and the periods in which no energy
+    use was recorded.
     """
     if not machine.has_read(Group):
         return EnergyUsage(dict.fromkeys(EnergyPeriod, Figures()))
@@ -139,7 +143,7 @@ def energy_report(energy: EnergyUsage) -> EnergyReport:
 
 
 _BLOCKING_INFO_CONDITIONS: Final = frozenset({GroupCondition.FROZEN, SlotCondition.DRAIN_BLOCKED})
-"""Informational conditions that are reported along with all problems. The others occur in every boot."""
+"""Informational conditions that count as blocking, like problems. The rest are left out, because they are routine."""
 
 
 def blocking_conditions(
@@ -148,6 +152,11 @@ def blocking_conditions(
     """Return an entry for each condition that reports a problem, a freeze or a blocked drain.
 
     There is at most one entry per condition type, because a slot and its claim often report the same condition.
+
+    Args:
+        obj: The object that the entries name.
+        types: The enum that defines the severity of each condition type, for example `SlotCondition`.
+        conditions: The conditions to filter. Of several blocking ones with the same type, the last is used.
     """
     by_type = {
         entry.type: entry
@@ -156,7 +165,12 @@ def blocking_conditions(
     }
     return tuple(
         Refusal(
-            obj.resource.kind, obj.namespace, obj.name, name, entry.message or entry.reason, entry.last_transition_time
+            obj.resource.kind,
+            obj.namespace,
+            obj.name,
+            condition_type,
+            entry.message or entry.reason,
+            entry.last_transition_time,
         )
-        for name, entry in by_type.items()
+        for condition_type, entry in by_type.items()
     )

@@ -65,7 +65,7 @@ def summarize_slots(snapshot: PoolSnapshot) -> list[SlotSummary]:
 
 
 def summarize_slot(machine: MachineObjects, windows: SlotSchedules) -> SlotSummary:
-    """Return the row for one slot."""
+    """Return the row for one slot. `windows` tells whether the window of the slot's schedule is open."""
     slot, claim = machine.slot, machine.claim
     return SlotSummary(
         slot=slot.name,
@@ -84,6 +84,7 @@ def _describe_power(machine: MachineObjects) -> str:
         return ""
     if not machine.has_read(CoreNode):
         return wording.KnownPower.UNKNOWN
+    # If the claims could not be read, fall back to the claim that the slot's status names.
     unclaimed = machine.claim is None if machine.has_read(NodeClaim) else not machine.slot.status.claim
     return wording.power_from_node(machine.node, powered_off=unclaimed and wording.last_claim_powered_off(machine.slot))
 
@@ -120,16 +121,17 @@ def _off_reason(machine: MachineObjects, windows: SlotSchedules) -> str:
     slot = machine.slot
     if slot.spec.paused:
         return "paused: no claims are offered"
-    closure = windows.closed_reason(machine.schedules, machine.at)
-    if closure is not None:
-        return f"not offered: {closure.message}"
+    closed_schedule = windows.closed_reason(machine.schedules, machine.at)
+    if closed_schedule is not None:
+        return f"not offered: {closed_schedule.message}"
     lock = read_lock(slot)
     if lock is not None:
         return f"offered last: locked for {lock.describe()}"
     last_claim = slot.status.last_claim
     if last_claim is None:
-        # The slot's status records a finished claim only after a short delay.
-        return "never used" if all(claim.wants_machine for claim in machine.claims) else "its claim is over"
+        # `lastClaim` is written shortly after a claim ends, so check the claims themselves too.
+        no_claim_has_ended = all(claim.wants_machine for claim in machine.claims)
+        return "never used" if no_claim_has_ended else "its claim is over"
     reason_suffix = f" ({last_claim.reason})" if last_claim.reason else ""
     return f"last claim {last_claim.phase}{reason_suffix}"
 
@@ -145,8 +147,8 @@ def _describe_unfinished_job(machine: MachineObjects) -> str:
 def _booting_reason(machine: MachineObjects) -> str:
     if not machine.has_read(CoreNode, Group):
         return "whether its node is usable was not read"
-    taints = machine.group.spec.node_readiness_taints if machine.group else ()
-    return unusable_reason(machine.node, taints) or "the node is usable; the claim is about to be ready"
+    readiness_taints = machine.group.spec.node_readiness_taints if machine.group else ()
+    return unusable_reason(machine.node, readiness_taints) or "the node is usable; the claim is about to be ready"
 
 
 def _ready_reason(machine: MachineObjects) -> str:

@@ -1,4 +1,4 @@
-"""Reads the objects that views are built from, either from the API server or from informer caches."""
+"""Reads the objects that views such as `status` show, either from the API server or from informer caches."""
 
 from __future__ import annotations
 
@@ -35,11 +35,11 @@ _MIN_TIME = datetime.min.replace(tzinfo=UTC)
 class PoolSnapshot:
     """The objects of one or more pools at about the same time.
 
-    Each kind is listed separately, so the lists may be slightly inconsistent with each other.
+    Each kind is read with its own request or informer, so the lists may be slightly inconsistent with each other.
 
     Attributes:
         pods: Pods of all namespaces, because any of them may run on a machine.
-        at: When the snapshot was taken, by the API server's clock.
+        at: When the snapshot was taken, by the API server's clock if available. `datetime.min` if not recorded.
         unread: The kinds that were not read. For these, an empty tuple means unknown.
     """
 

@@ -1,6 +1,7 @@
 """Access control for the web UI.
 
-On loopback only the Host header is checked. On any other address the API server reviews each client's bearer token.
+A server that listens on loopback only checks the Host header. On any other address, the API server authenticates and
+authorizes each client's bearer token, which this module calls a "review".
 """
 
 from __future__ import annotations
@@ -42,6 +43,7 @@ Rejection = Callable[[], web.HTTPException]
 """Creates the error response. An aiohttp response can be sent only once, so the cache holds this factory."""
 AccessCheck = Callable[[web.Request], Awaitable[Rejection | None]]
 ACCESS_CHECK: Final[web.AppKey[AccessCheck]] = web.AppKey("access_check")
+"""The key under which a server stores its check: `check_host` or `TokenAccess.check`."""
 
 _UNAUTHENTICATED: Final = partial(
     web.HTTPUnauthorized,
@@ -67,7 +69,7 @@ class UnsafeAddressError(ValueError):
 
 
 async def is_authorized(request: web.Request) -> bool:
-    """Return whether the request still passes its server's access check. Streams call this before each write."""
+    """Return whether the request still passes the access check. Streaming responses call this before each write."""
     return await request.app[ACCESS_CHECK](request) is None
 
 
@@ -81,8 +83,8 @@ async def check_host(request: web.Request) -> Rejection | None:
 class TokenAccess:
     """Authenticates with a TokenReview and authorizes `get` on the path with a SubjectAccessReview.
 
-    Only one review runs at a time, so that requests with invalid tokens cannot starve the controllers. The cache holds
-    hashes of tokens, never the tokens.
+    Only one review runs at a time, so that requests with invalid tokens cannot crowd out the controllers' API
+    requests. The cache holds hashes of tokens, never the tokens.
     """
 
     def __init__(self, client: Client, clock: Clock) -> None:
@@ -162,7 +164,7 @@ class TokenAccess:
         return None
 
     def _authenticate(self, token: str) -> JsonObject | None:
-        status = self._client.create_json(TokenReview, {"spec": {"token": token}}, None).status
+        status = self._client.create_json(TokenReview, {"spec": {"token": token}}, namespace=None).status
         return status.user if status.authenticated else None
 
     def _may_get(self, user: JsonObject, path: str) -> bool:
@@ -171,7 +173,7 @@ class TokenAccess:
             **{part: user[part] for part in ("uid", "groups", "extra") if part in user},
             "nonResourceAttributes": {"verb": "get", "path": path},
         }
-        return self._client.create_json(SubjectAccessReview, {"spec": spec}, None).status.allowed
+        return self._client.create_json(SubjectAccessReview, {"spec": spec}, namespace=None).status.allowed
 
 
 def _single_header(request: web.Request, name: str) -> str:
@@ -183,8 +185,9 @@ def _single_header(request: web.Request, name: str) -> str:
 def _required_paths(path: str) -> tuple[str, ...]:
     """Return the nonResourceURLs that a user must be allowed to get in order to read `path`.
 
-    Every authenticated user may get `/api/*` (system:discovery). That is enough for the summary, which contains no
-    object names. Everything else also requires `/dashboard`.
+    The web UI's API paths look like those of Kubernetes, so the default ClusterRole system:discovery lets every
+    authenticated user get them. That is enough for the summary, which contains no object names. Everything else
+    requires `/dashboard`.
     """
     if path.rstrip("/") == _SUMMARY_PATH:
         return (_SUMMARY_PATH,)

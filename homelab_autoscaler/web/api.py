@@ -29,7 +29,10 @@ from homelab_autoscaler.web.source import DataSource
 
 _JSON: Final = "application/json"
 _CACHE_TIME_FACTOR: Final = 10
-"""A response about all machines is cached for this multiple of the CPU time that it took to build."""
+"""A response about all machines is cached for this multiple of the CPU time that it took to build.
+
+This limits the CPU that frequent requests can use, however many machines there are.
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -113,7 +116,10 @@ class _CachedBody(NamedTuple):
 
 
 class JsonApi:
-    """Builds JSON responses from the informer caches. The field `at` gives the time of the data."""
+    """Builds JSON responses from the informer caches.
+
+    A response may itself be cached. Its field `at` is the time at which it was built.
+    """
 
     def __init__(self, source: DataSource, details: MachineDetailReader, schedule_cache: ScheduleStateCache) -> None:
         self._source = source
@@ -157,7 +163,7 @@ class JsonApi:
         today = energy.today
         return Summary(
             **self._common_fields(at),
-            **_fields(report.counts),
+            **_as_kwargs(report.counts),
             refusing=report.refusing,
             watts=energy.watts,
             kwh_today=today.kwh,
@@ -172,7 +178,7 @@ class JsonApi:
 
     def _pool(self, report: PoolReport, at: datetime) -> Pool:
         events = self._source.events
-        return Pool(**self._listing_fields(at), **_fields(report), events=events.latest() if events else None)
+        return Pool(**self._listing_fields(at), **_as_kwargs(report), events=events.latest() if events else None)
 
     def machine(self, namespace: str, name: str) -> web.Response:
         """Return the details of one machine, or a 404."""
@@ -183,7 +189,7 @@ class JsonApi:
             return _not_found(f'no slot "{name}" in namespace "{namespace}": /api/v1/pool lists those that are')
         events = source.events.of_slot(namespace, name) if source.events else None
         document = Machine(
-            **self._listing_fields(snapshot.at), **_fields(self._details.read(machine, snapshot)), events=events
+            **self._listing_fields(snapshot.at), **_as_kwargs(self._details.read(machine, snapshot)), events=events
         )
         return web.Response(body=_encode_document(document), content_type=_JSON)
 
@@ -199,7 +205,7 @@ class JsonApi:
         }
 
 
-def _fields(report: Counts | PoolReport | MachineDetail) -> dict[str, Any]:
+def _as_kwargs(report: Counts | PoolReport | MachineDetail) -> dict[str, Any]:
     return {field.name: getattr(report, field.name) for field in fields(report)}
 
 

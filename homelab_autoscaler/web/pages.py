@@ -40,10 +40,10 @@ _log = structlog.get_logger("homelab_autoscaler.web")
 MIN_RENDER_INTERVAL: Final = 0.25
 """Minimum number of seconds between two renders."""
 _RENDER_PAUSE_FACTOR: Final = 20
-"""The pause after a render is this multiple of its CPU time, up to `_MAX_RENDER_INTERVAL` seconds."""
+"""Limits CPU use: the pause after a render is this multiple of its CPU time, up to `_MAX_RENDER_INTERVAL` seconds."""
 _MAX_RENDER_INTERVAL: Final = 1.0
 _MAX_CHANGED_FRAGMENTS: Final = 100
-"""If more fragments than this change, clients reload the page, which unlike the stream is compressed."""
+"""If more fragments than this change, clients reload the page. The page is compressed, and the event stream is not."""
 _IDLE_REFRESH_INTERVAL: Final = 15.0
 """Seconds between refreshes while no object changes. The time and the leader can change without an event."""
 _EVENTS_SHOWN: Final = 12
@@ -79,13 +79,13 @@ class OverviewPage:
         self._publish = publish
         self._reporter = PoolReporter(source.settings, schedule_cache)
         self._lock = threading.Lock()
-        # Both are keyed by the id of the fragment's HTML element.
+        # The data that each fragment was last rendered from, and the result. The key is the id of the HTML element.
         self._data: dict[str, object] = {}
         self._fragments: dict[str, Markup] = {}
         self._layout: dict[str, list[str]] = {}  # From the id of each pool's header to the ids of its rows.
-        self._page: bytes | None = None
+        self._page: bytes | None = None  # None until `page` assembles it from the current fragments.
         self._next_render_at = source.clock.monotonic()
-        self._instance_id = secrets.token_hex(4)
+        self._instance_id = secrets.token_hex(4)  # Tells these revisions from those of another process.
         self._revision = 0
 
     def page(self) -> bytes:
@@ -147,7 +147,7 @@ class OverviewPage:
         if element_id not in self._data:
             return True
         previous = self._data[element_id]
-        if previous is value:
+        if previous is value:  # The reporter reuses a machine's report until the machine's objects change.
             return False
         # A machine's page shows more than its row, so each new report is published even if it equals the previous one.
         return isinstance(value, MachineReport) or previous != value
@@ -207,11 +207,13 @@ class LiveOverview:
         self._changed.set()
 
     def _keep_running(self) -> bool:
+        """Return whether clients remain. If not, record that the thread ends, so that the next client starts one."""
         with self._lock:
             self._running = self._streams.has_clients
             return self._running
 
     def _run(self) -> None:
+        """Refresh the overview after each change, in the update thread, until the last client has disconnected."""
         with self._source.subscribe(self._changed.set):
             while self._keep_running():
                 self._changed.clear()
@@ -221,6 +223,7 @@ class LiveOverview:
                     self._changed.wait(_IDLE_REFRESH_INTERVAL)
 
     def _refresh(self) -> float:
+        """Refresh the overview. Return 0, or the seconds to wait before trying again."""
         try:
             return self._overview.refresh()
         except Exception:  # noqa: BLE001 - the object that caused it may be gone by the next refresh

@@ -1,6 +1,7 @@
 """The Jinja environment, and the functions that templates use to show numbers, times and timelines.
 
 All values are escaped. A timeline is an SVG bar of a machine's phases. Time runs from left to right and ends now.
+A span is one period that the machine spent in one phase.
 """
 
 from __future__ import annotations
@@ -27,13 +28,13 @@ if TYPE_CHECKING:
 
 _UNKNOWN: Final = Markup('<span class="unknown">unknown</span>')
 _TIMELINE_WIDTH: Final = 1440
-"""In SVG units. One unit is one minute of a timeline that shows a day."""
+"""In SVG units. In a timeline that shows a day, one unit is one minute."""
 _MIN_SPAN_WIDTH: Final = 6
-"""Keeps a one-minute boot visible."""
+"""In SVG units. Keeps a one-minute boot visible."""
 _RECENT_PERIOD: Final = timedelta(minutes=10)
-"""The period that the enlarged timeline shows."""
+"""The period of the enlarged timeline, which zooms in on the most recent phases."""
 _DRAWING_ORDER: Final = ("off", "reclaimed", "ready", "pending", "draining", "booting")
-"""Short phases are drawn wider than they are, so they go on top."""
+"""From bottom to top. Short spans are widened and overlap their neighbors, so the short phases go on top."""
 
 
 def render(template: str, macro: str, *values: object) -> Markup:

@@ -34,7 +34,7 @@ SECURITY_HEADERS: Final = {
     "Cache-Control": "no-store",
 }
 MAX_CONNECTIONS: Final = 128
-"""Enough for all event streams and three times as many page loads."""
+"""Four times `streams.MAX_STREAMS`, so that open event streams leave enough connections for page loads."""
 _ETAG_LENGTH: Final = 24
 _LOOPBACK: Final = ("localhost", "127.0.0.1", "::1")
 
@@ -48,7 +48,7 @@ class RemoteAccess:
 
 
 class WebServer(HttpServer):
-    """Serves the web UI. It also runs without a manager. The port is bound on construction.
+    """Serves the web UI. It runs in a manager, or alone for the `dashboard` command. The port is bound on construction.
 
     Args:
         address: `host:port`. Use `localhost:PORT` for both loopback addresses.
@@ -94,7 +94,7 @@ def serve_web_ui(
         hosts: Additional DNS names or IP addresses for the certificate.
 
     Raises:
-        UnsafeAddressError: The address is not a loopback address and the operator may not review tokens.
+        UnsafeAddressError: The address is not a loopback address and the operator has no permission to review tokens.
         ApiError: The API server did not respond, or denied access to the certificate's Secret.
     """
     remote_access = None
@@ -123,8 +123,8 @@ async def _set_security_headers(_: web.Request, response: web.StreamResponse) ->
 
 @web.middleware
 async def _authorize(request: web.Request, handler: Handler) -> web.StreamResponse:
-    if rejection := await request.app[ACCESS_CHECK](request):
-        raise rejection()
+    if make_http_error := await request.app[ACCESS_CHECK](request):
+        raise make_http_error()
     return await handler(request)
 
 
@@ -133,7 +133,7 @@ async def _etag(request: web.Request, handler: Handler) -> web.StreamResponse:
     response = await handler(request)
     if isinstance(response, web.Response) and response.status == HTTPStatus.OK and isinstance(response.body, bytes):
         tag = hashlib.sha256(response.body).hexdigest()[:_ETAG_LENGTH]
-        if any(known.value in {tag, "*"} for known in request.if_none_match or ()):
+        if any(cached.value in {tag, "*"} for cached in request.if_none_match or ()):
             response = web.Response(status=HTTPStatus.NOT_MODIFIED, headers={"Vary": "Accept-Encoding"})
         response.headers["ETag"] = f'W/"{tag}"'  # Weak, because it is the same with and without gzip.
     return response

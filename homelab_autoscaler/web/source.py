@@ -72,7 +72,8 @@ class DataSource:
     def data_status(self) -> DataStatus:
         """Return how complete and how current the data is."""
         now = self.clock.monotonic()
-        # A kind is stale if its informer has received nothing from the API server since the failure.
+        # A kind is stale if its informer has received nothing from the API server since its last failed list or watch.
+        # `silence` is the number of seconds since the informer last received anything.
         stale = tuple(
             informer.kind.resource.group_resource
             for informer in self.cache.informers()
@@ -81,7 +82,7 @@ class DataSource:
         return DataStatus(self.is_leader(), self.left_out, stale)
 
     def notify_listeners(self) -> None:
-        """Notify the listeners of a change that no informer reports."""
+        """Notify the listeners of a change that no informer reports, such as a new event or a failed watch."""
         for listener in tuple(self._listeners):
             listener()
 

@@ -1,4 +1,7 @@
-"""The data source of the `dashboard` command, which shows what the kubeconfig's user may list."""
+"""The web UI's data source for the `dashboard` command, which runs on the user's computer and not in the operator.
+
+It shows the objects and Kubernetes Events that the kubeconfig's user may list.
+"""
 
 from __future__ import annotations
 
@@ -37,17 +40,19 @@ def standalone_source(client: Client, namespace: str, clock: Clock, settings: Se
     transforms: dict[type[KubeObject], Transform] = {CoreNode: trim_node, Job: trim_job, Pod: _trimmed_pod}
     kinds: tuple[type[KubeObject], ...] = (*SNAPSHOT_KINDS, CoreEvent)
     for kind in kinds:
-        scope = None if kind in {CoreNode, Pod} else namespace
-        listing = ApiListWatch(client.transport, clock, kind.resource, namespace=scope)
+        watched_namespace = None if kind in {CoreNode, Pod} else namespace  # None means cluster-wide.
+        listing = ApiListWatch(client.transport, clock, kind.resource, namespace=watched_namespace)
         try:
+            # List one object to find out whether the user may list this kind.
             listing.list(resource_version="", limit=1, continue_token="")
         except (ForbiddenError, KindNotServedError):
-            if kind is Node:
+            if kind is Node:  # The slot resource. `CoreNode` is the Kubernetes Node.
                 raise
             left_out.append(kind.resource.group_resource)
         else:
-            cache.informer(kind, namespace=scope, transform=transforms.get(kind))
-    events = _ListedEvents(cache, clock) if cache.covering(CoreEvent, namespace) else None
+            cache.informer(kind, namespace=watched_namespace, transform=transforms.get(kind))
+    event_informer = cache.covering(CoreEvent, namespace)
+    events = _ListedEvents(cache, clock) if event_informer else None
     return DataSource(cache, client, clock, settings, events, left_out=tuple(left_out))
 
 
@@ -60,7 +65,7 @@ def _trimmed_pod(pod: JsonObject) -> JsonObject:
 class _ListedEvents:
     """An `EventHistory` that reads the Kubernetes Events about this project's resources."""
 
-    since = None
+    since = None  # The history covers all events that the API server retains.
 
     def __init__(self, cache: Cache, clock: Clock) -> None:
         self._cache = cache
@@ -74,7 +79,7 @@ class _ListedEvents:
         return list(islice(events, MAX_EVENTS))
 
     def _newest_first(self) -> Iterator[RecentEvent]:
-        slots = self._slots_by_object()
+        slot_names = self._slots_by_object()
         events = []
         for event in self._cache.lister(CoreEvent).list():
             involved = event.involved_object
@@ -83,13 +88,20 @@ class _ListedEvents:
             at = last_observed or event.last_timestamp or event.event_time or event.metadata.creation_timestamp
             if at is None or api_group not in _API_GROUPS:
                 continue
-            slot = slots.get((involved.kind, involved.name))
+            slot_name = slot_names.get((involved.kind, involved.name))
             events.append(
                 RecentEvent(
-                    at, event.type, event.reason, event.message, involved.kind, event.namespace, involved.name, slot
+                    at,
+                    event.type,
+                    event.reason,
+                    event.message,
+                    involved.kind,
+                    event.namespace,
+                    involved.name,
+                    slot_name,
                 )
             )
-        # Unlike `reverse=True`, this also reverses the order of events within the same second.
+        # Sort and then reverse. `sort(reverse=True)` would leave events with the same timestamp in their listed order.
         events.sort(key=lambda recent: recent.at)
         return reversed(events)
 
@@ -99,7 +111,7 @@ class _ListedEvents:
         slots: dict[tuple[str, str], str] = {}
         for slot in snapshot.slots:
             slots[Node.resource.kind, slot.name] = slot.name
-            slots[NodeReclaim.resource.kind, slot.name] = slot.name
+            slots[NodeReclaim.resource.kind, slot.name] = slot.name  # A NodeReclaim has its slot's name.
             for transition in slot.status.recent_transitions:
                 slots[NodeClaim.resource.kind, transition.claim] = slot.name
         for claim in snapshot.claims:

@@ -27,11 +27,13 @@ NO_DEADLINE_WARNING = (
 class ClaimValidator:
     """Checks that a new claim's slot is available and that its source and expiry time are allowed.
 
+    Claims from users other than the manager must also be allowed by the slot's schedule.
+
     Args:
         get_slot: Returns a slot by namespace and name, or None.
         claims_of_slot: Returns the claims of a slot, given its namespace and name.
         closed_reason: Returns why a slot's schedule does not allow claims now, or None if it does.
-        manager_user: The manager's user name. Only this user may create Adopt and Schedule claims.
+        manager_user: The manager's user name. Only this user may create claims with the source Adopt or Schedule.
         now: Returns the API server's time.
     """
 
@@ -89,15 +91,15 @@ class ClaimValidator:
 
     def _validate_schedule(self, claim: NodeClaim) -> Iterable[FieldCause]:
         """Reject a claim outside the schedule's windows, unless it has the outside-window annotation."""
-        closed = self._closed_reason(claim.namespace, claim.slot_name)
-        if closed is None:
+        closed_schedule = self._closed_reason(claim.namespace, claim.slot_name)
+        if closed_schedule is None:
             return
         hint = ""
-        if not closed.killed:  # The annotation cannot override the kill switch, the schedule's emergency stop.
+        if not closed_schedule.killed:  # The annotation cannot override the kill switch.
             if claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true":
                 return
             hint = f'. To have it now, annotate the claim with {ANNOTATION_OUTSIDE_WINDOW}="true"'
-        text = f'Forbidden: slot "{claim.slot_name}" is not to be had: {closed.message}{hint}'
+        text = f'Forbidden: slot "{claim.slot_name}" is not to be had: {closed_schedule.message}{hint}'
         yield FieldCause("spec.slotRef", text, "FieldValueForbidden")
 
     def _validate_expiry(self, claim: NodeClaim) -> Iterable[FieldCause]:

@@ -56,21 +56,21 @@ def build_handlers(
 
     Args:
         manager: Its cache must have informers for slots, Groups, claims and ScheduledMachines, with their indexes.
-        policy: Restricts what the pods of a slot may refer to.
+        policy: Restricts what the pods of a slot's lifecycle Jobs may refer to, such as Secrets.
         manager_user: The manager's user name on the API server.
         watch_namespace: The only namespace that the manager watches, or None for all.
     """
     cached = _CachedReader(manager.cache)
     uncached = _UncachedReader(manager.client, watch_namespace)
-    schedules = SlotSchedules(ScheduleStateCache())
+    slot_schedules = SlotSchedules(ScheduleStateCache())
 
     def build_validators(reader: _CachedReader | _UncachedReader) -> dict[str, AdmissionHandler]:
-        def closed_reason(namespace: str, slot_name: str) -> ClosedSchedule | None:
-            return schedules.closed_reason(reader.schedules_of_slot(namespace, slot_name), manager.clock.now())
+        def closed_schedule_of_slot(namespace: str, slot_name: str) -> ClosedSchedule | None:
+            return slot_schedules.closed_reason(reader.schedules_of_slot(namespace, slot_name), manager.clock.now())
 
         return {
             PATH_CLAIMS: ClaimValidator(
-                reader.get_slot, reader.claims_of_slot, closed_reason, manager_user, manager.clock.now
+                reader.get_slot, reader.claims_of_slot, closed_schedule_of_slot, manager_user, manager.clock.now
             ),
             # `is_reclaimed` is only needed when a slot's node name changes, which is rare enough for an uncached read.
             PATH_SLOTS: SlotValidator(
@@ -145,6 +145,7 @@ class _UncachedReader:
     def schedules_of_slot(self, namespace: str, slot_name: str) -> Iterable[ScheduledMachine]:
         schedules = self._client.list(ScheduledMachine, namespace).items
         slot_key = f"{namespace}/{slot_name}"
+        # `slot_of_scheduled_machine` is the cache's index function, so it returns a tuple of keys.
         return [schedule for schedule in schedules if slot_key in slot_of_scheduled_machine(schedule)]
 
     def _get_or_none(self, kind: type[T], namespace: str, name: str) -> T | None:
@@ -166,12 +167,12 @@ class _ConfirmingHandler:
         cached_validator: AdmissionHandler,
         uncached_validator: AdmissionHandler,
         cache: Cache,
-        namespace: str | None,
+        watch_namespace: str | None,
     ) -> None:
         self._cached_validator = cached_validator
         self._uncached_validator = uncached_validator
         self._cache = cache
-        self._namespace = namespace
+        self._namespace = watch_namespace
 
     def __call__(self, request: AdmissionRequest) -> Decision:
         """Validate an admission request.

@@ -40,7 +40,7 @@ def current_username(client: Client) -> str:
         KindNotServedError: The API server is older than Kubernetes 1.28.
         ApiError: The request failed.
     """
-    return client.create_json(SelfSubjectReview, {}, None).status.user_info.username
+    return client.create_json(SelfSubjectReview, body={}, namespace=None).status.user_info.username
 
 
 def parse_service_account(user: str) -> tuple[str, str] | None:

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client
 
 RECLAIM_VERB = "reclaim"
+"""A custom RBAC verb that a user needs in addition to `create`. Only this webhook checks it."""
 
 
 class ReclaimValidator:
@@ -62,4 +63,4 @@ class ReclaimValidator:
                 },
             }
         }
-        return self._client.create_json(SubjectAccessReview, review, None).status.allowed
+        return self._client.create_json(SubjectAccessReview, review, namespace=None).status.allowed

@@ -58,6 +58,7 @@ class ScheduledMachineValidator:
         return reject(causes, warnings) if causes else allow(*warnings)
 
     def _slot_warnings(self, schedule: ScheduledMachine) -> Iterable[str]:
+        """Warn if the slot does not exist, or if it already has a schedule. A slot follows only its oldest schedule."""
         if schedule.spec.slot_ref is None:
             return
         name = schedule.spec.slot_ref.name
@@ -71,6 +72,7 @@ class ScheduledMachineValidator:
 
 def _new_errors(errors: Iterable[FieldError], old_errors: Iterable[FieldError]) -> Iterable[FieldError]:
     """Yield the errors that the old object did not have. An error that only moved within a list is not new."""
+    # Count the old errors, so that each one excuses only one identical error in the new object.
     unmatched = Counter(map(_error_key, old_errors))
     for error in errors:
         if unmatched[_error_key(error)]:

@@ -1,4 +1,4 @@
-"""Validates slots (Node) and pools (Group)."""
+"""The validating webhooks for slots (Node) and pools (Group)."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ _NODE_NAME_PATH = "spec.kubernetesNodeName"
 
 
 class SlotValidator:
-    """Checks a slot's node name, taints, pod specs and process patterns.
+    """Checks a slot's node name, taints, pod specs and process patterns (`spec.killIfCommands`).
 
     Args:
         get_group: Returns a Group by namespace and name, or None.
         slots_of_node: Returns the slots that refer to a Kubernetes node name.
         claims_of_slot: Returns the claims of a slot, given its namespace and name.
-        policy: Restricts what the pods of a slot may refer to.
+        policy: Restricts what a slot's Job pods may use, such as ServiceAccounts and Secrets.
         is_reclaimed: Returns whether a slot has a NodeReclaim, given its namespace and name.
     """
 
@@ -65,6 +65,7 @@ class SlotValidator:
         return allow(*warnings)
 
     def _validate_node_name(self, slot: Node, old: Node | None) -> Iterable[FieldCause]:
+        """Check a new or changed node name. No two slots may have the same one."""
         name = slot.spec.kubernetes_node_name
         if old is not None:
             if old.spec.kubernetes_node_name == name:
@@ -95,7 +96,8 @@ class SlotValidator:
             return
         old_violations = set(conflicting_taints(old, group)) if old is not None and old.group == slot.group else set()
         for path, text in conflicting_taints(slot, group):
-            if path.startswith("spec.") and (path, text) not in old_violations:
+            is_slot_taint = path.startswith("spec.")  # The paths of the Group's own taints begin with "Group".
+            if is_slot_taint and (path, text) not in old_violations:
                 yield FieldCause(path, f"Invalid value: {text}", "FieldValueInvalid")
 
     def _validate_pod_specs(self, slot: Node, old: Node | None) -> Iterable[FieldCause]:
@@ -156,7 +158,8 @@ class GroupValidator:
         for slot in slots:
             old_violations = set(conflicting_taints(slot, old)) if old is not None else set()
             for path, text in conflicting_taints(slot, group):
-                if path.startswith("spec.") and (path, text) not in old_violations:
+                is_slot_taint = path.startswith("spec.")  # The CRD checks the Group's own taints.
+                if is_slot_taint and (path, text) not in old_violations:
                     yield FieldCause(
                         "spec.nodeReadinessTaints",
                         f'Invalid value: slot "{slot.name}" {path}: {text}',

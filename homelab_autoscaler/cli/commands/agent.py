@@ -34,7 +34,7 @@ def main(arguments: Sequence[str]) -> int:
     options = _build_parser().parse_args(arguments)
     _configure_logs()
     if options.dry_run:
-        return _dry_run(options, " ".join(arguments).encode())
+        return _dry_run(options, own_arguments=" ".join(arguments).encode())
     if options.match:
         return _usage_error("--match is for --dry-run; else the ConfigMap says what to look for")
     if not options.node_name:
@@ -61,6 +61,7 @@ def _run_agent(options: argparse.Namespace) -> int:
         return _usage_error(str(error))
     if not machine_id:
         return _usage_error(f"{options.machine_id_path} is empty: the machine cannot be told from others")
+    # Only the in-cluster configuration gives the pod's namespace.
     pod_namespace = None if options.kubeconfig else server.namespace
     namespace = options.namespace or pod_namespace or _DEFAULT_NAMESPACE
     agent = Agent(
@@ -87,6 +88,11 @@ def _run_agent(options: argparse.Namespace) -> int:
 
 
 def _dry_run(options: argparse.Namespace, own_arguments: bytes) -> int:
+    """Print which processes would cause a reclaim, without contacting a cluster.
+
+    `own_arguments` identifies parent processes such as `sudo`. They must be ignored, because their command lines
+    contain the `--match` patterns.
+    """
     from homelab_autoscaler.reclaim.agent.config import parse_config  # noqa: PLC0415
     from homelab_autoscaler.reclaim.agent.process_filter import ProcessFilter  # noqa: PLC0415
     from homelab_autoscaler.reclaim.agent.process_watcher import ProcessWatcher  # noqa: PLC0415
@@ -99,19 +105,20 @@ def _dry_run(options: argparse.Namespace, own_arguments: bytes) -> int:
         _print_line(f"would ask for this machine: {_describe_process(process)} matches {pattern!r}")
 
     def on_ignored(process: Process, pattern: str, reason: str) -> None:
-        if reason != "it is the agent":
+        if reason != "it is the agent":  # The agent's own command line contains every `--match` pattern.
             _print_line(f"would do nothing: {_describe_process(process)} matches {pattern!r}, but {reason}")
 
     watcher = ProcessWatcher(
         ProcessFilter(match_pods=options.match_pods, own_args=own_arguments),
         on_match,
         on_ignored=on_ignored,
-        on_pattern_dropped=lambda part, daemon: _print_line(
-            f"would not look for {part!r} in command lines: that of {daemon} has it"
+        on_pattern_dropped=lambda pattern, daemon: _print_line(
+            f"would not look for {pattern!r} in command lines: that of {daemon} has it"
         ),
         events=not options.polling,
         pause_on_match=False,
     )
+    # Go through the ConfigMap's format, so that the patterns are parsed as they are in a cluster.
     watcher.configure(parse_config(render_config(options.match)))
     _print_line("nothing is asked for in a dry run. Start one of the programs; Ctrl-C ends this")
     _stop_on_signals(watcher.stop)

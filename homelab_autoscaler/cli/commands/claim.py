@@ -63,7 +63,7 @@ def claim(
     its expiry. Every claim has a boot deadline, so a machine that never boots does not block the slot.
     """
     with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):
-        read_at = clock.monotonic()
+        slot_read_at = clock.monotonic()
         slot_object = find_slot(client, slot, pools_namespace)
         expires_at = _parse_expiry(length, until, clock.now())
         if expires_at is not None:
@@ -80,12 +80,14 @@ def claim(
             ),
         )
         try:
-            created = ClaimFactory(client, clock, read_settings({})).create(slot_object, request, read_at=read_at)
+            created = ClaimFactory(client, clock, read_settings(flag_values={})).create(
+                slot_object, request, read_at=slot_read_at
+            )
         except SlotUnavailableError as error:
             raise CommandError(str(error)) from error
         if created.spec.expires_at != expires_at:
             # The API server dropped the field because its CRD is outdated. This claim would never expire.
-            ClaimFactory(client, clock, read_settings({})).release(created, Reason.DELETED_BY_HAND)
+            ClaimFactory(client, clock, read_settings(flag_values={})).release(created, Reason.DELETED_BY_HAND)
             raise CommandError(
                 "this cluster does not know claims that end by themselves, and the claim was taken back: apply the "
                 "kinds of this version (homelab-autoscaler manifests crds), or claim without --for and --until"
@@ -143,6 +145,7 @@ def _update_expiry(client: Client, existing: NodeClaim, expires_at: datetime, no
     Raises:
         CommandError: The claim has ended in the meantime.
     """
+    # The UID makes the patch fail if another claim has taken the name.
     patch = MergePatch({"metadata": {"uid": existing.uid}, "spec": {"expiresAt": format_time(expires_at)}})
     try:
         updated = client.patch(NodeClaim, existing.name, existing.namespace, patch)
@@ -153,17 +156,17 @@ def _update_expiry(client: Client, existing: NodeClaim, expires_at: datetime, no
     typer.echo(f'nodeclaim "{existing.name}" goes on; {_describe_expiry(expires_at, now)}')
 
 
-def _outside_window_annotations(closure: ClosedSchedule | None, *, force: bool) -> dict[str, str]:
-    """Return the annotations that a claim needs while the slot's schedule window is closed.
+def _outside_window_annotations(closed_schedule: ClosedSchedule | None, *, force: bool) -> dict[str, str]:
+    """Return the annotation that allows a claim outside the slot's schedule window, or {} if none is needed.
 
     Raises:
         CommandError: The schedule's `spec.killSwitch` is on, or the window is closed and `force` is not set.
     """
-    if closure is None:
+    if closed_schedule is None:
         return {}
-    if closure.killed or not force:
-        hint = "" if closure.killed else "; --force claims it all the same, until `unclaim`"
-        raise CommandError(f"the machine is not to be had: {closure.message}{hint}")
+    if closed_schedule.killed or not force:
+        hint = "" if closed_schedule.killed else "; --force claims it all the same, until `unclaim`"
+        raise CommandError(f"the machine is not to be had: {closed_schedule.message}{hint}")
     return {ANNOTATION_OUTSIDE_WINDOW: "true"}
 
 
@@ -191,7 +194,7 @@ def unclaim(
         if active_claim.deleting:
             typer.echo(f'nodeclaim "{active_claim.name}" was withdrawn already; its machine is on the way off')
             return
-        ClaimFactory(client, clock, read_settings({})).release(active_claim, Reason.DELETED_BY_HAND)
+        ClaimFactory(client, clock, read_settings(flag_values={})).release(active_claim, Reason.DELETED_BY_HAND)
     typer.echo(f'nodeclaim "{active_claim.name}" withdrawn')
 
 

@@ -40,15 +40,15 @@ def dashboard(
     omit.
     """
     configure_logs(LogLevel.WARNING, LogFormat.AUTO)
-    settings = read_settings({})
+    settings = read_settings(flag_values={})
     stop = StopSignal()
     if address:
         check_free("--address", address)
     with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):
         source = standalone_source(client, pools_namespace, clock, settings)
-        site = WebUI(source, _cluster_flags(kubeconfig, context))
+        web_ui = WebUI(source, _cluster_flags(kubeconfig, context))
         server, bound_address = bind_web_ui(
-            "--address", address, lambda listen_address: WebServer(listen_address, site.routes)
+            "--address", address, lambda listen_address: WebServer(listen_address, web_ui.routes)
         )
         if source.left_out:
             typer.echo(f"warning: left out, since you cannot list them: {', '.join(source.left_out)}", err=True)

@@ -87,17 +87,19 @@ def doctor(
     autoscaler_deployment = parse_autoscaler_flag(cluster_autoscaler) if cluster_autoscaler else None
     try:
         with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):
-            unanswered = _probe_all_devices(client, clock, pools_namespace) if ask_devices else frozenset()
+            unanswered_slots = _probe_all_devices(client, clock, pools_namespace) if ask_devices else frozenset()
             state = read_doctor_state(
                 client, clock, DoctorTarget(pools_namespace, own_namespace, autoscaler_deployment)
             )
-            findings = run_checks(replace(state, unanswered=unanswered))
+            findings = run_checks(replace(state, unanswered=unanswered_slots))
             if learn_mac:
                 wake_on_lan_slots = [slot for slot in state.slots if uses_wake_on_lan(slot)]
-                probe_results = probe_devices(client, clock, wake_on_lan_slots, _PROBE_TIMEOUT, MAC_PROBE_PREFIX)
+                probe_results = probe_devices(
+                    client, clock, wake_on_lan_slots, _PROBE_TIMEOUT, request_prefix=MAC_PROBE_PREFIX
+                )
                 findings += devices.check_mac_addresses(wake_on_lan_slots, probe_results)
     except CommandError as error:
-        # Exit code 1 is reserved for problems that the checks found.
+        # Exit with code 2, because code 1 is reserved for problems that the checks found.
         raise CommandError(str(error), ExitCode.USAGE) from error
     if as_json:
         typer.echo(json.dumps([asdict(finding) for finding in findings], indent=2))

@@ -52,6 +52,7 @@ def energy(
     as_json: Annotated[bool, typer.Option("--json", help="The figures as JSON; what is unknown is null.")] = False,
 ) -> None:
     """Show the hours powered on, the energy used, its cost, and the savings from powering machines off."""
+    # The value of an EnergyPeriod is its number of days.
     periods = [period for period in EnergyPeriod if days in {None, period}]
     if not periods:
         raise UsageError(f"--days {days}: write 1 for today, 7 or 31")
@@ -92,7 +93,7 @@ def _select_breakdowns(by: EnergyBreakdown | None, *, single_machine: bool) -> l
 
 
 def _report_json(report: EnergySummary, breakdowns: list[EnergyBreakdown]) -> JsonObject:
-    lists = {
+    rows_by_breakdown = {
         EnergyBreakdown.MACHINE: [_usage_json(name, usage) for name, usage in report.machines.items()],
         EnergyBreakdown.GROUP: [_usage_json(name, usage) for name, usage in report.groups.items()],
         EnergyBreakdown.CLAIM: [
@@ -101,7 +102,9 @@ def _report_json(report: EnergySummary, breakdowns: list[EnergyBreakdown]) -> Js
         ],
     }
     at = format_time(report.at.replace(microsecond=0))
-    return {"apiVersion": "v1", "at": at, **{f"{breakdown}s": lists[breakdown] for breakdown in breakdowns}}
+    # The keys are "machines", "groups" and "claims".
+    sections = {f"{breakdown}s": rows_by_breakdown[breakdown] for breakdown in breakdowns}
+    return {"apiVersion": "v1", "at": at, **sections}
 
 
 def _usage_json(name: str, usage: EnergyUsage) -> JsonObject:

@@ -51,7 +51,7 @@ def explain(
     The command is read-only. It reads directly from the API server, as the operator does before each power command. For
     a Cluster API machine, it shows the status that the operator last reported.
     """
-    settings = read_settings({})
+    settings = read_settings(flag_values={})
     with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):
         target = find_slot_or_scheduled_machine(client, slot, pools_namespace)
         if isinstance(target, ScheduledMachine):
@@ -59,25 +59,30 @@ def explain(
             return
         warning_text = unreconciled_slots_warning(client, [target], pools_namespace)
         heartbeat = HeartbeatTracker(client, clock, settings.lease_silence)
-        identifier = IdentityChecker.from_lists(client.list(Node, pools_namespace).items, client.list(CoreNode).items)
-        snapshot = UncachedSnapshotReader(client, heartbeat, clock, settings.off_settle, identifier).read(
+        identity_checker = IdentityChecker.from_lists(
+            client.list(Node, pools_namespace).items, client.list(CoreNode).items
+        )
+        snapshot = UncachedSnapshotReader(client, heartbeat, clock, settings.off_settle, identity_checker).read(
             pools_namespace, target.name
         )
         schedules = list_slot_schedules(client, snapshot.slot) if snapshot is not None else []
-        windows = SlotSchedules(ScheduleStateCache())
+        slot_schedules = SlotSchedules(ScheduleStateCache())
         now = clock.now()
-        schedule_text = windows.describe(schedules, now)
-        closure = windows.closed_reason(schedules, now)
+        schedule_text = slot_schedules.describe(schedules, now)
+        closed_reason = slot_schedules.closed_reason(schedules, now)
     if warning_text:
         typer.echo(f"warning: {warning_text}", err=True)
-    if snapshot is not None:
-        Console(highlight=False).print(explanation_table(snapshot, settings, schedule_text, closure))
+    if snapshot is not None:  # None if the slot was deleted after the lookup above.
+        Console(highlight=False).print(explanation_table(snapshot, settings, schedule_text, closed_reason))
 
 
 def explanation_table(
     snapshot: SlotSnapshot, settings: Settings, schedule_text: str = "", closure: ClosedSchedule | None = None
 ) -> Table:
-    """Return the explanation of a slot as a borderless table."""
+    """Return the explanation of a slot as a borderless table.
+
+    `schedule_text` summarizes the slot's schedule. `closure` is why that schedule allows no claims now, or None.
+    """
     return _lines_table(explain_slot(snapshot, settings, schedule_text, closure), snapshot.now)
 
 

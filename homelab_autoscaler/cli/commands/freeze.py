@@ -49,10 +49,11 @@ def freeze(
         now = clock.now()
         end = parse_future_time("--until", until, now, MAX_FREEZE_DURATION)
         for group in groups:
-            _set_freeze_annotation(client, group, FreezeAnnotation(end, _freeze_start(group, now), reason).serialize())
+            annotation = FreezeAnnotation(until=end, since=_freeze_start(group, now), reason=reason)
+            _set_freeze_annotation(client, group, annotation.serialize())
             span = f"until {end.astimezone():%a %d %b %H:%M %Z}, for {format_time_span(end - now)}"
             typer.echo(f'pool "{group.name}" is frozen {span}')
-        running_jobs = _running_power_jobs(client, groups, pools_namespace)
+        running_jobs = _running_lifecycle_jobs(client, groups, pools_namespace)
     if running_jobs:
         typer.echo(f"released before, and still running: Job {', '.join(running_jobs)}", err=True)
 
@@ -75,7 +76,7 @@ def find_pools(client: Client, name: str | None, namespace: str) -> list[Group]:
         try:
             return [client.get(Group, name, namespace)]
         except NotFoundError:
-            pass
+            pass  # The error below lists the pools that exist.
     groups = client.list(Group, namespace).items
     if name is None and groups:
         return groups
@@ -99,13 +100,13 @@ def frozen_pool_warning(client: Client, slot: Node, now: datetime) -> str:
 def _set_freeze_annotation(client: Client, group: Group, value: str | None) -> None:
     """Set the freeze annotation, or remove it if `value` is None.
 
-    The UID in the patch protects a pool that was re-created with the same name.
+    The UID in the patch makes it fail if the pool was deleted and re-created with the same name.
     """
     metadata = {"uid": group.uid, "annotations": {names.ANNOTATION_FREEZE: value}}
     client.patch(Group, group.name, group.namespace, MergePatch({"metadata": metadata}))
 
 
-def _running_power_jobs(client: Client, groups: list[Group], namespace: str) -> list[str]:
+def _running_lifecycle_jobs(client: Client, groups: list[Group], namespace: str) -> list[str]:
     """Return the names of these pools' running lifecycle Jobs, which may still power a machine on or off."""
     pool_names = {group.name for group in groups}
     slot_names = {slot.name for slot in client.list(Node, namespace).items if slot.group in pool_names}
@@ -137,11 +138,11 @@ def thaw(
             if current is None or not current.is_active(now):
                 typer.echo(f'pool "{group.name}" is not frozen')
                 continue
-            if current.until is None:
-                _set_freeze_annotation(client, group, None)
+            if current.until is None:  # The annotation has no readable end time.
+                _set_freeze_annotation(client, group, value=None)
             else:
-                # Keep the annotation with its end time. An operator that was down during the freeze needs that time to
-                # extend the claims' deadlines.
+                # Set the end time to now instead of removing the annotation. An operator that was down during the
+                # freeze needs that time to extend the claims' deadlines.
                 _set_freeze_annotation(client, group, replace(current, until=now).serialize())
             typer.echo(f'pool "{group.name}" goes on')
 

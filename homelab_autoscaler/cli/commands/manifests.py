@@ -1,4 +1,7 @@
-"""The `manifests` commands, which print Kubernetes manifests for `kubectl apply -f -`."""
+"""The `manifests` commands, which print Kubernetes manifests for `kubectl apply -f -`.
+
+Two of them print something else: `teardown` a shell script, and `startup-taints` flags for Cluster Autoscaler.
+"""
 
 from __future__ import annotations
 
@@ -125,11 +128,12 @@ def pool(
         raise UsageError(f'--driver: "{driver}" is none of {", ".join(DRIVER_TEMPLATES)}')
     with connected(kubeconfig, context, namespace) as (client, pools_namespace, _):
         nodes = client.list(CoreNode, label_selector=from_nodes).items
-        leaders = client.list(Pod, label_selector=f"{names.LABEL_LEADER}=true").items
-        manager_nodes = frozenset(pod.spec.node_name for pod in leaders)
-        generated = generate_pool(nodes, client.list(Node).items, manager_nodes, name, pools_namespace, driver)
-    for node, reason in generated.skipped.items():
-        typer.echo(f"{node} is left out: {reason}", err=True)
+        leader_pods = client.list(Pod, label_selector=f"{names.LABEL_LEADER}=true").items
+        manager_nodes = frozenset(pod.spec.node_name for pod in leader_pods)
+        slots = client.list(Node).items
+        generated = generate_pool(nodes, slots, manager_nodes, name, pools_namespace, driver)
+    for node_name, reason in generated.skipped.items():
+        typer.echo(f"{node_name} is left out: {reason}", err=True)
     if not generated.objects:
         raise CommandError(f'no node with the labels "{from_nodes}" can be in a pool')
     typer.echo(as_yaml(generated.objects), nl=False)
@@ -207,7 +211,7 @@ def _read_groups(files: Iterable[str]) -> Iterator[Group]:
 
 
 def _read_documents(files: Iterable[str]) -> Iterator[tuple[str, JsonObject]]:
-    """Yield `(location, object)` for each object in the YAML files. Lists are flattened, and "-" is stdin.
+    """Yield `(location, object)` for each object in the YAML files. A `kind: List` yields its items. "-" is stdin.
 
     Raises:
         UsageError: A file is unreadable, is not valid YAML, or contains a document that is not a mapping.

@@ -66,12 +66,12 @@ def _reclaim_slot(client: Client, slot: Node, reason: str) -> str:
 
 def _reclaim_capi_machine(client: Client, machine: ScheduledMachine, reason: str) -> str:
     """Reclaim a Cluster API machine, which has no slot, by annotating its node as the agent would."""
-    node = machine.status.node_ref
-    not_in_cluster = (
+    node_ref = machine.status.node_ref
+    not_in_cluster_message = (
         f'the machine of scheduledmachine "{machine.name}" is not in the cluster: nothing is to be taken back'
     )
-    if node is None:
-        raise CommandError(not_in_cluster)
+    if node_ref is None:
+        raise CommandError(not_in_cluster_message)
     node_annotations = {
         names.ANNOTATION_RECLAIM_REQUESTED: "true",
         names.ANNOTATION_RECLAIM_BY_HAND: "true",
@@ -79,14 +79,14 @@ def _reclaim_capi_machine(client: Client, machine: ScheduledMachine, reason: str
         names.ANNOTATION_RECLAIM_REQUESTED_AT: None,  # The operator records the time, using the API server's clock.
     }
     try:
-        # If the UID differs, the machine belongs to another cluster, and a node in this cluster has the same name.
-        if client.get(CoreNode, node.name).uid != node.uid:
-            raise CommandError(not_in_cluster)
-        client.patch(CoreNode, node.name, None, MergePatch({"metadata": {"annotations": node_annotations}}))
+        # Cluster API may have created the machine in another cluster. A node here could then have the same name.
+        if client.get(CoreNode, node_ref.name).uid != node_ref.uid:
+            raise CommandError(not_in_cluster_message)
+        client.patch(CoreNode, node_ref.name, None, MergePatch({"metadata": {"annotations": node_annotations}}))
     except NotFoundError:
-        raise CommandError(not_in_cluster) from None
+        raise CommandError(not_in_cluster_message) from None
     return (
-        f'node "{node.name}" asked for: the machine leaves the cluster until `homelab-autoscaler return '
+        f'node "{node_ref.name}" asked for: the machine leaves the cluster until `homelab-autoscaler return '
         f"sm/{machine.name}`"
     )
 
@@ -139,7 +139,7 @@ def _return_slot(client: Client, slot: Node, namespace: str, *, keep_disabled: b
 
 
 def _return_capi_machine(client: Client, machine: ScheduledMachine, *, keep_disabled: bool) -> str:
-    """Return a Cluster API machine to the cluster by enabling its schedule. The result is the confirmation message."""
+    """End the reclaim of a Cluster API machine by enabling its schedule, and return the confirmation message."""
     if keep_disabled:
         raise CommandError(f'the schedule "{machine.name}" is all that keeps its machine away: enable it')
     reenabled = _reenable_schedules(client, [machine])

@@ -1,8 +1,8 @@
 """The `rehearse` command, which tests a machine's power cycle before Cluster Autoscaler relies on it.
 
-The test only creates and deletes claims, so all safety checks for the machine and its pods apply. If the command is
-interrupted, for example because this computer suspends, the operator restores the machine's original state after an
-hour.
+The test powers the machine on and off only by creating and deleting claims, so all safety checks for the machine and
+its pods apply. An annotation with an expiry time reserves the slot during the test. If the command cannot finish, for
+example because the user's computer suspends, the operator restores the machine's original state after an hour.
 """
 
 from __future__ import annotations
@@ -78,9 +78,9 @@ def rehearse(
     Exit codes: 0 if the power cycle succeeded, 1 if it failed or cannot be tested now.
     """
     with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):
-        PowerCycleRunner(client, clock, read_settings({}), find_slot(client, slot, pools_namespace)).run(
-            at_the_machine=at_the_machine
-        )
+        settings = read_settings(flag_values={})
+        runner = PowerCycleRunner(client, clock, settings, find_slot(client, slot, pools_namespace))
+        runner.run(at_the_machine=at_the_machine)
 
 
 class PowerCycleRunner:
@@ -107,10 +107,12 @@ class PowerCycleRunner:
         # A machine that is running has a claim. The test releases that claim, and the operator re-creates it when the
         # annotation expires. For a machine that is off, the test creates its own claim.
         original_claim = restorable_claim(slot_state)
-        record = PowerCycleTestAnnotation(
-            self._deadline, original_claim.spec.call if original_claim else None, socket.gethostname()
+        annotation = PowerCycleTestAnnotation(
+            until=self._deadline,
+            previous_call=original_claim.spec.call if original_claim else None,
+            started_by=socket.gethostname(),
         )
-        self._annotate_slot(record)
+        self._annotate_slot(annotation)
         try:
             claim = original_claim or self._create_claim()
             try:
@@ -120,9 +122,10 @@ class PowerCycleRunner:
                 typer.echo(f"machine {self._slot.name} is asked to go")
             self._wait_until_off(claim)
         finally:
-            self._annotate_slot(replace(record, until=self._clock.now()))
+            # Expire the annotation instead of removing it, because the operator needs it to restore the claim.
+            self._annotate_slot(replace(annotation, until=self._clock.now()))
         if original_claim:
-            claim = self._wait_for("the manager claims it again", self._requesting_claim)
+            claim = self._wait_for("the manager claims it again", self._find_claim_that_wants_machine)
             boot_steps = self._wait_until_ready(claim)
         boot_timeout = claim.spec.max_node_provision_time or timedelta(seconds=self._settings.boot_budget)
         for line in recommendations(boot_steps, boot_timeout, self._watts):
@@ -151,8 +154,8 @@ class PowerCycleRunner:
             return active_freeze.message
         return next(power_cycle_blockers(self._client, slot_state, now, self._settings), "")
 
-    def _annotate_slot(self, record: PowerCycleTestAnnotation) -> None:
-        patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_REHEARSAL: record.serialize()}}})
+    def _annotate_slot(self, annotation: PowerCycleTestAnnotation) -> None:
+        patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_REHEARSAL: annotation.serialize()}}})
         self._slot = self._client.patch(Node, self._slot.name, self._slot.namespace, patch)
 
     def _create_claim(self) -> NodeClaim:
@@ -167,6 +170,7 @@ class PowerCycleRunner:
             raise CommandError(str(error)) from error
 
     def _wait_until_ready(self, claim: NodeClaim) -> list[PowerCycleStep]:
+        """Wait until the claim is ready, and return the steps of the boot with their times."""
         typer.echo(f"machine {self._slot.name} is asked to start, by claim {claim.name}")
 
         def poll_ready() -> list[PowerCycleStep]:
@@ -177,14 +181,14 @@ class PowerCycleRunner:
             steps = self._print_new_steps(startup_steps(current, slot_state.jobs, slot_state.node))
             if not current.active:
                 raise CommandError(f"it did not come: {current.status.reason}: {current.status.message}")
-            return steps if current.phase is ClaimPhase.READY else []
+            return steps if current.phase is ClaimPhase.READY else []  # An empty list means "poll again".
 
         steps = self._wait_for("it takes work", poll_ready)
         self._measure_watts("idle")
         return steps
 
     def _wait_until_off(self, claim: NodeClaim) -> None:
-        """Wait until the claim is gone, or its `committed` property shows that the machine is confirmed off."""
+        """Wait until the operator has removed the released claim's finalizer, which means that the machine is off."""
         released_at = self._clock.now()
 
         def is_off() -> bool:
@@ -203,10 +207,10 @@ class PowerCycleRunner:
         self._measure_watts("standby")
 
     def _measure_watts(self, watts_field: str) -> None:
-        """Record the meter reading, if there is one, for a field of `spec.watts`."""
+        """Read the machine's power meter, if it has one, to recommend a value for the slot's `spec.watts.<field>`."""
         if self._slot.spec.power is not None:
-            result = probe_devices(self._client, self._clock, [self._slot], _METER_TIMEOUT)[self._slot.name]
-            if (watts := MeterReading.from_message(result).watts) is not None:
+            probe_message = probe_devices(self._client, self._clock, [self._slot], _METER_TIMEOUT)[self._slot.name]
+            if (watts := MeterReading.from_message(probe_message).watts) is not None:
                 self._watts[watts_field] = watts
 
     def _wait_for(self, description: str, poll: Callable[[], T | None]) -> T:
@@ -228,7 +232,7 @@ class PowerCycleRunner:
                 typer.echo(f"{step.seconds:6.0f} s  {step.title}")
         return steps
 
-    def _requesting_claim(self) -> NodeClaim | None:
+    def _find_claim_that_wants_machine(self) -> NodeClaim | None:
         return next((claim for claim in self._read_slot_state().claims if claim.wants_machine), None)
 
     def _read_slot_state(self) -> AvailabilityInput:
@@ -239,7 +243,7 @@ class PowerCycleRunner:
             self._client.get(Node, name, namespace),
             claims,
             [job for job in self._client.list(Job, namespace).items if job_slot_name(job) == name],
-            self._get_or_none(CoreNode, self._slot.spec.kubernetes_node_name, None),
+            self._get_or_none(CoreNode, self._slot.spec.kubernetes_node_name, namespace=None),
             reclaimed=self._get_or_none(NodeReclaim, name, namespace) is not None,
         )
 

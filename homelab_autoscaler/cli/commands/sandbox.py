@@ -1,4 +1,4 @@
-"""The `sandbox` command, which runs the embedded control plane without the operator."""
+"""The `sandbox` command, which runs a local Kubernetes control plane with simulated machines, but no operator."""
 
 from __future__ import annotations
 

@@ -50,6 +50,7 @@ def status(
     with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):
         console = Console()
         if on:
+            # `--on` is also used during an uninstall, so this read tolerates missing CRDs.
             console.print(powered_on_table(read_remaining_objects(client, pools_namespace), pools_namespace))
             return
         if not watch:
@@ -85,6 +86,7 @@ def _freeze_note(group: Group, now: datetime) -> str:
     """Return the suffix of a pool's summary line that reports a freeze or dry run, or ""."""
     active_freeze = find_active_freeze(group, now)
     if active_freeze is not None:
+        # The summary line already starts with the pool's name.
         return "; " + active_freeze.message.removeprefix(f"pool {group.name} is ")
     return "; its manager only watches" if is_pool_in_dry_run(group) else ""
 

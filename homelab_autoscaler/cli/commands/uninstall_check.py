@@ -36,6 +36,7 @@ Then keep the list of machines that are on, and uninstall:
 
   homelab-autoscaler status --on --namespace {pools}
 """
+"""A template. `pools` is a namespace with remaining objects, and `own` is the manager's namespace."""
 
 
 def uninstall_check(
@@ -70,6 +71,7 @@ def uninstall_check(
 
 
 def _needs_manager(obj: KubeObject) -> bool:
+    """Return whether the object is a slot or active claim, whose machine may be on, or has a finalizer to remove."""
     return isinstance(obj, Node) or (isinstance(obj, NodeClaim) and obj.active) or bool(obj.metadata.finalizers)
 
 

@@ -1,4 +1,4 @@
-"""Adds notifications to the manager. The sender is imported only if a URL is configured."""
+"""Adds notifications to the manager. The code that sends them is imported only if a URL is configured."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 class NotificationFlags:
     """The notification flags. Notifications are disabled unless a URL or a URL file is set."""
 
-    url: str = field(default="", repr=False)
+    url: str = field(default="", repr=False)  # The URL may contain a token.
     url_file: str = ""
     body_format: NotificationFormat = NotificationFormat.JSON
 

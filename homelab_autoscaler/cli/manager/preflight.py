@@ -33,8 +33,8 @@ _RETRY_INTERVAL: Final = 2.0
 def wait_for_api_server(config: ClientConfig, namespace: str | None, clock: Clock, stop: StopSignal) -> bool:
     """Wait until the API server responds. Return False if `stop` is set first.
 
-    A pod can start before its network is ready. There is no timeout here. Health endpoints are not served yet, so the
-    pod's startup probe limits the wait.
+    A pod can start before its network is ready. This function has no timeout. The health endpoints are not served yet,
+    so the pod's startup probe eventually fails and the kubelet restarts the container.
 
     Raises:
         CommandError: The request is denied, or a CRD is missing.
@@ -76,12 +76,13 @@ class CustomResourceDefinition(KubeObject):
 
 
 class SchemaGuard:
-    """Stops the operator if a CRD is outdated, because the API server would prune fields that it writes.
+    """Stops the operator if a CRD is outdated, because the API server would prune fields that the operator writes.
 
     The check runs at startup, on becoming the leader, and every `interval` seconds while leading.
     """
 
     name = "schema"
+    """The name under which the manager runs `run`."""
 
     def __init__(self, config: ClientConfig, clock: Clock, interval: float = 300.0) -> None:
         self._config = config
@@ -100,7 +101,7 @@ class SchemaGuard:
             raise CommandError(describe_api_error(self._config, error)) from error
 
     def recheck(self) -> None:
-        """Check the CRDs again. If they cannot be read, log a warning and keep the previous result.
+        """Check the CRDs again. If they cannot be read, log a warning and let the operator continue.
 
         Raises:
             CommandError: A CRD is older than this program.
@@ -121,7 +122,8 @@ class SchemaGuard:
             for kind in CUSTOM_RESOURCES:
                 crd = client.get(CustomResourceDefinition, kind.resource.group_resource)
                 schema_version = crd.metadata.annotations.get(names.ANNOTATION_SCHEMA, "")
-                if (annotation_values.read_count(schema_version) or 0) < SCHEMA_REVISION:
+                installed_revision = annotation_values.read_count(schema_version) or 0  # 0 if missing or invalid.
+                if installed_revision < SCHEMA_REVISION:
                     raise CommandError(
                         f'the definition of {crd.name} is older than this program ({names.ANNOTATION_SCHEMA} is "'
                         f'{abbreviate(schema_version)}", needed is {SCHEMA_REVISION}) and would drop fields, so this '

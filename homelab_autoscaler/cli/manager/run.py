@@ -50,7 +50,7 @@ _DEFAULT_DRIVER_IMAGE = "homelab-autoscaler"
 
 @dataclass(frozen=True, slots=True)
 class ElectionFlags:
-    """The leader election flags. Durations are unparsed: seconds, or a number with a unit."""
+    """The leader election flags. `name` names the Lease. Durations are text, for example `15` (seconds) or `1m`."""
 
     name: str
     lease_duration: str
@@ -60,7 +60,7 @@ class ElectionFlags:
 
 @dataclass(frozen=True, slots=True)
 class PortFlags:
-    """The flags of the manager's servers. An empty address disables a server, and None selects the default."""
+    """The flags of the manager's servers. An empty address disables a server. `web_ui=None` selects the default."""
 
     health: str
     metrics: str
@@ -118,18 +118,19 @@ def run_operator(flags: ManagerFlags) -> None:
         check_free(flag, address)
     stop = StopSignal()
     if config.source == IN_POD:
+        # A pod can start before its network is ready, so wait. Outside a pod, `check_cluster` fails immediately.
         stop_on_signals(stop)
         if not wait_for_api_server(config, pools_namespace, options.clock, stop):
-            return
+            return  # A stop signal arrived while waiting.
     else:
         check_cluster(config, pools_namespace)
-    guard = SchemaGuard(config, options.clock)
-    guard.check()
+    crd_checker = SchemaGuard(config, options.clock)
+    crd_checker.check()
     try:
         manager = _build_manager(
-            flags, replace(options, before_leading=guard.recheck), settings, pools_namespace, own_namespace
+            flags, replace(options, before_leading=crd_checker.recheck), settings, pools_namespace, own_namespace
         )
-        manager.add(guard)
+        manager.add(crd_checker)
         log.info(
             "starting",
             version=package_version(),
@@ -152,9 +153,14 @@ def run_operator(flags: ManagerFlags) -> None:
 def _build_manager(
     flags: ManagerFlags, options: ManagerOptions, settings: Settings, pools_namespace: str | None, own_namespace: str
 ) -> Manager:
-    """Create the manager and register its controllers, servers and background tasks."""
+    """Create the manager and register its controllers, servers and background tasks.
+
+    `pools_namespace` is the namespace of the pools to manage, or None for all namespaces. `own_namespace` has the
+    operator's Lease and Secrets.
+    """
     manager = Manager(options)
     provider = _build_provider(flags, manager, settings, pools_namespace, own_namespace) if flags.ports.grpc else None
+    # The label lets the gRPC Service select the leader's pod. Its object also knows the operator's own pod and image.
     leader_label = provider.leader_label if provider else LeaderLabel.from_environment(manager.client)
     job_options = JobOptions(
         service_account=flags.job_service_account,
@@ -163,12 +169,12 @@ def _build_manager(
         driver_image=lambda: flags.driver_image or leader_label.image or _DEFAULT_DRIVER_IMAGE,
         image_node=flags.own_node,
     )
-    user = manager_user(manager.client, flags.webhook)
-    policy = flags.webhook.pod_policy(service_account_name(user), flags.ports.grpc_service)
+    own_username = manager_user(manager.client, flags.webhook)
+    pod_policy = flags.webhook.pod_policy(service_account_name(own_username), flags.ports.grpc_service)
     controller_options = ControllerOptions(
         namespace=pools_namespace,
         jobs=job_options,
-        policy=policy,
+        policy=pod_policy,
         own_node=flags.own_node,
         own_pod=leader_label.pod,
         workers=flags.workers,
@@ -186,7 +192,7 @@ def _build_manager(
     )
     manager.add(expiry_monitor)
     if flags.webhook.address:
-        certificates = add_webhook(manager, flags.webhook, policy, user, pools_namespace, own_namespace)
+        certificates = add_webhook(manager, flags.webhook, pod_policy, own_username, pools_namespace, own_namespace)
         expiry_monitor.add("admission", certificates.expiry)
     if flags.ports.web_ui != "":  # None selects the default address.
         web_server = add_web_ui(manager, settings, flags.ports.web_ui, own_namespace, flags.ports.web_ui_hosts)
@@ -227,7 +233,10 @@ def _build_provider(
 
 
 def _startup_taint_check(autoscaler_flag: str, manager: Manager, settings: Settings) -> Callable[[Group], str]:
-    """Return a function that reports a pool's readiness taints missing from Cluster Autoscaler's flags."""
+    """Return a function that warns if a pool has readiness taints that Cluster Autoscaler's `--startup-taint` lacks.
+
+    `autoscaler_flag` is the value of `--autoscaler`, which names Cluster Autoscaler's Deployment.
+    """
     from homelab_autoscaler.provider.autoscaler_status import AutoscalerFlags  # noqa: PLC0415 - only with --autoscaler
 
     deployment = parse_autoscaler_flag(autoscaler_flag)

@@ -31,16 +31,17 @@ def add_web_ui(
     manager: Manager, settings: Settings, address: str | None, own_namespace: str, hosts: Sequence[str]
 ) -> WebServer:
     """Add the web UI to the manager and return its server. Raises the same errors as `bind_web_ui`."""
-    events = RecentEvents(manager.clock.now(), lambda: source.notify_listeners())  # noqa: PLW0108 - `source` is not defined yet
+    # `events` and `source` need each other. The lambda looks up `source` only when it is called.
+    events = RecentEvents(since=manager.clock.now(), on_change=lambda: source.notify_listeners())  # noqa: PLW0108
     source: DataSource = DataSource(
         manager.cache, manager.client, manager.clock, settings, events, manager.leadership.is_leader
     )
     manager.recorder.on_event(events.record)
     routes = WebUI(source).routes
     server, bound_address = bind_web_ui(
-        "--page-address",
-        address,
-        lambda listen_address: serve_web_ui(manager, listen_address, routes, own_namespace, hosts),
+        flag="--page-address",
+        address=address,
+        create_server=lambda listen_address: serve_web_ui(manager, listen_address, routes, own_namespace, hosts),
     )
     log.info("serving the web UI", address=bound_address, path=DASHBOARD)
     return server
@@ -50,6 +51,11 @@ def bind_web_ui(flag: str, address: str | None, create_server: Callable[[str], W
     """Create the web UI's server and return it with its `host:port`.
 
     If `address` is None and the default port is in use, a free port is chosen instead.
+
+    Args:
+        flag: The name of the flag that sets the address, for error messages.
+        address: The flag's value, or None for the default address.
+        create_server: Creates a server that listens on the given address.
 
     Raises:
         UsageError: The web UI cannot be served securely at this address.
@@ -64,4 +70,5 @@ def bind_web_ui(flag: str, address: str | None, create_server: Callable[[str], W
         if address or error.errno != errno.EADDRINUSE:
             raise
         server = create_server("localhost:0")
-    return server, format_address(parse_address(requested)[0], server.port)
+    host = parse_address(requested)[0]
+    return server, format_address(host, server.port)

@@ -30,7 +30,19 @@ log = structlog.get_logger("homelab_autoscaler.manager")
 
 @dataclass(frozen=True, slots=True)
 class WebhookFlags:
-    """The webhook flags. Without an address the webhook is disabled, and only the controllers enforce the policy."""
+    """The command-line flags for the webhook and for the policy that limits a slot's pods.
+
+    Attributes:
+        address: The listen address. If it is "", the webhook is disabled and only the controllers enforce the policy.
+        cert_dir: The directory of a mounted certificate, or None to let the operator issue its own.
+        service: The name of the webhook's Service, and of the Secret that holds its certificate.
+        hosts: Additional DNS names and IP addresses for a certificate that the operator issues.
+        configuration: The name of the ValidatingWebhookConfiguration.
+        images: Glob patterns of the images that a slot's pods may use. Empty allows all.
+        secrets: The same for Secrets.
+        service_accounts: The same for ServiceAccounts.
+        wake_on_lan: Whether Jobs may use the host network, which Wake-on-LAN requires.
+    """
 
     address: str = ""
     cert_dir: str | None = None
@@ -49,7 +61,7 @@ class WebhookFlags:
 
         Args:
             own_account: The operator's ServiceAccount, or None if it runs with a user's credentials.
-            grpc_service: The provider's Service. Its name is the prefix of the provider's Secrets.
+            grpc_service: The name of the provider's Service, which is also the prefix of the provider's Secrets.
         """
         return PodPolicy(
             forbidden_service_accounts=frozenset({own_account} if own_account else ()),
@@ -68,7 +80,8 @@ class WebhookFlags:
         )
 
 
-_NOTIFY_SECRET = "homelab-autoscaler-notify"  # noqa: S105 - a name; the `notify` component mounts it
+_NOTIFY_SECRET = "homelab-autoscaler-notify"  # noqa: S105 - the name of a Secret, not its value
+"""The Secret that the operator mounts for sending notifications."""
 PROVIDER_SECRET_SUFFIXES = ("ca", "server", "client")
 """Name suffixes of the Secrets that hold the gRPC provider's certificates."""
 

@@ -24,21 +24,22 @@ _UNKNOWN: Final = "-"
 
 
 def periods_table(title: str, usage_by_name: Mapping[str, EnergyUsage]) -> RenderableType:
-    """Return a table with one row per name and period, followed by explanatory notes."""
+    """Return a table with one row per name and period, followed by notes. `title` heads the column of names."""
     rows: list[tuple[Sequence[str], Figures]] = []
-    for name, energy in usage_by_name.items():
-        for index, (period, figures) in enumerate(energy.periods.items()):
+    for name, usage in usage_by_name.items():
+        for index, (period, figures) in enumerate(usage.periods.items()):
             shown_name = name if index == 0 else ""
             rows.append(((shown_name, _PERIOD_LABELS[period]), figures))
-    zones = ", ".join(sorted({energy.time_zone for energy in usage_by_name.values() if energy.time_zone})) or "UTC"
+    zones = ", ".join(sorted({usage.time_zone for usage in usage_by_name.values() if usage.time_zone})) or "UTC"
     notes = [f"Days of {zones}. Saved: against idling, by declared watts."]
     if any(figures.partial for _, figures in rows):
         notes.append("≥: some hours on have neither a meter nor spec.watts.idle.")
     if any(figures.kwh is None and figures.on_hours is not None for _, figures in rows):
         notes.append("For kWh without a meter, give the slot spec.watts.idle.")
-    if any(energy.since is None for energy in usage_by_name.values()):
+    if any(usage.since is None for usage in usage_by_name.values()):
         notes.append("A machine's record begins when its phase or power next changes.")
-    return Stack(_figures_table((title, ""), rows), Text("\n".join(notes), style="dim"), Text())
+    label_headers = (title, "")  # The column of periods has no header.
+    return Stack(_figures_table(label_headers, rows), Text("\n".join(notes), style="dim"), Text())
 
 
 def claims_table(claims: Sequence[ClaimEnergyRow]) -> RenderableType:
@@ -47,25 +48,25 @@ def claims_table(claims: Sequence[ClaimEnergyRow]) -> RenderableType:
     return _figures_table(("CLAIM", "MACHINE", "PHASE"), rows) if rows else Text("no claims")
 
 
-def _figures_table(titles: Sequence[str], rows: Sequence[tuple[Sequence[str], Figures]]) -> Table:
-    """Return a table. Each row is a pair: the cells of the columns named in `titles`, and the figures."""
+def _figures_table(label_headers: Sequence[str], rows: Sequence[tuple[Sequence[str], Figures]]) -> Table:
+    """Return a table. Each row is a pair: its labels, one for each of `label_headers`, and its figures."""
     table = Table(box=SIMPLE_HEAD, pad_edge=False, show_edge=False, collapse_padding=True, header_style="bold")
     currencies = {figures.currency for _, figures in rows if figures.currency}
     common_currency = currencies.pop() if len(currencies) == 1 else None
     # A currency that all rows share goes in the column headers. Otherwise each cell shows its own.
     cells = [_figure_cells(figures, currency_in_cells=not common_currency) for _, figures in rows]
-    # The first column is always shown. The others are shown if they have at least one known value.
+    # The first of `_FIGURE_COLUMNS` is always shown. The others are shown if they have at least one known value.
     visible_columns = [
         index for index in range(len(_FIGURE_COLUMNS)) if index == 0 or any(_has_value(row[index]) for row in cells)
     ]
-    for title in titles:
-        table.add_column(title, overflow="fold")
+    for label_header in label_headers:
+        table.add_column(label_header, overflow="fold")
     for title in (_FIGURE_COLUMNS[index] for index in visible_columns):
         currency_in_header = common_currency and title in {"COST", "SAVED"}
         header = f"{title}\n{common_currency}" if currency_in_header else title
         table.add_column(header, justify="right", no_wrap=True)
-    for (names, _), row in zip(rows, cells, strict=True):
-        table.add_row(*map(Text, names), *(row[index] for index in visible_columns))
+    for (labels, _), figure_cells in zip(rows, cells, strict=True):
+        table.add_row(*map(Text, labels), *(figure_cells[index] for index in visible_columns))
     return table
 
 

@@ -45,8 +45,10 @@ class CellState(StrEnum):
     OPEN = "open"
     PARTLY = "partly open"
     KEPT_CLOSED = "kept closed"
+    """An exception, such as a holiday, or an override closes a regular window."""
     CLOSED = "closed"
     SKIPPED = "skipped by the clocks"
+    """This local time does not exist, for example because daylight saving time starts."""
 
 
 class _Glyph(NamedTuple):
@@ -90,17 +92,17 @@ class ScheduleChart:
         del console
         cell_minutes = _minutes_per_cell(options.max_width)
         arrow = "^" if options.ascii_only else "▲"
-        days = _cells_by_day(self, cell_minutes)
+        cells_by_day = _cells_by_day(self, cell_minutes)
         markers = _markers_by_day(self)
         yield _hour_axis(cell_minutes)
-        for day, cells in days.items():
+        for day, cells in cells_by_day.items():
             line = Text(f"{day:%a %d %b} ".ljust(_LABEL_WIDTH), style="bold" if day == self.today else "")
             for cell in cells:
                 line.append(_GLYPHS[cell].character(options), _GLYPHS[cell].style)
             yield from _with_note(line, self._exception_note(day), options.max_width)
             for minute, text in markers[day]:
                 yield _marker_line(minute // cell_minutes, text, options.max_width, arrow)
-        legend_states = {cell for cells in days.values() for cell in cells} - {CellState.SKIPPED}
+        legend_states = {cell for cells in cells_by_day.values() for cell in cells} - {CellState.SKIPPED}
         yield Text("")
         yield Text("   ").join(
             Text(f"{_GLYPHS[cell].character(options)} {cell}", _GLYPHS[cell].style)
@@ -135,10 +137,11 @@ def _minutes_per_cell(width: int) -> int:
 
 
 def _cells_by_day(chart: ScheduleChart, cell_minutes: int) -> dict[date, list[CellState]]:
-    """Return the cells of each day. KEPT_CLOSED means that an exception or override closes a regular window."""
-    regular = replace(chart, calendar=replace(chart.calendar, exceptions=()), override=None)
+    """Return the state of each cell, by local day."""
+    # Comparing with a chart that has no exceptions or override tells KEPT_CLOSED from CLOSED.
+    regular_chart = replace(chart, calendar=replace(chart.calendar, exceptions=()), override=None)
     open_time, total_time = _cell_durations(chart, cell_minutes)
-    regular_open_time, _ = _cell_durations(regular, cell_minutes)
+    regular_open_time, _ = _cell_durations(regular_chart, cell_minutes)
 
     def cell_state(key: tuple[date, int]) -> CellState:
         if not total_time[key]:
@@ -148,7 +151,7 @@ def _cells_by_day(chart: ScheduleChart, cell_minutes: int) -> dict[date, list[Ce
         return CellState.KEPT_CLOSED if regular_open_time[key] else CellState.CLOSED
 
     days = [chart.today + number * _DAY for number in range(chart.days)]
-    return {day: [cell_state((day, number)) for number in range(_MINUTES_PER_DAY // cell_minutes)] for day in days}
+    return {day: [cell_state((day, index)) for index in range(_MINUTES_PER_DAY // cell_minutes)] for day in days}
 
 
 class _CellDurations(defaultdict["tuple[date, int]", timedelta]):
@@ -189,7 +192,7 @@ def _segments(chart: ScheduleChart) -> Iterator[tuple[datetime, datetime, bool]]
         override = chart.override if start >= now else None
         change = next_change(calendar, start, override)
         until = min(end, change.at) if change else end
-        if start < now < until:
+        if start < now < until:  # Split at `now` as well, because the override applies only from then on.
             until = now
         until = next_offset_change(zone, to_utc_second(start), until) or until
         yield start, until, is_window_open(calendar, start, override)
@@ -206,23 +209,23 @@ def _midnight(day: date, zone: tzinfo) -> datetime:
 
 
 def _markers_by_day(chart: ScheduleChart) -> dict[date, list[tuple[int, str]]]:
-    """Return each day's markers as `(minute of the day, text)`: one for `now` and one per offset change."""
+    """Return each day's markers as `(minute of the day, text)`: one for `now` and one per UTC offset change."""
     zone = chart.calendar.zone
     local = chart.now.astimezone(zone)
     label = f"now {local:%H:%M}" if chart.is_current_time else f"{local:%H:%M}"
     markers: dict[date, list[tuple[int, str]]] = defaultdict(list)
     markers[local.date()].append((_minute_of_day(local), label))
     start, end = _midnight(chart.today, zone), _midnight(chart.today + chart.days * _DAY, zone)
-    while (shift := next_offset_change(zone, start, end)) is not None:
-        before = shift + utc_offset(zone, start)  # The wall-clock time just before the change, labelled UTC.
-        after = shift.astimezone(zone)
+    while (change_at := next_offset_change(zone, start, end)) is not None:
+        before = change_at + utc_offset(zone, start)  # The wall-clock time just before the change, labelled UTC.
+        after = change_at.astimezone(zone)
         clocks_go_back = after.replace(tzinfo=UTC) < before
         again = " again" if clocks_go_back else ""
         # If a time zone change skips a whole day, only the weekday differs.
         time_format = "%a %H:%M" if before.time() == after.time() else "%H:%M"
         text = f"{before.strftime(time_format)} becomes {after.strftime(time_format)}{again}"
         markers[before.date()].append((_minute_of_day(before), text))
-        start = shift
+        start = change_at
     return markers
 
 
@@ -234,7 +237,10 @@ def _hour_axis(cell_minutes: int) -> Text:
 
 
 def _marker_line(column: int, text: str, width: int, arrow: str) -> Text:
-    """Return a line with an arrow that points at a cell in the row above."""
+    """Return a line with an arrow that points at a cell in the row above.
+
+    The text follows the arrow, or precedes it if there is no room on the right.
+    """
     position = _LABEL_WIDTH + column
     if position + 2 + len(text) <= width:
         return Text(" " * position + f"{arrow} {text}", style="cyan")

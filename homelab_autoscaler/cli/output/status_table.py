@@ -136,6 +136,7 @@ def _powered_on_slots(snapshot: PoolSnapshot) -> Iterator[PoweredOnMachine]:
         if wording.kubelet_reports_status(node):
             yield PoweredOnMachine(slot.name, node_name, ON, _describe_running_node(node))
             continue
+        # The operator does not manage a slot that it does not support, so it cannot know that the machine is off.
         reason = slot.spec.unsupported_reason or _reason_may_be_on(slot, node, claims, snapshot)
         if reason:
             yield PoweredOnMachine(slot.name, node_name, MAYBE, reason)
@@ -144,6 +145,7 @@ def _powered_on_slots(snapshot: PoolSnapshot) -> Iterator[PoweredOnMachine]:
 def _reason_may_be_on(slot: Node, node: CoreNode | None, claims: list[NodeClaim], snapshot: PoolSnapshot) -> str:
     """Return why a machine without a kubelet heartbeat may still be on, or "" if nothing suggests that."""
     jobs = [job for job in snapshot.jobs if (job.namespace, job_slot_name(job)) == (slot.namespace, slot.name)]
+    # The snapshot has no Leases, so it cannot confirm that the heartbeat has stopped.
     if any(needs_shutdown(claim, jobs, heartbeat_lost=False, record=PendingShutdown.read(slot)) for claim in claims):
         return "a claim had it switched on, and no shutdown has proven since that it is off"
     if find_orphaned_shutdown(slot, claims, jobs) is not None:
@@ -155,7 +157,9 @@ def _reason_may_be_on(slot: Node, node: CoreNode | None, claims: list[NodeClaim]
     keeps_node = slot.keeps_node(next((group for group in snapshot.groups if group.name == slot.group), None))
     last_claim = slot.status.last_claim
     if keeps_node and (last_claim is None or last_claim.reason is not Reason.MACHINE_GONE):
-        return ""  # This slot keeps its Node object while the machine is off, so a missing heartbeat is expected.
+        # The slot keeps its Node object while the machine is off, so a missing heartbeat is expected. MACHINE_GONE is
+        # the exception, because then the heartbeat stopped while the machine was in use.
+        return ""
     return "its node fell silent: off, hung or cut off from the cluster"
 
 
@@ -171,12 +175,12 @@ def _orphaned_nodes(snapshot: PoolSnapshot) -> Iterator[PoweredOnMachine]:
     for node in snapshot.nodes:
         if names.LABEL_NODE not in node.metadata.labels or node.name in referenced:
             continue
-        label = node.metadata.labels[names.LABEL_NODE]
+        former_slot = node.metadata.labels[names.LABEL_NODE]
         if wording.kubelet_reports_status(node):
             power = ON
             evidence = _describe_running_node(node)
         else:
             power = MAYBE
             evidence = "its node fell silent"
-        reason = f"{evidence}, and no slot names it (it was {label})"
+        reason = f"{evidence}, and no slot names it (it was {former_slot})"
         yield PoweredOnMachine(slot="", node=node.name, power=power, reason=reason)

@@ -53,7 +53,8 @@ def describe_next_change(
         calendar: The parsed schedule.
         timestamp: The time at which to evaluate it.
         override: The manual override, if any.
-        now: The current time, or None if `timestamp` is not the current time.
+        now: The current time, which enables wording such as `today` and `in 2 h`. Pass None if `timestamp` is another
+            time, to get a full date and `2 h later`.
     """
     state = "open" if is_window_open(calendar, timestamp, override) else "closed"
     change = next_change(calendar, timestamp, override)

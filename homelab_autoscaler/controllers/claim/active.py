@@ -1,4 +1,4 @@
-"""The checks for an active claim: immediate failures, attempts, freezes, expiry and the startup deadline."""
+"""The checks for an active claim: immediate failures, attempts, finalizer, freezes, expiry, heartbeat and deadline."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
         return None
     if claim.deleting:
         return reconcile_deleting(deps, snapshot, claim)
-    if claim.status.attempt == 0:
+    if claim.status.attempt == 0:  # Not assigned yet. The first attempt is 1.
         claim = _assign_attempt(deps, snapshot, claim)
     if _is_finalizer_missing(snapshot, claim):
         return _restore_finalizer(deps, claim, snapshot.now)
@@ -102,7 +102,10 @@ def _update_no_deadline_condition(deps: ControllerDependencies, claim: NodeClaim
 def requeue_by_expiry(
     deps: ControllerDependencies, claim: NodeClaim, requeue_at: datetime | None, now: datetime
 ) -> datetime | None:
-    """Bring the requeue time forward to the claim's expiry if that is earlier."""
+    """Bring the requeue time forward to the claim's expiry if that is earlier.
+
+    If `requeue_at` is None, the expiry is compared with the next periodic resync instead.
+    """
     expires_at = claim.spec.expires_at
     if expires_at is None or expires_at <= now or not claim.wants_machine:
         return requeue_at
@@ -110,7 +113,7 @@ def requeue_by_expiry(
 
 
 def _expire(deps: ControllerDependencies, claim: NodeClaim) -> None:
-    """End an expired claim as if its creator had released it.
+    """Delete an expired claim, as if its creator had released it.
 
     A claim whose startup has not begun is completed instead of deleted. Its outcome then stays visible, and a
     schedule does not mistake it for a claim that a user deleted.
@@ -122,7 +125,10 @@ def _expire(deps: ControllerDependencies, claim: NodeClaim) -> None:
 
 
 def _pause_during_freeze(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
-    """While the pool's power operations are frozen, record that on the claim and move its deadline in one write."""
+    """While the pool's power operations are frozen, record that on the claim and postpone its deadline.
+
+    Both are one write, so a crash cannot postpone the deadline twice for the same pause.
+    """
     pause = updated_claim_pause(claim, snapshot.group, snapshot.freeze, snapshot.now)
     if pause is None:
         return claim
@@ -137,7 +143,10 @@ def _pause_during_freeze(deps: ControllerDependencies, snapshot: SlotSnapshot, c
 
 
 def _restore_finalizer(deps: ControllerDependencies, claim: NodeClaim, now: datetime) -> datetime:
-    """Add a removed finalizer back. Without it, deleting the claim would not wait for the shutdown."""
+    """Add a removed finalizer back, and return `now` to requeue immediately.
+
+    Without the finalizer, deleting the claim would not wait for the shutdown.
+    """
     finalizers = [*claim.metadata.finalizers, names.FINALIZER_MACHINE]
     metadata = {"uid": claim.uid, "resourceVersion": claim.metadata.resource_version, "finalizers": finalizers}
     log.warning("restored the removed finalizer of a claim", claim=claim.name)
@@ -159,15 +168,18 @@ def _find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot
     if snapshot.slot.deleting and not claim.deleting:
         return _Failure(Reason.SLOT_DELETED, f"slot {claim.slot_name} is being deleted")
     if claim.phase is ClaimPhase.PENDING and not claim.committed:
-        node_slots = deps.slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
-        config_error = conditions.find_config_error(snapshot, node_slots, deps.options.policy)
+        slots_with_same_node = deps.slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
+        config_error = conditions.find_config_error(snapshot, slots_with_same_node, deps.options.policy)
         if config_error is not None and config_error.type == SlotCondition.INVALID_SLOT:
             return _Failure(Reason.INVALID_SLOT, config_error.message)
     return None
 
 
 def _assign_attempt(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
-    """Set the attempt number. Summarize finished claims first, because the number depends on their failures."""
+    """Set the attempt number.
+
+    The number follows from the slot's `status.lastClaim`, so finished claims are recorded there first.
+    """
     slot = snapshot.slot
     for finished in sorted(claims_to_summarize(snapshot), key=lambda entry: entry.status.finished_at or snapshot.now):
         slot = record_summary(deps, slot, finished)
@@ -213,24 +225,28 @@ def _describe_delaying_lock(deps: ControllerDependencies, snapshot: SlotSnapshot
     blocking_lock = deps.locks.conflict(snapshot.slot)
     if claim.phase is ClaimPhase.PENDING and not claim.committed and blocking_lock is not None:
         return str(blocking_lock)
-    locked = claim.condition(ClaimCondition.LOCKED)
-    if locked is None:
+    locked_condition = claim.condition(ClaimCondition.LOCKED)
+    if locked_condition is None:
         return ""
-    if locked.status == "True":
-        return locked.message
-    if locked.last_transition_time is None or claim.spec.deadline_at is None:
+    if locked_condition.status == "True":
+        return locked_condition.message
+    if locked_condition.last_transition_time is None or claim.spec.deadline_at is None:
         return ""
-    time_left = claim.spec.deadline_at - locked.last_transition_time
-    time_needed = timedelta(seconds=deps.settings.boot_budget - deps.settings.deadline_slack)
-    return locked.message if time_left < time_needed else ""
+    # The condition is False, so its last transition is when the wait for the lock ended.
+    time_left = claim.spec.deadline_at - locked_condition.last_transition_time
+    full_startup_time = timedelta(seconds=deps.settings.boot_budget - deps.settings.deadline_slack)
+    return locked_condition.message if time_left < full_startup_time else ""
 
 
 def _is_finalizer_missing(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Return whether the claim lacks the machine finalizer, although its startup has begun."""
+    """Return whether the claim lacks the operator's finalizer, although its startup has begun."""
     if claim.committed:
         return False
-    record = PendingShutdown.read(snapshot.slot)
+    pending_shutdown = PendingShutdown.read(snapshot.slot)
     if claim.status.started_at is not None or claim.phase is ClaimPhase.READY:
         return True
-    shutdown_is_pending = record is not None and record.claim_uid == claim.uid and record.is_pending
-    return shutdown_is_pending and claim.status.job_name != ""
+    # A pending shutdown for this claim shows that its startup Job may have powered the machine on.
+    may_have_powered_on = (
+        pending_shutdown is not None and pending_shutdown.claim_uid == claim.uid and pending_shutdown.is_pending
+    )
+    return may_have_powered_on and claim.status.job_name != ""

@@ -1,5 +1,7 @@
 """Completes deleted claims, removes the finalizer of finished claims and deletes them after their TTL.
 
+A *finished* claim is a terminal one: it has completed or failed.
+
 A claim's finalizer normally stays until its machine is confirmed off. A user can *abandon* the claim with an
 annotation. The operator then stops waiting although the machine may still be on.
 """
@@ -57,7 +59,7 @@ def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
     if not has_running_job and can_finalize_claim(snapshot.decision_input()):
         _complete(deps, claim, end_reason(claim))
         return None
-    if not has_running_job and _is_shutdown_unprovable(deps, snapshot, claim):
+    if not has_running_job and _should_give_up_shutdown(deps, snapshot, claim):
         warning = wording.describe_unconfirmed_shutdown(snapshot.shutdown_record)
         _report_power_unknown(deps, snapshot, warning)
         _complete(deps, claim, end_reason(claim), warning, power_unknown=True)
@@ -94,7 +96,7 @@ def _has_unfinished_job(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
 
 
 def _is_abandoned(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Return whether the claim or its slot has an abandon annotation with the UID of either object."""
+    """Return whether an abandon annotation, on the claim or on its slot, contains the claim's or the slot's UID."""
     abandoned_uids = (
         claim.metadata.annotations.get(names.ANNOTATION_ABANDON),
         snapshot.slot.metadata.annotations.get(names.ANNOTATION_ABANDON),
@@ -102,7 +104,7 @@ def _is_abandoned(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     return claim.uid in abandoned_uids or snapshot.slot.uid in abandoned_uids
 
 
-def _is_shutdown_unprovable(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+def _should_give_up_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     """Return whether to give up on a pending shutdown: no heartbeat, and no shutdown attempts left.
 
     One attempt is enough if the machine never came up and the shutdown Job could not reach it.
@@ -121,7 +123,7 @@ def _is_shutdown_unprovable(deps: ControllerDependencies, snapshot: SlotSnapshot
 
 
 def reconcile_finished(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
-    """Summarize a finished claim, then finalize or delete it. Return when to requeue, or None."""
+    """Record a finished claim on its slot, then remove its finalizer or delete it. Return when to requeue, or None."""
     if claim in claims_to_summarize(snapshot):
         record_summary(deps, snapshot.slot, claim)
     if claim.committed:
@@ -149,18 +151,19 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
         return requeue_at
     if claim.phase is ClaimPhase.COMPLETED or _is_abandoned(snapshot, claim):
         return _clean_up_and_remove_finalizer(deps, snapshot, claim)
+    # The claim failed, so its machine may still be on.
     owning_claim = snapshot.owning_claim
     if owning_claim is not None and owning_claim.active:
         return _hand_over(deps, snapshot, claim, owning_claim)
     # If a reclaimed slot is being deleted, the operator will never power its machine off, however the claim ended.
-    stays_with_owner = snapshot.reclaim is not None and snapshot.slot.deleting
-    if stays_with_owner or claim.status.reason is Reason.EMERGENCY_RECLAIM:
+    owner_keeps_machine = snapshot.reclaim is not None and snapshot.slot.deleting
+    if owner_keeps_machine or claim.status.reason is Reason.EMERGENCY_RECLAIM:
         return _finalize_after_reclaim(deps, snapshot, claim)
     confirmed_off = (
         owning_claim is not None and owning_claim.uid == claim.uid and can_finalize_claim(snapshot.decision_input())
     )
     if not confirmed_off:
-        if not _is_shutdown_unprovable(deps, snapshot, claim):
+        if not _should_give_up_shutdown(deps, snapshot, claim):
             return requeue_at
         _report_power_unknown(deps, snapshot, wording.describe_unconfirmed_shutdown(snapshot.shutdown_record))
     return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=confirmed_off)
@@ -169,7 +172,7 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
 def _hand_over(
     deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim, owning_claim: NodeClaim
 ) -> datetime | None:
-    """Pass the pending shutdown to the slot's active claim, once that claim has the machine finalizer."""
+    """Pass the pending shutdown to the slot's active claim, once that claim has its own finalizer."""
     if not owning_claim.committed:
         return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
     if snapshot.claim_needs_shutdown(claim) and not owning_claim.status.inherited_debt:
@@ -178,7 +181,7 @@ def _hand_over(
 
 
 def _finalize_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
-    """Remove the finalizer after the reclaim ends, and report PowerUnknown if a shutdown is unproven.
+    """Remove the finalizer after the reclaim ends. Report PowerUnknown if the machine only seems to be off.
 
     If the slot is being deleted, the owner keeps the machine permanently and there is nothing to wait for.
     """
@@ -217,11 +220,14 @@ def _clean_up_and_remove_finalizer(
 
 
 def _close_pending_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
-    """Mark the claim's pending shutdown on the slot as completed, or remove it if no shutdown Job completed it."""
+    """Mark the slot's record of this claim's pending shutdown as completed.
+
+    If no shutdown Job completed the shutdown, remove the record instead.
+    """
     record = PendingShutdown.read(snapshot.slot)
     if record is None or record.claim_uid != claim.uid or not record.is_pending:
         return
-    # The Job monitor may not have recorded the shutdown yet. Both write the same value, so the order does not matter.
+    # The Job monitor may not have recorded the shutdown yet. It writes the same value, so either can write first.
     end_times = [job_ended_at(job) for job in snapshot.jobs if completes_shutdown(job, claim)]
     completed_at = max((at for at in end_times if at is not None), default=None)
     if completed_at is not None:
@@ -256,7 +262,7 @@ def _delete_after_ttl(deps: ControllerDependencies, snapshot: SlotSnapshot, clai
 
 
 def ttl_seconds(deps: ControllerDependencies, claim: NodeClaim) -> float:
-    """Return the claim's TTL. The `claim_ttl` setting replaces the CRD's default value."""
+    """Return the claim's TTL, or the `claim_ttl` setting if the claim has the CRD's default value."""
     ttl = claim.spec.ttl_seconds_after_finished
     return deps.settings.claim_ttl if ttl == _DEFAULT_TTL else float(ttl)
 
@@ -270,7 +276,8 @@ def delete_claim(deps: ControllerDependencies, claim: NodeClaim) -> None:
 def claims_to_summarize(snapshot: SlotSnapshot) -> list[NodeClaim]:
     """Return the finished claims that are newer than the slot's `status.lastClaim`.
 
-    The list is empty while an active claim already has its attempt number.
+    A new claim derives its attempt number from `status.lastClaim`. Once an active claim has its number, the list is
+    empty until that claim has finished too.
     """
     if any(claim.active and claim.status.attempt for claim in snapshot.claims):
         return []

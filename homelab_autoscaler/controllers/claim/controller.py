@@ -65,6 +65,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     """Register the claim controller."""
 
     def denial_key(request: Request) -> SlotKey:
+        """Return the slot on which to report requests that the API server denies during this reconcile."""
         claim = deps.claims.get(request.name, request.namespace)
         return GLOBAL_KEY if claim is None else SlotKey(claim.namespace, claim.slot_name)
 
@@ -76,6 +77,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         .watches(CoreNode, mappers.claims_of_node, in_informer_thread=True)
         .watches(Job, mappers.claims_of_job, namespace=namespace, in_informer_thread=True)
         .watches(NodeReclaim, mappers.claims_of_reclaim, namespace=namespace, in_informer_thread=True)
+        # A freeze is an annotation on the Group.
         .watches(Group, mappers.claims_of_group, predicate=annotations_changed, namespace=namespace)
         .with_options(workers=deps.options.workers)
         .complete(deps.with_denial_reporting(ClaimReconciler(deps), "claim", denial_key))
@@ -83,14 +85,21 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
 
 
 def _needs_newer_operator(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
-    """Return whether the claim has fields that this version cannot read, and nothing forces the claim to end."""
+    """Return whether the claim has fields that this version of the operator cannot read, and must be left alone.
+
+    A claim that has to end anyway is still processed: it is released or finished, or its slot is reclaimed or deleted.
+    """
     if not claim.spec.unsupported_reason or not claim.wants_machine:
         return False
     return snapshot.reclaim is None and not snapshot.slot.deleting
 
 
 def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now: datetime) -> datetime | None:
-    """Handle a claim whose slot is missing. Its finalizer stays until a user sets the abandon annotation."""
+    """Handle a claim whose slot is missing, and return when to reconcile it again, if there is a specific time.
+
+    An active claim fails. A committed claim keeps its finalizer until a user sets the abandon annotation, because its
+    machine may still be on. Any other claim is deleted after its TTL.
+    """
     if _slot_exists_uncached(deps, claim):  # The cache has not seen the slot yet.
         return now + timedelta(seconds=deps.settings.requeue_delay)
     if claim.active:
@@ -98,6 +107,7 @@ def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now:
             f'spec.slotRef.name: "{claim.slot_name}" is no slot in namespace "{claim.namespace}": '
             "create the slot first, or name another one"
         )
+        # A claim that became ready, or has an owner reference to a slot (kind `Node`), must have had a slot.
         slot_never_existed = claim.in_boot_window and all(
             reference.kind != "Node" for reference in claim.metadata.owner_references
         )
@@ -122,7 +132,8 @@ def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now:
         )
         return None
     finished_at = claim.status.finished_at or now
-    delete_at = finished_at + timedelta(seconds=max(ttl_seconds(deps, claim), deps.settings.collect_min))
+    retention_seconds = max(ttl_seconds(deps, claim), deps.settings.collect_min)
+    delete_at = finished_at + timedelta(seconds=retention_seconds)
     if now < delete_at:
         return delete_at
     if not claim.deleting:

@@ -36,7 +36,9 @@ if TYPE_CHECKING:
 def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
     """Fail a ready claim as MachineGone once its heartbeat has been missing for one boot window.
 
-    The timer is the transition time of the MachineObservedOff condition, so it survives restarts. A kubelet that
+    Returns when to requeue, or None.
+
+    The timer starts at the transition time of the MachineObservedOff condition, so it survives restarts. A kubelet that
     reports NotReady is still running and never counts as gone. While it is unknown whether the kubelet is running,
     the timer neither starts nor resets, and the claim does not fail.
     """
@@ -48,9 +50,10 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     lost_at = heartbeat_lost_at(claim)
     if lost_at is None:
         return None if snapshot.power is PowerState.ON else next_poll
-    grace_end = snapshot.timeout_start(lost_at) + boot_window(claim, snapshot.slot, deps.settings)
-    if snapshot.now < grace_end:
-        return min(grace_end, next_poll)
+    # `timeout_start` restarts the timer after a freeze.
+    deadline = snapshot.timeout_start(lost_at) + boot_window(claim, snapshot.slot, deps.settings)
+    if snapshot.now < deadline:
+        return min(deadline, next_poll)
     if snapshot.heartbeat_lost is None:  # It is unknown whether the kubelet is running.
         return next_poll
     delay_end = _mass_failure_delay(deps, snapshot, claim)
@@ -82,7 +85,7 @@ def update_kubelet_alive_condition(deps: ControllerDependencies, snapshot: SlotS
     alive = snapshot.decision_input().kubelet_alive
     existing = claim.condition(ClaimCondition.KUBELET_ALIVE)
     if not alive and not is_condition_true(claim, ClaimCondition.KUBELET_ALIVE):
-        return claim
+        return claim  # False is only written to replace True.
     message = wording.stable_message(wording.describe_power(snapshot), existing.message if existing else "")
     return deps.claim_status.set_conditions(
         claim,
@@ -101,12 +104,13 @@ def _mass_failure_delay(deps: ControllerDependencies, snapshot: SlotSnapshot, cl
     If many machines of a pool lose their heartbeat together, the cause is probably the network and not the machines.
     """
     slots = deps.slots.by_index(INDEX_GROUP, f"{snapshot.slot.namespace}/{snapshot.slot.group}")
-    pool = pool_claims(slots, deps.claims)
-    waiting = sorted(entry.uid for entry in pool if entry.phase is ClaimPhase.READY and heartbeat_lost_at(entry))
-    position = waiting.index(claim.uid) if claim.uid in waiting else 0
-    suspected = detect_mass_failure(pool, deps.settings) or detect_partial_recovery(pool, deps.settings)
+    claims = pool_claims(slots, deps.claims)
+    # Delayed claims fail one at a time, in the order of their UIDs.
+    lost_uids = sorted(other.uid for other in claims if other.phase is ClaimPhase.READY and heartbeat_lost_at(other))
+    position = lost_uids.index(claim.uid) if claim.uid in lost_uids else 0
+    suspected = detect_mass_failure(claims, deps.settings) or detect_partial_recovery(claims, deps.settings)
     if suspected is not None:
-        # Start the claim's own grace period after the pool's delay. Both last one boot window, so running them
-        # concurrently would add almost no delay.
+        # Wait one more boot window after the pool's delay. That delay also lasts about one boot window, so by itself
+        # it would end almost as soon as the claim's own timer.
         suspected = replace(suspected, until=suspected.until + boot_window(claim, snapshot.slot, deps.settings))
-    return delayed_until(suspected, position, snapshot.now, deps.settings, previous_at=last_machine_gone_at(pool))
+    return delayed_until(suspected, position, snapshot.now, deps.settings, previous_at=last_machine_gone_at(claims))

@@ -1,6 +1,7 @@
-"""The agent controller: enables the reclaim agent on nodes with `killIfCommands`, and on no others.
+"""The agent controller: enables the reclaim agent only on nodes whose slot or schedule sets `killIfCommands`.
 
-The reclaim agent runs on a machine and requests a reclaim when a process matches one of those patterns.
+`killIfCommands` is a list of process patterns. The agent runs on a machine and requests a reclaim when a process
+matches one of them. A label on the node enables the agent, and a ConfigMap passes it the patterns.
 """
 
 from __future__ import annotations
@@ -46,20 +47,28 @@ class AgentReconciler:
         snapshot = self._deps.snapshots.read(slot.namespace, slot.name) if slot is not None else None
         if slot is not None:
             self._warn_invalid_patterns(slot)
-        source, configured = _desired_patterns(node, snapshot, self._deps.cluster_api_schedules(node.name))
+        config_object, configured = _desired_patterns(node, snapshot, self._deps.cluster_api_schedules(node.name))
         # The validating webhook may not be installed, and a blank pattern would match nearly every command line.
         valid = [pattern for pattern in configured if not any(validate_patterns([pattern]))]
+        # The operator refuses to eject pods from a protected node, such as a control-plane node, so it gets no agent.
         desired = () if self._deps.protection.protection_reason(node, slot) else valid
-        synced = self._deps.agent_config.sync(node, desired)
-        if synced or source is None:
+        synced = self._deps.agent_config.sync(node, desired)  # False if the agent is not installed.
+        if synced or config_object is None:
             if not configured:
                 return Result()
+            # The protection of the operator's own node can change without an event for that node.
             return Result(requeue_after=self._deps.protection.recheck_after(node.name))
         message = (
             "killIfCommands has no effect: the agent is not installed. `homelab-autoscaler manifests agent` prints it"
         )
+        # `dedupe=()` allows one event per object and reason within `window`.
         self._deps.recorder.event(
-            source, "Warning", events.AGENT_NOT_INSTALLED, message, dedupe=(), window=_NOT_INSTALLED_RETRY_INTERVAL
+            config_object,
+            "Warning",
+            events.AGENT_NOT_INSTALLED,
+            message,
+            dedupe=(),
+            window=_NOT_INSTALLED_RETRY_INTERVAL,
         )
         return Result(requeue_after=_NOT_INSTALLED_RETRY_INTERVAL)
 
@@ -75,7 +84,8 @@ def _desired_patterns(
 ) -> tuple[Node | ScheduledMachine | None, Sequence[str]]:
     """Return the object that configures the node's agent, and the patterns to watch for now.
 
-    A slot takes precedence over a ScheduledMachine that uses Cluster API.
+    A slot takes precedence over a ScheduledMachine that uses Cluster API. The object is None if neither applies. A
+    machine that is reclaimed gets no patterns until it is returned.
     """
     if snapshot is not None and (snapshot.is_reclaimable or snapshot.is_reclaimed):
         patterns = reclaim_patterns(snapshot) if _should_run_agent(snapshot) else ()

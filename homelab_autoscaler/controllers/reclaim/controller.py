@@ -1,10 +1,11 @@
 """The NodeReclaim controller: ejects a machine's pods, keeps the machine reclaimed, then returns it.
 
-To *eject* is to cordon the node and delete its pods at once, without a regular drain.
+To *eject* is to cordon the node and delete its pods at once, without a regular drain. A *reclaim request* is a set of
+node annotations that the owner or the agent writes. It is *handled* once the pods are gone and the slot's
+`last-reclaim` annotation names the request. A user can also create a NodeReclaim directly, without a request.
 
-The current stage depends on whether the slot records the reclaim as carried out, and whether the NodeReclaim is being
-deleted. `status.phase` only reports the stage. This controller sends no power commands. The only Job that it runs is
-the slot's `reclaimPodSpec`.
+The current stage depends on that annotation and on whether the NodeReclaim is being deleted. `status.phase` only
+reports the stage. This controller sends no power commands. The only Job that it runs is the slot's `reclaimPodSpec`.
 
 See docs/design/reclaim.md.
 """
@@ -43,7 +44,7 @@ _POLL_INTERVAL: Final = 0.5
 _MIN_REQUEUE_DELAY: Final = 0.01
 """Seconds to wait if the requeue time has already passed."""
 _CLAIM_WAIT: Final = timedelta(seconds=5)
-"""How long a returned machine waits for a new claim before its NodeReclaim is removed."""
+"""How long the NodeReclaim of a returned machine is kept, so that a schedule can claim the machine without a gap."""
 _REMINDER_INTERVAL: Final = timedelta(days=1)
 
 
@@ -100,26 +101,28 @@ class ReclaimReconciler:
     def _eject(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> Result:
         """Advance the ejection, and record the request as handled on the slot when it is done."""
         if reclaim.deleting and snapshot.was_ejected(reclaim):
-            # The owner made a new request during the return. That request blocks power commands and gets its own
-            # NodeReclaim.
+            # This NodeReclaim has done its ejection, so the owner must have made a new request during the return. The
+            # new request blocks power commands by itself and gets its own NodeReclaim.
             self._remove_finalizer(reclaim)
             return Result()
         by_power_button = reclaim.spec.source is ReclaimSource.POWER_BUTTON
         if by_power_button and snapshot.reclaim_request is not None and not reclaim.deleting:
-            # The request controller is about to convert this into an agent reclaim, which does more.
+            # The request controller is about to convert this into a regular NodeReclaim for the new request.
             return Result(requeue_after=_POLL_INTERVAL)
         node_uid, requested_at = _request_to_handle(snapshot, reclaim)
         request_identity = f"{node_uid}/{requested_at}"
+        # A NodeReclaim that was created without a request is identified by its own UID.
         progress = self._ejector.eject(snapshot, reclaim, request_identity if requested_at else reclaim.uid)
         # Write the conditions before recording the request as handled. No reconcile computes them after that, so a
         # crash would lose them.
         self._update_status(reclaim, ReclaimPhase.EJECTING, snapshot, progress.conditions)
         if not progress.done:
             return Result(requeue_after=_POLL_INTERVAL)
-        self._ejector.keep_empty(snapshot, recorded=False)
+        self._ejector.keep_empty(snapshot, include_own_pod=False)
         recorded_time = requested_at or format_time(reclaim.metadata.creation_timestamp or snapshot.now)
         handled = HandledReclaimRequest(node_uid, recorded_time, reclaim.uid).serialize()
         patch_slot_metadata(self._deps.client, snapshot.slot, {"annotations": {names.ANNOTATION_LAST_RECLAIM: handled}})
+        # Remove the request's annotations, unless they already belong to a newer request.
         reclaim_request = read_reclaim_request(snapshot.node)
         if snapshot.node is not None and reclaim_request is not None and reclaim_request.identity == request_identity:
             clear_request(self._deps.client, snapshot.node)
@@ -140,7 +143,7 @@ class ReclaimReconciler:
             return Result()
         self._clear_handled_request(snapshot)
         self._ejector.delete_power_jobs(snapshot)
-        self._ejector.keep_empty(snapshot, recorded=True)
+        self._ejector.keep_empty(snapshot, include_own_pod=True)
         progress = self._leave_jobs.reconcile(snapshot, reclaim)
         self._update_status(reclaim, ReclaimPhase.HELD, snapshot, progress.conditions)
         reclaimed_at = reclaim.metadata.creation_timestamp or snapshot.now
@@ -173,7 +176,7 @@ class ReclaimReconciler:
         return Result()
 
     def _handle_protected_node(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, protection_reason: str) -> Result:
-        """Block power commands but eject nothing, because the node is protected or owned by another namespace."""
+        """Eject nothing from a protected or foreign node. The NodeReclaim still blocks power commands by existing."""
         if reclaim.deleting:
             self._remove_finalizer(reclaim)
             return Result()
@@ -183,7 +186,7 @@ class ReclaimReconciler:
         return Result(requeue_after=self._deps.protection.recheck_after(snapshot.node_name))
 
     def _clear_handled_request(self, snapshot: SlotSnapshot) -> None:
-        """Remove the node annotations of a request that has already been carried out."""
+        """Remove the node annotations of a request that has already been handled."""
         reclaim_request = read_reclaim_request(snapshot.node)
         if (
             snapshot.node is not None
@@ -227,7 +230,7 @@ def return_hint(slot_name: str) -> str:
 
 
 def _request_to_handle(snapshot: SlotSnapshot, reclaim: NodeReclaim) -> tuple[str, str]:
-    """Return the node UID and timestamp of the request to carry out. Either can be "" for a manual reclaim.
+    """Return the node UID and timestamp of the request to handle. Either can be "" for a manual reclaim.
 
     This is normally the latest request on the node. A NodeReclaim that is being deleted only handles its original
     request, so that a newer one is not dropped along with it.

@@ -1,7 +1,8 @@
 """The reclaim request controller: turns the reclaim annotations on a node into a NodeReclaim.
 
 Power commands are already blocked from the moment the annotations are written (see `SlotSnapshot.is_reclaimed`). A
-malformed reason or timestamp never prevents the reclaim. See docs/design/reclaim.md.
+malformed reason or timestamp never prevents the reclaim. The request is rejected if the node is *protected*: it has a
+control-plane role, or it runs the manager and no other node could. See docs/design/reclaim.md.
 """
 
 from __future__ import annotations
@@ -30,14 +31,15 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Request
     from homelab_autoscaler.slot.reclaim_request import ReclaimRequest
 
-_RETRY_DELAY: Final = 0.5
-_UNHANDLED_EVENT_INTERVAL: Final = 86400.0
+_RETRY_SECONDS: Final = 0.5
+_UNHANDLED_EVENT_INTERVAL_SECONDS: Final = 86400.0
 
 
 class ReclaimRequestReconciler:
     """Reconciles Kubernetes nodes that have a reclaim request.
 
-    The schedule controller carries out requests for Cluster API machines unless they are rejected here.
+    A Cluster API machine without a reclaimable slot gets no NodeReclaim. The schedule controller carries out its
+    request. This controller only rejects that request if the node is protected.
     """
 
     def __init__(self, deps: ControllerDependencies) -> None:
@@ -51,11 +53,10 @@ class ReclaimRequestReconciler:
             return Result()
         node_slots = self._deps.slots.by_index(INDEX_NODE_NAME, node.name)
         # If several slots name the node, the oldest one counts.
-        slot = next((slot for slot in node_slots if find_older_slot(slot, node_slots) is None), None)
+        slot = next((candidate for candidate in node_slots if find_older_slot(candidate, node_slots) is None), None)
         snapshot = self._deps.snapshots.read(slot.namespace, slot.name) if slot is not None else None
         if snapshot is None or not snapshot.is_reclaimable:
-            # The node has no slot, or neither the slot nor its schedules enable reclaim with `killIfCommands`. If it is
-            # a Cluster API machine, the schedule controller handles the request unless it is rejected here.
+            # The node has no slot, or neither the slot nor its schedules enable reclaim with `killIfCommands`.
             cluster_api_schedules = self._deps.cluster_api_schedules(node.name)
             if not cluster_api_schedules:
                 self._warn_unhandled(node, reclaim_request)
@@ -69,6 +70,7 @@ class ReclaimRequestReconciler:
             self._reject(node, reclaim_request, protection_reason, [snapshot.slot, *snapshot.schedules])
             return Result()
         if not reclaim_request.has_timestamp:
+            # The time identifies the request. Writing it triggers the next reconcile, which creates the NodeReclaim.
             set_request_time(self._deps.client, node, self._deps.clock.now())
             return Result()
         return self._ensure_node_reclaim(snapshot, reclaim_request)
@@ -85,7 +87,7 @@ class ReclaimRequestReconciler:
         """Create the NodeReclaim for a request. If an earlier one is being deleted, wait until it is gone."""
         existing = snapshot.reclaim
         if existing is not None and existing.deleting:
-            return Result(requeue_after=_RETRY_DELAY)
+            return Result(requeue_after=_RETRY_SECONDS)
         spec = NodeReclaimSpec(
             slot_ref=SlotRef(name=snapshot.slot.name),
             node_uid=reclaim_request.node_uid,
@@ -102,9 +104,10 @@ class ReclaimRequestReconciler:
             try:
                 self._deps.client.create(NodeReclaim(metadata=metadata, spec=spec))
             except AlreadyExistsError:
-                return Result(requeue_after=_RETRY_DELAY)
+                return Result(requeue_after=_RETRY_SECONDS)
         elif existing.spec.source is ReclaimSource.POWER_BUTTON:
-            # The owner powered the machine on manually and is now using it. Convert the NodeReclaim into a regular one.
+            # This NodeReclaim was created because the owner powered the machine on manually. Now the agent requests a
+            # reclaim too, so replace its source and reason with those of the request.
             body = {"metadata": {"uid": existing.uid, "annotations": reclaim_annotations}, "spec": spec.to_json()}
             self._deps.client.patch(NodeReclaim, existing.name, existing.namespace, MergePatch(body))
         return Result()
@@ -121,7 +124,7 @@ class ReclaimRequestReconciler:
             events.RECLAIM_UNHEARD,
             message,
             dedupe=(reclaim_request.identity,),
-            window=_UNHANDLED_EVENT_INTERVAL,
+            window=_UNHANDLED_EVENT_INTERVAL_SECONDS,
         )
 
 

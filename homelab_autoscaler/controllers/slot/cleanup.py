@@ -1,4 +1,8 @@
-"""The steps that repair a slot's stored state and clean up after operations."""
+"""The slot controller's steps that repair a slot's stored state, clean up after operations and probe its power device.
+
+`controller.py` sets their order. A step that returns `restart(...)` has changed something, so the reconcile stops and
+runs again with a new snapshot.
+"""
 
 from __future__ import annotations
 
@@ -50,7 +54,10 @@ def repair_annotations(deps: ControllerDependencies, snapshot: SlotSnapshot) -> 
 
 
 def record_foreign_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Record when a lock without a usable expiry was first seen, and warn if the lock is unreadable."""
+    """Record when someone else's lock without a usable expiry was first seen, so that it can expire from that time.
+
+    Also publish a warning if the lock is unreadable.
+    """
     slot = deps.locks.record_first_seen(snapshot.slot)
     if slot is snapshot.slot:
         return CONTINUE  # Nothing was written.
@@ -77,30 +84,33 @@ def abort_obsolete_drain(deps: ControllerDependencies, snapshot: SlotSnapshot) -
         return CONTINUE
     rollback.abort(deps, snapshot)
     deps.locks.clear_stale(snapshot.slot)
-    return StepResult(deps.soon(snapshot.now), stop=not needs_monitor(snapshot))
+    # If the claim needs the Job monitor, continue to the next step, which hands the slot over.
+    return StepResult(requeue_at=deps.soon(snapshot.now), stop=not needs_monitor(snapshot))
 
 
 def clear_stale_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Remove a lock that has no operation, or wait until it expires if it is someone else's."""
+    """Remove a leftover lock when no operation is running. If someone else holds the lock, wait until it expires."""
     claim, settle_until = snapshot.owning_claim, snapshot.settle_until()
-    result = StepResult(settle_until)
-    error = deps.locks.conflict(snapshot.slot)
-    if error is not None and has_drain_changes(snapshot.node) and _is_drain_obsolete(snapshot):
-        result |= StepResult(conditions=(conditions.locked(error),))  # The lock prevents `abort_obsolete_drain`.
+    result = StepResult(requeue_at=settle_until)
+    conflict = deps.locks.conflict(snapshot.slot)
+    if conflict is not None and has_drain_changes(snapshot.node) and _is_drain_obsolete(snapshot):
+        # Someone else's lock prevents `abort_obsolete_drain`, so report why the node stays drained.
+        result |= StepResult(conditions=(conditions.locked(conflict),))
     # A machine with a ready claim has no operation in progress, even if its last shutdown ended very recently.
-    is_serving = claim is not None and claim.wants_machine and claim.phase is ClaimPhase.READY
-    if settle_until is not None and not is_serving:
+    has_ready_claim = claim is not None and claim.wants_machine and claim.phase is ClaimPhase.READY
+    if settle_until is not None and not has_ready_claim:
         return result  # The machine may still be powering off.
     was_cleared = deps.locks.clear_stale(snapshot.slot)
-    if error is not None and not was_cleared:
-        result |= StepResult(error.until)
+    if conflict is not None and not was_cleared:
+        result |= StepResult(requeue_at=conflict.until)
     return result
 
 
 def record_machine_identity(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Record the identity of a ready machine on its slot if the readiness gate did not.
 
-    That happens if the claim was already ready, or the gate no longer held the lock.
+    The identity is the set of IDs that the node reports. It is used to detect a node that belongs to another machine.
+    The gate does not record it if the claim was already ready, or if the gate no longer held the lock.
     """
     slot, claim, node = snapshot.slot, snapshot.owning_claim, snapshot.node
     if claim is None or claim.phase is not ClaimPhase.READY or node is None or read_lock(slot) is not None:
@@ -115,10 +125,10 @@ def record_machine_identity(deps: ControllerDependencies, snapshot: SlotSnapshot
 
 
 def clean_up_powered_off(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Delete the node of an unclaimed machine that is proven off, and reset the slot's shutdown attempts.
+    """Delete the node of an unclaimed machine that a shutdown Job has powered off, and reset the shutdown attempts.
 
-    If the machine only lost its heartbeat, the node is kept until the next startup. A kubelet that was disconnected or
-    hung does not register again, so the machine would keep running unnoticed.
+    If the machine only lost its heartbeat, the node is kept until the next startup. A kubelet that was only
+    disconnected or hung would not register a deleted node again, so the machine would keep running unnoticed.
     """
     inputs = snapshot.decision_input()
     is_unused = matching_rule(inputs).name in {RuleName.UNCLAIMED_OFF, RuleName.ENDED_OFF}
@@ -126,18 +136,19 @@ def clean_up_powered_off(deps: ControllerDependencies, snapshot: SlotSnapshot) -
         return CONTINUE
     result = CONTINUE
     if snapshot.heartbeat in {Heartbeat.UNKNOWN, Heartbeat.ALIVE} and snapshot.node is not None:
-        result = StepResult(snapshot.now + timedelta(seconds=deps.settings.lease_silence))
+        # The heartbeat counts as stopped only after the kubelet's Lease has stayed unchanged for this long.
+        result = StepResult(requeue_at=snapshot.now + timedelta(seconds=deps.settings.lease_silence))
     if inputs.off_confirmed and snapshot.owning_claim is None and snapshot.is_proven_off:
-        requeue_at = deps.node_deleter.step(snapshot, snapshot.shutdown_ended_at())
+        requeue_at = deps.node_deleter.step(snapshot, off_since=snapshot.shutdown_ended_at())
         if requeue_at is not None:
-            return result | StepResult(requeue_at)
+            return result | StepResult(requeue_at)  # The deletion is waiting, for example for volumes to detach.
     pending_shutdown.clean_up(deps, snapshot)
     return result
 
 
 def probe_power_device(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Ask the slot's power device for its state, if a probe is due."""
-    return StepResult(probe_power(deps, snapshot))
+    return StepResult(requeue_at=probe_power(deps, snapshot))
 
 
 def _is_drain_obsolete(snapshot: SlotSnapshot) -> bool:

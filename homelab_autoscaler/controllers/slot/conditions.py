@@ -1,7 +1,7 @@
 """Validate a slot's configuration, and build and write its status conditions.
 
-The validating webhook enforces the same rules. They are checked again here because the webhook may have been down, or
-the objects may have been applied in a different order.
+The validating webhook enforces the same configuration rules. They are checked again here because the webhook may have
+been down, or a related object such as the Group may have been applied after the slot.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def find_config_error(snapshot: SlotSnapshot, node_slots: Iterable[Node], policy
     Args:
         snapshot: The slot's snapshot.
         node_slots: All slots with the same `kubernetesNodeName`.
-        policy: What the Jobs of slots may use.
+        policy: The restrictions on the pods of a slot's Jobs.
     """
     slot = snapshot.slot
     if not slot.group and not slot.deleting:
@@ -69,6 +69,7 @@ def _invalid_slot_condition(
 ) -> Condition | None:
     slot = snapshot.slot
     if snapshot.unsupported_spec:
+        # The unsupported setting is either in the slot itself, or in one of its claims or schedules.
         consequence = "counts as on" if slot.spec.unsupported_reason else "is left as it is"
         message = (
             f"{snapshot.unsupported_spec}, so the machine {consequence}: run the newer manager again, or change the "
@@ -92,12 +93,12 @@ def _invalid_slot_condition(
         return new_condition(SlotCondition.INVALID_SLOT, True, "NodeNameTaken", message)
     taint_conflict = next(conflicting_taints(slot, group), None)
     if taint_conflict is not None:
-        return new_condition(
-            SlotCondition.INVALID_SLOT, True, "TaintStays", f"{taint_conflict[0]}: {taint_conflict[1]}"
-        )
+        path, problem = taint_conflict
+        return new_condition(SlotCondition.INVALID_SLOT, True, "TaintStays", f"{path}: {problem}")
     violation = next(policy.violations(slot), None)
     if violation is not None:
-        return new_condition(SlotCondition.INVALID_SLOT, True, "PodNotAllowed", f"{violation[0]}: {violation[1]}")
+        path, problem = violation
+        return new_condition(SlotCondition.INVALID_SLOT, True, "PodNotAllowed", f"{path}: {problem}")
     return None
 
 
@@ -128,7 +129,7 @@ def autoscaler_condition(snapshot: SlotSnapshot) -> Condition:
     claim = snapshot.owning_claim
     if claim is not None and claim.wants_machine:
         return new_condition(SlotCondition.AUTOSCALER, True, "InTarget", f"claim {claim.name} counts in the target")
-    if claim is not None and claim.active:
+    if claim is not None and claim.active:  # The claim was released.
         return new_condition(SlotCondition.AUTOSCALER, False, "Deleting", f"claim {claim.name} is being reversed")
     return new_condition(SlotCondition.AUTOSCALER, False, "NotInTarget", "no live claim names the slot")
 
@@ -165,28 +166,29 @@ def common_conditions(snapshot: SlotSnapshot, settings: Settings, policy: PodPol
 
 def node_conditions(snapshot: SlotSnapshot) -> list[Condition]:
     """Return the Observed and Usable conditions, which describe the slot's Kubernetes node."""
-    machine_status, message = wording.power_from_snapshot(snapshot), wording.describe_power(snapshot)
+    known_power, message = wording.power_from_snapshot(snapshot), wording.describe_power(snapshot)
     observed = _with_stable_message(
         snapshot,
-        new_condition(
-            SlotCondition.OBSERVED, snapshot.node is not None, wording.POWER_REASONS[machine_status], message
-        ),
+        new_condition(SlotCondition.OBSERVED, snapshot.node is not None, wording.POWER_REASONS[known_power], message),
     )
     if snapshot.unusable_reason is None:
         usable = new_condition(SlotCondition.USABLE, True, "NodeUsable", "")
     elif snapshot.node is not None and (deletion_message := describe_deletion(snapshot.node)) is not None:
         usable = new_condition(SlotCondition.USABLE, False, "NodeBeingDeleted", deletion_message)
-    elif machine_status is wording.KnownPower.ON:
+    elif known_power is wording.KnownPower.ON:
         usable = new_condition(SlotCondition.USABLE, False, "NodeUnusable", snapshot.unusable_reason)
-    elif machine_status is wording.KnownPower.NOT_READY:
+    elif known_power is wording.KnownPower.NOT_READY:
         usable = new_condition(SlotCondition.USABLE, False, "NodeUnusable", message)
     else:
-        usable = new_condition(SlotCondition.USABLE, False, wording.POWER_REASONS[machine_status], message)
+        usable = new_condition(SlotCondition.USABLE, False, wording.POWER_REASONS[known_power], message)
     return [observed, _with_stable_message(snapshot, usable)]
 
 
 def machine_identity_conditions(snapshot: SlotSnapshot) -> list[Condition]:
-    """Return the conditions about the identity of the machine behind the node. WrongMachine comes first."""
+    """Return the conditions for a node that another slot's machine registered, and for IDs that several nodes share.
+
+    WrongMachine is first in the list if it applies. The caller relies on that.
+    """
     changes = []
     if snapshot.identity.wrong_machine_message:
         message = f"{snapshot.identity.wrong_machine_message}. {WRONG_MACHINE_HINT}"
@@ -247,18 +249,18 @@ def _with_stable_message(snapshot: SlotSnapshot, change: Condition) -> Condition
 
 
 def pending_shutdown_conditions(snapshot: SlotSnapshot) -> list[Condition]:
-    """Return the conditions for a pending shutdown whose claim is gone, and for a lost shutdown Job."""
+    """Return the conditions for a pending shutdown whose claim is gone, and for a shutdown Job of unknown outcome."""
     changes = []
     orphaned, record = snapshot.orphaned_shutdown, snapshot.shutdown_record
     if orphaned is not None:
         since = f" at {format_time(orphaned.committed_at)}" if orphaned.committed_at else ""
-        claim = (
+        claim_text = (
             f"a claim ({orphaned.claim_uid}) that does not speak for it any more"
             if orphaned.claim_uid
             else "nobody known"
         )
         message = (
-            f"the machine was committed to {claim}{since}, and no shutdown has proven that it is off: nobody is "
+            f"the machine was committed to {claim_text}{since}, and no shutdown has proven that it is off: nobody is "
             "offered it, and unless a claim wants it, it is switched off"
         )
         changes.append(
@@ -278,7 +280,10 @@ def is_abandoned(slot: Node) -> bool:
 
 
 def power_resolved_condition(snapshot: SlotSnapshot) -> Condition | None:
-    """Return PowerUnknown=False if a shutdown has since succeeded or the slot is abandoned, or None."""
+    """Return the condition that clears PowerUnknown, or None if it is not set or has to stay.
+
+    It is cleared if the slot is abandoned, or if a shutdown Job has succeeded since the power state became unknown.
+    """
     unknown_since = power_unknown_since(snapshot.slot)
     if unknown_since is None:
         return None

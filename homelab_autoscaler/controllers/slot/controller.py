@@ -37,7 +37,10 @@ REPAIR_STEPS: Final[tuple[Step, ...]] = (
     cleanup.finish_missed_return,
     cleanup.delete_tampered_jobs,
 )
-"""These run for every slot. A step that changes something stops the reconcile and requeues the slot."""
+"""These run first, even for a misconfigured or reclaimed slot.
+
+A step that changes something stops the reconcile and requeues the slot.
+"""
 
 POWER_STEPS: Final[tuple[Step, ...]] = (
     status.report_last_job_failure,
@@ -48,12 +51,13 @@ POWER_STEPS: Final[tuple[Step, ...]] = (
     operations.cancel_unwanted_startup,
     operations.record_finished_job,
     pending_shutdown.give_up_if_unconfirmed,
-    # Start or continue the operation that is due. The remaining steps run only if none is.
+    # Start or continue the operation that is due.
     operations.trigger_due_operation,
+    # The steps below run only if no operation is due.
     operations.record_missing_shutdown_job,
     cleanup.abort_obsolete_drain,
-    # The remaining steps run only if no operation is in progress either.
     progress.follow_operation,
+    # The steps below run only if no operation is in progress either.
     cleanup.clear_stale_lock,
     cleanup.record_machine_identity,
     cleanup.clean_up_powered_off,
@@ -79,7 +83,7 @@ class SlotReconciler:
             result = report_dry_run(deps, snapshot)
             return self._requeue(snapshot, result | status.write(deps, snapshot, result))
         if snapshot.slot.deleting:
-            snapshot = _with_group(snapshot)
+            snapshot = _with_fallback_group(snapshot)
             if finalizer.finalize(deps, snapshot):
                 return Result()  # The slot is about to disappear.
         for step in REPAIR_STEPS:
@@ -102,7 +106,7 @@ class SlotReconciler:
         if snapshot.is_reclaimed:
             return cleanup.unlock_after_reclaim(deps, snapshot)
         if snapshot.extra_claims:
-            return CONTINUE  # Wait until the claim controller has reduced the active claims to one.
+            return CONTINUE  # Do nothing until the claim controller has reduced the active claims to one.
         result = CONTINUE
         try:
             for step in POWER_STEPS:
@@ -114,7 +118,8 @@ class SlotReconciler:
         except ApiError as error:
             if not is_persistent_error(error):
                 raise
-            result |= StepResult(deps.denials.next_retry_at(SlotKey(*snapshot.key)), monitor=needs_monitor(snapshot))
+            retry_at = deps.denials.next_retry_at(SlotKey(*snapshot.key))
+            result |= StepResult(requeue_at=retry_at, monitor=needs_monitor(snapshot))
         return result
 
     def _requeue(self, snapshot: SlotSnapshot, result: StepResult) -> Result:
@@ -123,7 +128,7 @@ class SlotReconciler:
         return Result(requeue_after=max(MIN_REQUEUE_SECONDS, min(resync, delay)))
 
 
-def _with_group(snapshot: SlotSnapshot) -> SlotSnapshot:
+def _with_fallback_group(snapshot: SlotSnapshot) -> SlotSnapshot:
     """Use default pool settings if the Group is gone, so that a slot deleted after its Group is still shut down."""
     if snapshot.group is not None:
         return snapshot

@@ -36,7 +36,8 @@ def report_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Step
 
 def _report_planned_action(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Return a Waiting condition that describes the planned action, if there is one."""
-    assert snapshot.freeze is not None
+    assert snapshot.freeze is not None  # A dry run counts as a freeze.
+    # Predict without the dry run, or its freeze would block every operation.
     action, recheck_at = _describe_action(deps, replace(snapshot, dry_run=False))
     if not action:
         return CONTINUE
@@ -44,18 +45,19 @@ def _report_planned_action(deps: ControllerDependencies, snapshot: SlotSnapshot)
         SlotCondition.WAITING, True, FreezeCause.DRY_RUN, f"would {action}; {snapshot.freeze.message}"
     )
     publish_if_changed(deps, snapshot, planned, events.WOULD_SWITCH, "Normal")
-    return StepResult(recheck_at, (planned,))
+    return StepResult(requeue_at=recheck_at, conditions=(planned,))
 
 
 def _describe_action(deps: ControllerDependencies, snapshot: SlotSnapshot) -> tuple[str, datetime | None]:
     """Return the planned action as a phrase that follows "would" ("" if there is none), and when that may change."""
     claim, name, inputs = snapshot.owning_claim, snapshot.slot.name, snapshot.decision_input()
     if snapshot.is_reclaimed:
+        # `reclaim` is None if the owner's request is on the node and has no NodeReclaim yet.
         needs_ejection = snapshot.reclaim is None or not snapshot.is_reclaim_complete(snapshot.reclaim)
         return (f"clear machine {name} for its owner, who asks for it" if needs_ejection else ""), None
     operation = next_event(inputs)
     if operation is not None:
-        blocked = TransitionContext(deps, snapshot).blocked
+        blocked = TransitionContext(deps, snapshot).blocked  # Runs the guards. None if they all pass.
         return _describe_operation(snapshot, operation, blocked), blocked.until if blocked else None
     if claim is not None and matching_rule(inputs).name in {RuleName.PENDING_ON, RuleName.BOOTING}:
         return f"see whether machine {name} can take work for claim {claim.name}", None
@@ -63,6 +65,7 @@ def _describe_action(deps: ControllerDependencies, snapshot: SlotSnapshot) -> tu
 
 
 def _describe_operation(snapshot: SlotSnapshot, operation: Operation, blocked: Blocked | None) -> str:
+    """Describe the operation that is due, or what happens instead if a guard prevents it."""
     claim, name = snapshot.owning_claim, snapshot.slot.name
     if blocked is not None and blocked.reason == ADOPTING:
         return f"take machine {name}, which is on, into pool {snapshot.slot.group} (adoptRunningMachines)"
@@ -75,6 +78,7 @@ def _describe_operation(snapshot: SlotSnapshot, operation: Operation, blocked: B
     else:
         drain = f"drain node {snapshot.node_name} and " if snapshot.needs_drain else ""
         action = f"{drain}switch machine {name} off: {_shutdown_reason(snapshot)}"
+    # A block without a `condition_type` is brief or reported elsewhere, so it is not mentioned.
     return f"{action} (but not yet: {blocked.message})" if blocked and blocked.condition_type else action
 
 

@@ -1,7 +1,8 @@
-"""Finalize deleted slots, and clean up orphaned NodeReclaims and used `abandon` annotations.
+"""Finalize deleted slots, and clean up orphaned NodeReclaims and `abandon` annotations that have taken effect.
 
 The finalizer keeps a deleted slot until its machine is off. A user who no longer wants to wait for that, for example
-because the machine is broken, sets the `abandon` annotation to the slot's UID.
+because the machine is broken, sets the `abandon` annotation to the slot's UID. On a slot that is not being deleted, the
+same annotation ends a claim's wait for its machine to shut down.
 """
 
 from __future__ import annotations
@@ -53,9 +54,10 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
 
 
 def _may_be_running(snapshot: SlotSnapshot) -> bool:
+    """Return whether the machine counts as on, or has a node and is not confirmed off."""
     inputs = snapshot.decision_input()
     if snapshot.slot.spec.unsupported_reason:
-        return True  # The spec is from a newer version, so this operator cannot tell.
+        return True  # The spec needs a newer operator version, so assume that the machine is on.
     return inputs.counts_as_on or (snapshot.node is not None and not inputs.off_confirmed)
 
 
@@ -92,7 +94,8 @@ def _finalize_reclaimed(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     except NotFoundError:
         return False  # The machine was returned in the meantime. The next reconcile handles that.
     if snapshot.node is not None:
-        clear_request(deps.client, snapshot.node)  # No controller would clear the request once the slot is gone.
+        # Remove the reclaim request from the node. No controller would do that once the slot is gone.
+        clear_request(deps.client, snapshot.node)
     _remove_finalizer(deps, snapshot.slot)
     if not reclaim.deleting:
         with contextlib.suppress(NotFoundError, ConflictError):
@@ -104,18 +107,19 @@ def delete_orphaned_reclaim(deps: Dependencies, request: Request) -> Result:
     """Delete a NodeReclaim whose slot is gone, so that it does not block a future slot of the same name.
 
     Orphans remain when a slot without a finalizer is deleted, or after a crash in `_finalize_reclaimed`. A new
-    NodeReclaim gets a grace period, because it may have been applied just before its slot.
+    NodeReclaim is kept for a while, because it may have been applied just before its slot.
     """
     orphan = deps.snapshots.orphaned_reclaim(request.namespace, request.name)
     if orphan is None or orphan.deleting:
         return Result()
     now = deps.clock.now()
-    grace = timedelta(seconds=deps.settings.never_used_wait)  # The same time that a new slot gets for its claim.
-    delete_at = (orphan.metadata.creation_timestamp or now) + grace
+    # Reuse the setting for how long a new slot waits for its first claim before its machine is powered off.
+    wait_for_slot = timedelta(seconds=deps.settings.never_used_wait)
+    delete_at = (orphan.metadata.creation_timestamp or now) + wait_for_slot
     if now < delete_at:
         return Result(requeue_after=max(MIN_REQUEUE_SECONDS, (delete_at - now).total_seconds()))
     try:
-        deps.client.get(Node, request.name, request.namespace)
+        deps.client.get(Node, request.name, request.namespace)  # The cache may not show a new slot yet.
     except NotFoundError:
         log.info("deleting NodeReclaim that has no slot", slot=request.name)
         with contextlib.suppress(NotFoundError, ConflictError):
@@ -124,9 +128,10 @@ def delete_orphaned_reclaim(deps: Dependencies, request: Request) -> Result:
 
 
 def clear_abandon_annotation(deps: Dependencies, snapshot: SlotSnapshot) -> None:
-    """Remove a used `abandon` annotation, so that it does not also apply to the slot's next claim.
+    """Remove the `abandon` annotation once it has taken effect, so that it does not apply to the slot's next claim.
 
-    The annotation is still needed while PowerUnknown is true, and while a claim waits for its machine to shut down.
+    The annotation is still needed while the slot's PowerUnknown condition is true, and while a claim waits for its
+    machine to shut down.
     """
     slot = snapshot.slot
     if slot.deleting or not conditions.is_abandoned(slot) or power_unknown_since(slot):

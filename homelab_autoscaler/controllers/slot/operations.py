@@ -1,7 +1,8 @@
 """The steps that start, resume and end a startup or a shutdown, by triggering the state machine in `lifecycle/fsm.py`.
 
 Each step returns a `StepResult`. `CONTINUE` goes on to the next step, `STOP` skips the remaining steps, and `restart`
-also requeues the slot. `a | b` merges two results: the earlier requeue time wins and the conditions add up.
+skips them and reconciles the slot again shortly. `monitor=True` hands the slot to the Job monitor. `a | b` merges two
+results: the earlier requeue time wins, the conditions add up, and the result stops if either does.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 _CONDITIONS_KEPT_ON_CLAIM: Final = (SlotCondition.NEEDS_HUMAN, SlotCondition.PROTECTED)
-"""Conditions that stay on the claim after the block has ended, as a record of why it took so long."""
+"""Conditions that stay on the claim after a guard has stopped blocking, to show why the operation was delayed."""
 
 
 def trigger_due_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -49,12 +50,13 @@ def trigger_due_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) 
     operation = next_event(snapshot.decision_input())
     if operation is None:
         return CONTINUE
-    deps.denials.keep_pod_denial()  # If the last Job's pod was denied, report that until a new Job has a pod.
+    # If the API server refused to create the last Job's pod, keep reporting that until a new Job has a pod.
+    deps.denials.keep_pod_denial()
     return _trigger(deps, TransitionContext(deps, snapshot), operation) | STOP
 
 
 def resume_suspended_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Continue from each suspended Job that is still needed, and delete the others."""
+    """Resume each interrupted operation whose suspended Job is still needed, and delete the other suspended Jobs."""
     result = CONTINUE
     requester = snapshot.owning_claim or snapshot.slot
     for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN):
@@ -64,7 +66,7 @@ def resume_suspended_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) 
         # Would the operation be due if this Job did not exist?
         is_due = next_event(snapshot.decision_input(ignore_job_uid=job.uid)) is operation
         if is_due and is_requested_by(job, requester.uid):
-            result |= _trigger(deps, TransitionContext(deps, snapshot, job), operation) | STOP
+            result |= _trigger(deps, TransitionContext(deps, snapshot, job=job), operation) | STOP
         else:
             _delete_obsolete_job(deps, snapshot, job)
             result |= restart(deps, snapshot)
@@ -79,7 +81,7 @@ def cancel_unwanted_startup(deps: ControllerDependencies, snapshot: SlotSnapshot
 
 
 def record_finished_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Record the end of a Job that the Job monitor does not follow, for example after a restart."""
+    """Record the end of a Job that the Job monitor does not follow, for example after a manager restart."""
     operation = snapshot.unrecorded_operation()
     if operation is Operation.SHUTDOWN_NODE and snapshot.unrecorded_shutdown_job:
         return _record_finished_shutdown(deps, snapshot, snapshot.unrecorded_shutdown_job)
@@ -106,7 +108,8 @@ def _record_finished_startup(
     if lock_error is not None:
         return _report_lock(deps, snapshot, lock_error) | STOP
     if not deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
-        # Only the lock's owner can release it. Take it now, and record the result in the next reconcile.
+        # Recording the result releases the lock, which only its holder can do. Take the lock now, and record the
+        # result in the next reconcile.
         deps.locks.acquire(snapshot.slot, LockKind.SCALE_UP)
         return restart(deps, snapshot)
     if read_lock(shutdown_monitor.latest_slot(deps, snapshot)) != read_lock(snapshot.slot):
@@ -138,7 +141,7 @@ def _trigger(deps: ControllerDependencies, ctx: TransitionContext, operation: Op
         stays_in_queue = ctx.blocked.is_throttled
         return _handle_blocked(deps, ctx, operation, ctx.blocked)
     except RequeueError as wait:
-        stays_in_queue = not wait.conditions  # A wait without a condition is brief, so the slot keeps its place.
+        stays_in_queue = not wait.conditions  # Only long waits report a condition. A brief wait keeps the place.
         return StepResult(wait.requeue_at, wait.conditions)
     except LockHeldError as error:
         return _report_lock(deps, ctx.snapshot, error)
@@ -154,13 +157,14 @@ def _handle_blocked(
     snapshot = ctx.snapshot
     result = StepResult(blocked.until, blocked.conditions)
     if blocked.condition_type == SlotCondition.LOCKED:
-        return result | _report_deferred(deps, snapshot, blocked.message)  # Undo nothing without the lock.
+        return result | _report_deferred(deps, snapshot, blocked.message)  # Only the lock's holder may undo work.
 
     if ctx.job is None and operation is Operation.SHUTDOWN_NODE:
         _interrupt_drain(deps, snapshot, blocked)
     elif ctx.job is not None and blocked.effect is not Effect.PAUSE:
         # An earlier reconcile has left a suspended Job.
         if not _may_discard(deps, snapshot, ctx.job):
+            # The cached Job or lock is outdated, and the Job may be running.
             return StepResult(deps.soon(snapshot.now), monitor=True)
         discard_job = startup.discard_job if operation is Operation.START_NODE else rollback.discard_job
         discard_job(ctx, blocked)
@@ -171,7 +175,7 @@ def _handle_blocked(
 
 
 def _interrupt_drain(deps: ControllerDependencies, snapshot: SlotSnapshot, blocked: Blocked) -> None:
-    """Pause or abort the drain, if one has begun. After `Effect.DELAY`, the Node stays cordoned."""
+    """Pause or abort the drain, if one has begun. `Effect.DELAY` changes nothing, so the Node stays cordoned."""
     if blocked.effect is Effect.PAUSE:
         rollback.pause_drain(deps, snapshot)
     elif blocked.effect is Effect.CANCEL and has_drain_changes(snapshot.node):
@@ -179,7 +183,10 @@ def _interrupt_drain(deps: ControllerDependencies, snapshot: SlotSnapshot, block
 
 
 def _act_instead_of_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot, blocked: Blocked) -> StepResult:
-    """Create the claim or the reclaim that keeps the machine on, if a guard blocked its shutdown for that purpose."""
+    """Keep the machine on, with a claim or a reclaim, if a guard blocked its shutdown for that purpose.
+
+    A machine that its owner powered on is not reclaimed if a schedule is about to claim it.
+    """
     if blocked.reason == ADOPTING:
         return _adopt(deps, snapshot)
     if blocked.reason == POWERED_ON_BY_OWNER and not deps.schedules.is_claim_due(snapshot.slot):
@@ -201,7 +208,7 @@ def _report_block(deps: ControllerDependencies, ctx: TransitionContext, blocked:
 
 
 def _may_discard(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) -> bool:
-    """Return whether the API server confirms that the Job is still suspended and is not another manager's."""
+    """Return whether the API server confirms that the Job is still suspended and no other manager holds the lock."""
     uncached = deps.uncached_snapshots.read(*snapshot.key)
     if uncached is None:
         return True  # The slot is gone.
@@ -212,10 +219,10 @@ def _may_discard(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job)
 def _adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Create a claim for a running machine whose slot was never used."""
     if snapshot.power is PowerState.OFF:
-        # Its kubelet runs but is not Ready. That counts as off, so a claim would send a power-on command.
+        # The kubelet runs, but the node is not Ready. That counts as off, so a claim would send a power-on command.
         return CONTINUE
     try:
-        # Adoption is rare, so always have the slot read again.
+        # `read_at=None` makes the factory read the slot uncached first. Adoption is rare, so the cost is small.
         claim = deps.claim_factory.create(snapshot.slot, ClaimRequest(ADOPTION), read_at=None)
         log.info("adopted running machine", slot=snapshot.slot.name, claim=claim.name)
     except SlotUnavailableError as error:
@@ -228,19 +235,20 @@ def _report_lock(deps: ControllerDependencies, snapshot: SlotSnapshot, error: Lo
 
 
 def _report_deferred(deps: ControllerDependencies, snapshot: SlotSnapshot, message: str) -> StepResult:
-    is_requested = snapshot.owning_claim is not None and snapshot.owning_claim.wants_machine
-    reason = events.SCALE_UP_DEFERRED if is_requested else events.SCALE_DOWN_DEFERRED
+    """Publish an event that the startup or shutdown is waiting for the slot lock."""
+    is_startup = snapshot.owning_claim is not None and snapshot.owning_claim.wants_machine
+    reason = events.SCALE_UP_DEFERRED if is_startup else events.SCALE_DOWN_DEFERRED
     deps.recorder.event(snapshot.slot, "Normal", reason, message)
     return StepResult(monitor=needs_monitor(snapshot))
 
 
 def _delete_obsolete_job(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) -> None:
-    """Delete a suspended Job that is no longer needed, and clear its record on the slot."""
+    """Delete a suspended Job that is no longer needed, and undo the shutdown record or pending shutdown it caused."""
     log.info("deleting suspended Job that is no longer needed", slot=snapshot.slot.name, job=job.name)
     never_ran = deps.jobs.cancel(job)
     if job_type(job) == names.JOB_TYPE_SHUTDOWN:
         rollback.close(deps, snapshot, job.name)
     elif never_ran and (job_id := identify_job(job)):
-        cancelled = pending_shutdown.cancelled_annotation(snapshot.slot, job_id.requester_uid)
-        if cancelled:
-            deps.locks.release_and_annotate(snapshot.slot, cancelled)
+        annotations = pending_shutdown.cancelled_annotation(snapshot.slot, job_id.requester_uid)
+        if annotations:
+            deps.locks.release_and_annotate(snapshot.slot, annotations)

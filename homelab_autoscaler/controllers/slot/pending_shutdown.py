@@ -1,8 +1,9 @@
 """The steps that maintain a slot's pending shutdown and finalizer outside of power operations.
 
-A pending shutdown records that the operator may have left the machine on. Operations write and complete it together
-with the lock. These steps restore a removed finalizer, give up on a shutdown that cannot be confirmed, and clean up
-once the machine is off. See docs/design/crash-safety.md.
+A pending shutdown records that the operator may have left the machine on. Normally a startup writes it and a shutdown
+completes it. The steps here restore a removed finalizer, give up on a shutdown that cannot be confirmed, and clean up
+once the machine is off. The annotation itself is defined in `homelab_autoscaler.slot.pending_shutdown`, which is
+imported below as `pending_shutdown`. See docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
@@ -37,18 +38,18 @@ _RECLAIMED_WARNING: Final = (
 def sync(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     """Drop the pending shutdown of a reclaimed or abandoned machine, or add a missing finalizer."""
     slot = snapshot.slot
-    record = PendingShutdown.read(slot)
-    if record is not None and record.is_pending:
+    pending = PendingShutdown.read(slot)
+    if pending is not None and pending.is_pending:
         if snapshot.reclaim is not None:
             # The owner now controls the power. OFF only means that the Node is not Ready, so the real state is unknown.
             warning = _RECLAIMED_WARNING if snapshot.power is PowerState.OFF else ""
             return _drop_pending_shutdown(deps, snapshot, warning)
-        # `orphaned_shutdown` is set only if the claim is gone or has lost its finalizer. Otherwise, the claim
-        # controller handles `abandon`. For a slot that is being deleted, `finalizer.py` does.
+        # Handle the `abandon` annotation here only if the claim is gone or has lost its finalizer, which is what
+        # `orphaned_shutdown` means. Otherwise the claim controller handles it, or `finalizer.py` for a deleted slot.
         if snapshot.orphaned_shutdown is not None and conditions.is_abandoned(slot) and not slot.deleting:
             return _drop_pending_shutdown(deps, snapshot, warning="")
-    finalizers = pending_shutdown.with_finalizer(slot)
-    if finalizers is None or not _needs_finalizer(snapshot, record):
+    finalizers = pending_shutdown.with_finalizer(slot)  # None if the slot already has it or is being deleted.
+    if finalizers is None or not _needs_finalizer(snapshot, pending):
         return CONTINUE
     patch_slot_metadata(deps.client, slot, {"finalizers": finalizers})
     return restart(deps, snapshot)
@@ -57,7 +58,7 @@ def sync(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
 def give_up_if_unconfirmed(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     """Stop trying to shut down an unclaimed machine that has no attempts left and no heartbeat.
 
-    As with a claim's pending shutdown, the node is kept and PowerUnknown asks a user to check the machine.
+    The node is kept, because the machine may still be on. The PowerUnknown condition asks a user to check the machine.
     """
     if next_event(snapshot.decision_input()) is not Operation.SHUTDOWN_NODE:
         return CONTINUE
@@ -74,7 +75,7 @@ def give_up_if_unconfirmed(deps: Dependencies, snapshot: SlotSnapshot) -> StepRe
 def clean_up(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     """Reset the shutdown attempts of a machine that is off and unclaimed.
 
-    If the slot is completely idle, the same write removes its pending shutdown record and its finalizer.
+    If the slot is completely idle, the same write removes its pending shutdown annotation and its finalizer.
     """
     slot = snapshot.slot
     annotations: dict[str, str | None] = {}
@@ -104,17 +105,17 @@ def _is_idle(snapshot: SlotSnapshot) -> bool:
     return snapshot.decision_input().off_confirmed and not has_drain_changes(snapshot.node)
 
 
-def _needs_finalizer(snapshot: SlotSnapshot, record: PendingShutdown | None) -> bool:
-    """Return whether the machine is on and about to be shut down, or may be on because of a claim."""
+def _needs_finalizer(snapshot: SlotSnapshot, pending: PendingShutdown | None) -> bool:
+    """Return whether the machine is on without a claim and so needs a shutdown, or may be on because of a claim."""
     if snapshot.owning_claim is None and snapshot.reclaim is None and snapshot.power is PowerState.ON:
         return True
-    return any(claim.committed for claim in snapshot.claims) or (record is not None and record.is_pending)
+    return any(claim.committed for claim in snapshot.claims) or (pending is not None and pending.is_pending)
 
 
 def _drop_pending_shutdown(deps: Dependencies, snapshot: SlotSnapshot, warning: str) -> StepResult:
     """Remove the pending shutdown without proof that the machine is off.
 
-    A non-empty `warning` is written to PowerUnknown first, so that a crash between the two writes cannot lose it.
+    A non-empty `warning` goes into the PowerUnknown condition first, so that a crash after the removal cannot lose it.
     """
     if warning:
         SlotConditionWriter(deps.client, deps.clock, deps.recorder).set(

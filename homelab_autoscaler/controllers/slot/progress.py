@@ -1,4 +1,8 @@
-"""The step for a slot whose operation is in progress: it reports waits and hands the slot to the Job monitor."""
+"""The slot controller's step for a startup or shutdown that is in progress.
+
+It hands the slot to the Job monitor and reports what the operation waits for. It also fails a stuck startup, and rolls
+back a shutdown whose pod the API server denies.
+"""
 
 from __future__ import annotations
 
@@ -25,13 +29,13 @@ if TYPE_CHECKING:
 
 
 def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """If an operation is in progress, make sure that it is monitored, report what it waits for and stop."""
+    """If an operation is in progress, have it monitored, report what it waits for and skip the remaining steps."""
     if not needs_monitor(snapshot):
         return CONTINUE
-    # If the API server denied the pod of an earlier Job, keep that denial until the current Job shows whether it still
-    # applies. A denial is otherwise dropped once reconciles stop making the denied request.
+    # If the API server denied the pod of an earlier Job, keep reporting that until the current Job has a pod. Without
+    # this call, the report would be cleared, because this reconcile does not repeat the denied request.
     deps.denials.keep_pod_denial()
-    result = StepResult(rollback.roll_back_if_pod_denied(deps, snapshot), stop=True, monitor=True)
+    result = StepResult(requeue_at=rollback.roll_back_if_pod_denied(deps, snapshot), stop=True, monitor=True)
     if (predecessor_job := takeover.running_predecessor_job(snapshot)) is not None:
         result |= StepResult(conditions=(conditions.predecessor_starting(predecessor_job.name),))
     result |= _report_already_on_wait(deps, snapshot)
@@ -43,7 +47,7 @@ def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot
     """Report the wait of a pending claim whose machine is already on.
 
     An earlier power-off command may still take effect even though its Job is gone. The claim waits for the duration of
-    `lock_timeout` to rule that out. After that, it waits for as long as another operation holds the slot lock.
+    the `lock_timeout` setting to rule that out. Then it waits while another operation holds the slot lock.
     """
     claim = snapshot.owning_claim
     if claim is None or claim.phase is not ClaimPhase.PENDING or claim.committed or snapshot.power is PowerState.OFF:
@@ -51,19 +55,19 @@ def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot
     until = startup_monitor.running_machine_wait_until(deps, snapshot, claim)
     if until is not None:
         return CONTINUE if snapshot.unfinished_jobs() else StepResult(until, (conditions.lock_window(until),))
-    error = deps.locks.conflict(snapshot.slot)
-    return StepResult(error.until, (conditions.locked(error),)) if error else CONTINUE
+    conflict = deps.locks.conflict(snapshot.slot)
+    return StepResult(requeue_at=conflict.until, conditions=(conditions.locked(conflict),)) if conflict else CONTINUE
 
 
 def _fail_stuck_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Fail a startup that exceeds the stuck threshold. This also covers claims without a deadline."""
+    """Fail a startup that has taken longer than `stuck_timeout`, even if its claim has no deadline."""
     claim = snapshot.owning_claim
     if claim is None or claim.phase is not ClaimPhase.BOOTING or claim.status.started_at is None or claim.deleting:
         return CONTINUE
     # The timeout cannot expire during a freeze, and it restarts when the freeze ends.
     stuck_at = snapshot.timeout_start(claim.status.started_at) + stuck_timeout(claim, snapshot.slot, deps.settings)
     if snapshot.now < stuck_at:
-        return StepResult(stuck_at)
+        return StepResult(requeue_at=stuck_at)
     if phase.state(snapshot.decision_input()) is MachineState.STARTINGUP:
         end_operation(deps, snapshot, OperationEnd(EndEvent.FORCE_CLEANUP))
     return CONTINUE
@@ -74,7 +78,7 @@ def _report_blocked_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     result = CONTINUE
     for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN):
         cause, recheck_at = deps.pods.check_start_problem(job, snapshot.now)
-        result |= StepResult(recheck_at)
+        result |= StepResult(requeue_at=recheck_at)
         if cause:
             cannot_start = conditions.job_cannot_start(job.name, cause)
             publish_if_changed(deps, snapshot, cannot_start, events.JOB_CANNOT_START)

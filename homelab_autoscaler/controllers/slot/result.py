@@ -49,4 +49,4 @@ STOP: Final = StepResult(stop=True)
 
 def restart(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     """Skip the remaining steps and reconcile again shortly. Use this after a write has made the snapshot outdated."""
-    return StepResult(deps.soon(snapshot.now), stop=True)
+    return StepResult(requeue_at=deps.soon(snapshot.now), stop=True)

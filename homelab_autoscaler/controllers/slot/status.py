@@ -1,4 +1,4 @@
-"""The steps that report a slot's state, and the status write at the end of each reconcile."""
+"""The steps of the slot controller that report a slot's state, and the status write that ends each reconcile."""
 
 from __future__ import annotations
 
@@ -43,12 +43,12 @@ _MANAGED_CONDITIONS: Final = (
 
 
 def check_config(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Report a slot that is misconfigured, and stop. No operation runs for it."""
+    """Report a misconfigured slot and skip the remaining steps, so that no operation runs for it."""
     node_slots = deps.slots_for_node(snapshot.slot.spec.kubernetes_node_name)
     error = conditions.find_config_error(snapshot, node_slots, deps.options.policy)
     if error is None:
         return CONTINUE
-    publish_if_changed(deps, snapshot, error, error.type)
+    publish_if_changed(deps, snapshot, error, reason=error.type)
     return StepResult(conditions=(error,), stop=True)
 
 
@@ -68,22 +68,24 @@ def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, re
     try:
         deps.claim_status.set_conditions(claim, *copied, *cleared)
     except (ConflictError, NotFoundError):
-        return StepResult(deps.soon(snapshot.now))
+        return StepResult(requeue_at=deps.soon(snapshot.now))
     return CONTINUE
 
 
 def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
-    """Write the slot's phase, the conditions of the steps and the conditions that every slot can have."""
+    """Write the slot's phase and conditions: those that the steps put in `result`, and those computed here."""
     slot, soon = snapshot.slot, deps.soon(snapshot.now)
-    identity = conditions.machine_identity_conditions(snapshot)
+    identity_conditions = conditions.machine_identity_conditions(snapshot)
     if snapshot.identity.wrong_machine_message:
-        publish_if_changed(deps, snapshot, identity[0], identity[0].type)
+        wrong_machine = identity_conditions[0]
+        publish_if_changed(deps, snapshot, wrong_machine, reason=wrong_machine.type)
     changes = [
         *result.conditions,
         *conditions.common_conditions(snapshot, deps.settings, deps.options.policy),
-        *identity,
+        *identity_conditions,
     ]
     renamed = conditions.renamed_node_condition(snapshot, deps.slots_for_node)
+    # This is a NeedsHuman condition. It must not replace one that reports another problem.
     if renamed is not None and all(entry.type != renamed.type for entry in changes):
         changes.append(renamed)
     changes += deps.startup_throttle.limit_mismatch_conditions(slot)
@@ -91,13 +93,15 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     changes += [entry for entry in power_conditions if entry]
 
     reported = {entry.type for entry in changes}
+    # With a power driver, the Power condition is kept even if this reconcile has no new value for it.
     managed = _MANAGED_CONDITIONS if slot.spec.power else (*_MANAGED_CONDITIONS, SlotCondition.POWER)
     publish_condition_warnings(deps.recorder, slot, changes)
     obsolete = [condition_type for condition_type in managed if condition_type not in reported]
     if not deps.slot_status.write_reconciled(snapshot, changes, obsolete):
-        return StepResult(soon)
+        return StepResult(requeue_at=soon)
+    # Reconcile again when the oldest history entry has to be dropped from the status.
     expiry = next_history_expiry(slot.status, deps.settings)
-    return StepResult(max(expiry, soon) if expiry else None)
+    return StepResult(requeue_at=max(expiry, soon) if expiry else None)
 
 
 def publish_if_changed(

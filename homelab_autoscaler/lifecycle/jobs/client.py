@@ -1,4 +1,10 @@
-"""API operations on lifecycle Jobs. Each write has a precondition that makes it safe to retry."""
+"""API operations on lifecycle Jobs, and functions that inspect these Jobs and find them for a slot.
+
+A Job is created suspended, and is unsuspended after the uncached check. See docs/design/crash-safety.md. Each write has
+a precondition that makes it safe to retry.
+
+In this module, the owner of a Job (`owner_uid`) is the claim that requested it, or the slot if there was no claim.
+"""
 
 from __future__ import annotations
 
@@ -52,8 +58,8 @@ class JobClient:
         """Create the Job, or return the one that an earlier attempt created.
 
         Raises:
-            JobNameConflictError: The existing Job has another owner or is terminating. It is deleted first if it has
-                finished.
+            JobNameConflictError: The existing Job has another owner or is terminating. Another owner's finished Job is
+                deleted, so that a later attempt can use the name.
         """
         name, namespace = body["metadata"]["name"], body["metadata"]["namespace"]
         try:
@@ -113,9 +119,9 @@ class JobClient:
         almost always cause a conflict. Instead it tests that the Job has the same UID, is not terminating, is still
         suspended and has unchanged template annotations.
 
-        The same patch writes the token into the pod template, which is immutable while the Job runs. If someone
-        suspends the Job again, only the token shows that it may have sent its command. A Job with a token is never
-        unsuspended a second time.
+        The token identifies the leader and the Job's owner. The same patch writes it into the pod template, which is
+        immutable while the Job runs. If someone suspends the Job again, only the token shows that the Job may have sent
+        its power command. A Job with a token is never unsuspended a second time.
         """
         if names.ANNOTATION_UNSUSPEND_TOKEN in template_annotations(job):
             return False
@@ -182,7 +188,8 @@ class JobClient:
     def stop_orphaned_pods(self, slot: Node) -> bool:
         """Delete probe pods, and pods that are still running although their lifecycle Job has ended.
 
-        Jobs are read uncached, so a stale cache cannot make the pod of an unfinished Job look orphaned.
+        Jobs are read uncached, so a stale cache cannot make the pod of an unfinished Job look orphaned. A probe is not
+        a lifecycle Job, so its pod always counts as orphaned. It must not run alongside a power operation.
 
         Returns:
             True while any such pod exists. No other operation may start on the slot until then.
@@ -194,8 +201,8 @@ class JobClient:
         running = [pod for pod in pods if pod.status.phase not in {"Succeeded", "Failed"}]
         if not running:
             return False
-        owners = (pod.metadata.controller_owner() for pod in running)
-        jobs = list_slot_jobs(self._client, slot, [owner.name for owner in owners if owner])
+        job_refs = (pod.metadata.controller_owner() for pod in running)
+        jobs = list_slot_jobs(self._client, slot, known_names=[ref.name for ref in job_refs if ref])
         active_job_uids = {job.uid for job in jobs if not job.finished and not job.deleting}
         orphans = [pod for pod in running if not any(is_controlled_by(pod, uid) for uid in active_job_uids)]
         for pod in orphans:
@@ -237,13 +244,14 @@ def runs_power_driver(job: Job) -> bool:
 def was_unsuspended_by_operator(job: Job) -> bool:
     """Return whether the Job has the token that `JobClient.unsuspend` writes for the Job's claim or slot.
 
-    Jobs from older versions, which wrote neither a token nor an identity, are assumed to be the operator's.
+    Older operator versions wrote neither a token nor the environment variables that identify a Job. Their Jobs are
+    assumed to have been unsuspended by the operator.
     """
     job_id = identify_job(job)
     if job_id is None or not job_id.from_env:
         return True
-    parts = template_annotations(job).get(names.ANNOTATION_UNSUSPEND_TOKEN, "").split("/")
-    return len(parts) == _TOKEN_PARTS and parts[-1] == job_id.requester_uid
+    token_parts = template_annotations(job).get(names.ANNOTATION_UNSUSPEND_TOKEN, "").split("/")
+    return len(token_parts) == _TOKEN_PARTS and token_parts[-1] == job_id.requester_uid
 
 
 def job_timeout_start(job: Job, now: datetime) -> datetime:
@@ -279,7 +287,8 @@ def is_controlled_by(pod: Pod, uid: str) -> bool:
 def list_slot_jobs(client: Client, slot: Node, known_names: Iterable[str]) -> list[Job]:
     """List the slot's lifecycle Jobs from the API server.
 
-    Labels are mutable, so they only select candidates. Each Job's immutable identity decides which slot it belongs to.
+    Labels are mutable, so they only select candidates. Each Job's immutable environment variables decide which slot it
+    belongs to.
 
     Args:
         client: The API client.

@@ -1,5 +1,7 @@
 """Translates a slot's power settings into what its Job runs: a user script or a built-in power driver.
 
+A script is the slot's `startupPodSpec` or `shutdownPodSpec`. Probes, which only query a device, are built here too.
+
 Wake-on-LAN needs special placement. Its broadcast packets leave neither the pod network nor the LAN, so the Job uses
 the host network of a Node that the user has labelled as being on the machine's LAN. See docs/design/power-drivers.md.
 """
@@ -89,7 +91,9 @@ def build_power_command(slot: Node, action: Action, image: str) -> PowerCommand:
     spec = slot.spec
     script = spec.startup_pod_spec if action is Action.ON else spec.shutdown_pod_spec
     if script is not None or spec.power is None:
+        # The empty pod is a placeholder for an invalid slot that has neither a script nor a driver.
         return PowerCommand(script or MinimalPodSpec(image=""))
+    # This is None if one driver directly under `spec.power` handles both directions.
     action_spec = spec.power.startup if action is Action.ON else spec.power.shutdown
     timeout = spec.power.timeout_for(action_spec)
     pod = MinimalPodSpec(
@@ -121,8 +125,8 @@ def build_status_command(slot: Node, image: str) -> PowerCommand | None:
     power = slot.spec.power
     if power is None:
         return None
-    by_driver = {step.driver: step for action in (Action.ON, Action.OFF) for step in driver_steps(power, action)}
-    step = next((by_driver[driver] for driver in PROBE_DRIVERS if driver in by_driver), None)
+    step_by_driver = {step.driver: step for action in (Action.ON, Action.OFF) for step in driver_steps(power, action)}
+    step = next((step_by_driver[driver] for driver in PROBE_DRIVERS if driver in step_by_driver), None)
     return None if step is None else _probe_command(step, power.shutdown or power.startup, image)
 
 
@@ -151,9 +155,9 @@ def _probe_command(step: DriverStep, action_spec: Placement | None, image: str) 
 def driver_steps(power: SlotPower, action: Action) -> tuple[DriverStep, ...]:
     """Return the driver steps for this action, in execution order."""
     action_spec: Placement | None = power.startup if action is Action.ON else power.shutdown
-    if action_spec is None:
+    if action_spec is None:  # One driver directly under `spec.power` handles both directions.
         return _configured_steps(power, TWO_WAY_DRIVERS)
-    sequence = getattr(action_spec, "sequence", None)
+    sequence = getattr(action_spec, "sequence", None)  # Only a shutdown can be a sequence.
     if sequence:
         return tuple(
             step for entry in sequence for step in _configured_steps(entry, SHUTDOWN_DRIVERS, entry.then_wait_seconds)
@@ -162,6 +166,7 @@ def driver_steps(power: SlotPower, action: Action) -> tuple[DriverStep, ...]:
 
 
 def _configured_steps(spec: KubeModel, drivers: tuple[str, ...], then_wait: int = 0) -> tuple[DriverStep, ...]:
+    """Return a step for each of `drivers` whose field is set in `spec`."""
     configured: JsonObject = spec.to_json()
     return tuple(DriverStep(driver, configured[driver], then_wait) for driver in drivers if driver in configured)
 
@@ -173,7 +178,7 @@ _SECRET_FILE_MODE: Final = 0o444
 def configure_driver_container(
     container: JsonObject, request: PowerRequest, used_names: Collection[str] = ()
 ) -> list[JsonObject]:
-    """Add the environment variables and Secret mounts that `power run` needs to the container.
+    """Add the environment variables and Secret mounts that the power drivers need to the container.
 
     The request is passed as a pod annotation through the downward API. In a plain variable, Kubernetes would expand
     dollar signs and so alter commands. Secrets are always mounted as files.
@@ -197,7 +202,7 @@ def configure_driver_container(
         {"name": ENV_SECRETS, "value": ":".join(secret_paths.values())},
         {"name": ENV_MESSAGE, "value": MESSAGE_PATH},
     ]
-    # The image registry may run on the machine that is being powered on.
+    # Avoid a pull, because the image registry may run on the machine that is still off.
     container["imagePullPolicy"] = "IfNotPresent"
     container["volumeMounts"] = [
         {"name": volume, "mountPath": secret_paths[name], "readOnly": True} for name, volume in volume_by_secret.items()
@@ -236,7 +241,7 @@ def wake_on_lan_mac(slot: Node) -> str | None:
 
 
 def lan_of_node(node: CoreNode) -> Iterable[str]:
-    """Return a Node's `INDEX_LAN` key. Pool machines have none, because lifecycle Jobs never run on them."""
+    """Return a Node's `INDEX_LAN` key, if any. Nodes of a pool are not indexed: lifecycle Jobs never run on them."""
     labels = node.metadata.labels
     return (labels[names.LABEL_LAN],) if names.LABEL_LAN in labels and names.LABEL_GROUP not in labels else ()
 

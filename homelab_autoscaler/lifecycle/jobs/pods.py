@@ -1,13 +1,14 @@
 """Inspects the pods of lifecycle Jobs to learn whether they ran, and why they failed or cannot start.
 
-A Job sent no power command if the API server denied its pod, if no container ever started (for example because of an
-image pull error), or if its power driver reports that it sent nothing.
+A Job *never ran* if it certainly sent no power command: the API server denied its pod, no container ever started (for
+example because of an image pull error), or its power driver reports that it sent nothing.
 
 "Never ran" is concluded only for a Job that has ended, and only from pods that were observed on a Ready Node or were
 never scheduled. In every other case the Job may have run. Observations are kept in memory and lost on restart. One case
 goes undetected: a container that was stuck for a long time and starts in the last second before its pod is deleted.
 
-See docs/design/crash-safety.md.
+A *problem* is a one-line description, for users, of why a pod failed or does not start. `DriverExit` interprets the
+exit code and termination message of a power driver. See docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
@@ -35,10 +36,10 @@ if TYPE_CHECKING:
 _MAX_TRACKED_JOBS: Final = 256
 _FAILED_CREATE_PREFIX: Final = "Error creating: "
 
-# When to poll a pod that is not running yet, as divisors of `JobPodInspector.pod_timeout`.
+# A pod that is not running yet is polled after `JobPodInspector.pod_timeout` divided by one of these.
 _FIRST_POLL_DIVISOR: Final = 10
-_STARTING_POLL_DIVISOR: Final = 4
-_PROBLEM_POLL_DIVISOR: Final = 2
+_STARTING_POLL_DIVISOR: Final = 4  # While the pod shows no problem.
+_PROBLEM_POLL_DIVISOR: Final = 2  # Once it shows one.
 
 
 class RunStatus(StrEnum):
@@ -74,6 +75,7 @@ class _PodObservation:
 @dataclass(slots=True)
 class _JobObservation:
     pods: dict[str, _PodObservation] = field(default_factory=dict)
+    """Every pod seen so far, including deleted ones, by UID."""
     unfinished_pods: frozenset[str] = frozenset()
     """UIDs of the pods that existed and had not finished at the last inspection."""
     problem: str = ""
@@ -100,7 +102,8 @@ class JobPodInspector:
     def delete_job_if_pod_denied(self, job: Job, now: datetime) -> str:
         """Delete the Job if the API server denies its pod, and return the denial message. Otherwise return "".
 
-        The delete is conditional on a resourceVersion without a pod. If a pod appears anyway, the result is "".
+        The delete has a resourceVersion precondition, so it fails if the Job's status has reported a pod in the
+        meantime. If a pod is found after the delete, the result is also "".
         """
         check_at = self.missing_pod_check_at(job, now)
         if check_at is None or now < check_at:
@@ -181,7 +184,7 @@ class JobPodInspector:
         node_ready = {name: self._is_node_ready(name) for name in {pod.spec.node_name for pod in pods} if name}
         with self._lock:
             if len(self._observations) > _MAX_TRACKED_JOBS:
-                self._observations.clear()
+                self._observations.clear()  # Nothing else removes old Jobs. The effect is that of a restart.
             observation = self._observations.setdefault(job.uid, _JobObservation())
             for pod in pods:
                 previous = observation.pods.get(pod.uid, _PodObservation())
@@ -225,7 +228,7 @@ class JobPodInspector:
     def failure_message(self, job: Job, job_message: str, run_status: RunStatus) -> str:
         """Return a failure message from the power driver, or else from the pod and `job_message`.
 
-        Call `run_status` first.
+        This reads only recorded observations, so call `run_status` first.
         """
         parts = (
             self.last_problem(job),
@@ -261,9 +264,9 @@ class JobPodInspector:
 
     def _never_had_pod(self, job: Job) -> bool:
         """Return whether the Job never had a pod: it failed without one, or every create was denied."""
-        if job.status.succeeded or job.status.failed or job.status.active:
+        if job.status.succeeded or job.status.failed or job.status.active:  # These are numbers of pods.
             return False
-        if job.failed:
+        if job.failed:  # The Job has the `Failed` condition.
             return not _pod_was_created(self._list_events(job))
         return bool(self._pod_denial_message(job))
 
@@ -287,9 +290,10 @@ class JobPodInspector:
 def _is_status_final(pod: Pod, pod_timeout: timedelta) -> bool:
     """Return whether this status can be trusted as the pod's last one, if the pod is gone at the next inspection.
 
-    That is true for a finished pod. A terminating pod may have started a container that the kubelet has not reported
-    yet, which takes a second or two. Its status is trusted only if it was not about to start: it was unscheduled, stuck
-    on an error such as ImagePullBackOff, or at least `pod_timeout` old. Any other pod can still start a container.
+    - A finished pod: yes.
+    - A terminating pod: only if no container was about to start, because the kubelet takes a second or two to report a
+      start. The pod must be unscheduled, stuck on an error such as ImagePullBackOff, or at least `pod_timeout` old.
+    - Any other pod: no, because it can still start a container.
     """
     if pod.ended:
         return True
@@ -338,7 +342,7 @@ def problem_from_status(pod: Pod) -> str:
     status = pod.status
     if status.reason:
         return _format_problem(status.reason, status.message)
-    # Check init containers last to first. Sidecars are among them and are killed at the end, which is not the cause.
+    # Check init containers last to first. An earlier one may be a sidecar that was only killed when the pod ended.
     statuses = (*status.container_statuses, *reversed(status.init_container_statuses))
     # Containers that the kubelet lost come last, because their exit code is made up.
     for entry in sorted(statuses, key=lambda entry: entry.termination_reason == CONTAINER_STATUS_UNKNOWN):
@@ -363,7 +367,7 @@ def problem_from_events(pod_events: Sequence[CoreEvent]) -> str:
 
 
 def redact_command_line(message: str) -> str:
-    """Remove a quoted command line from a container runtime error, because it may contain expanded Secrets."""
+    """Cut a container runtime error after the first word of a command line, whose arguments may contain Secrets."""
     match = _COMMAND_LINE_AS_EXECUTABLE.search(message)
     if match is None:
         return message
@@ -420,6 +424,6 @@ def read_driver_exit(job: Job, pod: Pod) -> DriverExit | None:
     if driver is None or driver.terminated is None:
         return None
     code, message = driver.terminated
-    if driver.termination_reason == CONTAINER_STATUS_UNKNOWN:
-        return DriverExit(code, "") if driver.ever_started else None
+    if driver.termination_reason == CONTAINER_STATUS_UNKNOWN:  # The message is the kubelet's, not the driver's.
+        return DriverExit(code, message="") if driver.ever_started else None
     return DriverExit(code, "".join(c for c in message if c.isprintable())[:_MAX_DRIVER_MESSAGE_LENGTH])

@@ -1,7 +1,8 @@
 """Builds the manifests of lifecycle Jobs, which are the only way the operator sends a power command.
 
 A lifecycle Job runs once, with a restricted security context. It never runs on a pool's machine, because it must not
-depend on what it controls. It is created suspended, and only `unsuspend` lets it run. See docs/design/crash-safety.md.
+depend on what it controls. Except for a probe, it is created suspended, and the operator unsuspends it in a separate
+step. See docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
@@ -49,9 +50,9 @@ class JobOptions:
     Attributes:
         service_account: The default ServiceAccount. It has no permissions and its token is not mounted.
         token_accounts: Name patterns of the ServiceAccounts whose token may be mounted. Empty by default.
-        lans: Returns the LAN labels of Nodes outside any pool, for Wake-on-LAN Jobs.
-        driver_image: Returns the image with the power drivers. It is the operator's own image, discovered on becoming
-            leader.
+        lans: Returns the LANs that Nodes outside any pool are labelled with, for placing Wake-on-LAN Jobs.
+        driver_image: Returns the image with the power drivers. It is the operator's own image, which the operator
+            looks up when it becomes the leader.
         image_node: The operator's Node, which is certain to have that image, or "" if unknown.
         priority_class: Keeps the Job schedulable when the cluster is full. "" uses the default priority.
     """
@@ -70,7 +71,7 @@ def startup_job_name(claim_name: str, claim_uid: str) -> str:
 
 
 def shutdown_job_name(slot: Node, sequence: int) -> str:
-    """Return `<slot>-shutdown-<sequence>`. Each shutdown that takes the lock gets a new number."""
+    """Return `<slot>-shutdown-<sequence>`. Each shutdown that takes the slot lock gets a new number."""
     return job_name(slot.name, f"shutdown-{sequence}", slot.uid)
 
 
@@ -92,8 +93,8 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
         claim: The claim that requests the operation, which becomes the controller owner.
         command: What the Job runs.
         options: Installation-wide settings.
-        pool_nodes: The Node names of all pool machines. The Job also avoids the group label, but a newly registered
-            Node does not have it yet.
+        pool_nodes: The Node names of all pool machines, which the Job must not run on. The Job also avoids Nodes with
+            the group label, but a newly registered Node does not have that label yet.
     """
     pod = command.pod
     annotations = {names.ANNOTATION_SAFE_TO_EVICT: "false", names.ANNOTATION_COMMAND_DIGEST: command.digest()}
@@ -106,9 +107,9 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
         labels[names.LABEL_NODECLAIM] = label_value(claim.name, claim.uid)
         owners = [claim.owner_reference(controller=True), slot.owner_reference()]
     pod_spec = _pod_spec(name, operation, slot, claim, command, options)
-    lan_labels = lan_affinity(command.lan, options.lans()) if command.lan else []
+    lan_expressions = lan_affinity(command.lan, options.lans()) if command.lan else []
     preferred_node = options.image_node if command.request else ""  # Only a power driver uses the operator's image.
-    pod_spec["affinity"] = _node_affinity(slot.spec.kubernetes_node_name, pool_nodes, lan_labels, preferred_node)
+    pod_spec["affinity"] = _node_affinity(slot.spec.kubernetes_node_name, pool_nodes, lan_expressions, preferred_node)
     return {
         "metadata": {
             "name": name,
@@ -145,11 +146,12 @@ def _pod_spec(  # noqa: PLR0917 - see build_job
     pod = command.pod
     container = _container(CONTAINER, pod, job_env)
     volumes = _volumes(pod)
-    hook = command.before or command.after
+    hook = command.before or command.after  # Only a shutdown has `before`, and only a startup has `after`.
     if hook is not None:
         volumes += _volumes(hook)
     if command.request is not None:
-        volumes += configure_driver_container(container, command.request, {volume["name"] for volume in volumes})
+        used_names = {volume["name"] for volume in volumes}
+        volumes += configure_driver_container(container, command.request, used_names)
     init_containers, containers = [], [container]
     if command.before is not None:
         init_containers = [_container(_BEFORE_CONTAINER, command.before, job_env)]
@@ -207,13 +209,13 @@ def _container(name: str, spec: ContainerSpec, job_env: Mapping[str, str]) -> Js
 
 
 def _node_affinity(
-    own_node: str, pool_nodes: Iterable[str], required_labels: Sequence[JsonObject], preferred_node: str
+    own_node: str, pool_nodes: Iterable[str], extra_expressions: Sequence[JsonObject], preferred_node: str
 ) -> JsonObject:
     """Return a node affinity that excludes Nodes with the group label and the named Nodes.
 
-    Nodes are excluded by `metadata.name`, because a Node name can be too long for a label value. Invalid names are
-    skipped. Either problem in one slot would otherwise make the Jobs of all slots invalid. A field selector takes only
-    one value, so each name gets its own requirement.
+    Every Job lists the Node names of other slots, so one unusable name would make the Jobs of all slots invalid. Nodes
+    are therefore matched by `metadata.name`, because a name can be too long for a label value, and invalid names are
+    skipped. A `matchFields` requirement takes only one value, so each name gets its own.
 
     At most 256 Nodes are named: the slot's own and then the others in sorted order. This makes the manifest
     deterministic and limits its size to 90 KiB. Further Nodes are excluded only by their group label.
@@ -221,14 +223,14 @@ def _node_affinity(
     Args:
         own_node: The slot's own Node name.
         pool_nodes: The Node names of the other pool machines.
-        required_labels: Additional `matchExpressions`.
+        extra_expressions: Additional `matchExpressions`.
         preferred_node: The Node to prefer, or "".
     """
-    nodes = dict.fromkeys([own_node, *sorted(set(pool_nodes))])
-    valid = [name for name in nodes if len(name) <= _MAX_NODE_NAME_LENGTH and _NODE_NAME_PATTERN.fullmatch(name)]
+    unique_names = dict.fromkeys([own_node, *sorted(set(pool_nodes))])
+    valid = [name for name in unique_names if len(name) <= _MAX_NODE_NAME_LENGTH and _NODE_NAME_PATTERN.fullmatch(name)]
     excluded = valid[:_MAX_EXCLUDED_NODES]
     term = {
-        "matchExpressions": [{"key": names.LABEL_GROUP, "operator": "DoesNotExist"}, *required_labels],
+        "matchExpressions": [{"key": names.LABEL_GROUP, "operator": "DoesNotExist"}, *extra_expressions],
         "matchFields": [{"key": "metadata.name", "operator": "NotIn", "values": [name]} for name in excluded],
     }
     affinity: JsonObject = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}
@@ -255,14 +257,15 @@ _MIN_TOKEN_SECONDS: Final = 600
 def mount_service_account_token(spec: JsonObject, pod: MinimalPodSpec) -> None:
     """Mount a short-lived ServiceAccount token, the cluster CA and the namespace at the standard path.
 
-    The token expires with the Job's timeout, but the API server requires at least ten minutes.
-    `automountServiceAccountToken` stays off, because that token would be valid for an hour or longer.
+    The token is valid for the Job's timeout, but at least for the ten minutes that the API server requires.
+    `automountServiceAccountToken` stays off, because an automounted token would be valid for an hour or longer.
 
     Args:
         spec: The pod spec to modify. It has exactly one regular container.
         pod: The slot's pod settings, which mount nothing else at that path.
     """
     used_names = {volume.name for volume in pod.volumes}
+    # There is one more candidate than there are used names, so one of them is free.
     candidates = [_TOKEN_VOLUME, *(f"{_TOKEN_VOLUME}-{number}" for number in range(len(used_names)))]
     name = next(candidate for candidate in candidates if candidate not in used_names)
     namespace_item = {"fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.namespace"}, "path": "namespace"}

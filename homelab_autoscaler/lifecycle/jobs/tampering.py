@@ -46,15 +46,17 @@ def delete_tampered_jobs(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
             continue
         found = True
         if job_type(job) != names.JOB_TYPE_SHUTDOWN:
-            _report(deps, snapshot, job, tampering)
+            _report_non_shutdown_job(deps, snapshot, job, tampering)
         elif snapshot.unrecorded_operation() is Operation.SHUTDOWN_NODE:
+            # The Job belongs to a shutdown that has not ended yet. End it with an unknown result.
             end = OperationEnd(EndEvent.FORCE_CLEANUP, job.name, tampering.reason, tampering.message)
             end_operation(deps, snapshot, end)
         deps.jobs.delete(job)
     return found
 
 
-def _report(deps: Dependencies, snapshot: SlotSnapshot, job: Job, tampering: _Tampering) -> None:
+def _report_non_shutdown_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job, tampering: _Tampering) -> None:
+    """Publish the warning event, and set `JobLost` on a claim that is still waiting for this Job's boot."""
     claim = next((entry for entry in snapshot.claims if is_requested_by(job, entry.uid)), None)
     deps.recorder.event(claim or snapshot.slot, "Warning", tampering.reason, tampering.message)
     if claim is not None and claim.phase in {ClaimPhase.PENDING, ClaimPhase.BOOTING}:
@@ -63,6 +65,7 @@ def _report(deps: Dependencies, snapshot: SlotSnapshot, job: Job, tampering: _Ta
 
 def _detect_tampering(job: Job) -> _Tampering | None:
     if job.suspended:
+        # `was_unsuspended_by_operator` is also True for a Job from an older version, which has no token.
         has_token = names.ANNOTATION_UNSUSPEND_TOKEN in template_annotations(job)
         if has_token and was_unsuspended_by_operator(job) and not job.finished:
             message = f"Job {job.name} was suspended by somebody after it had been released ({_ADVICE})"

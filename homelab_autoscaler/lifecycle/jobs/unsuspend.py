@@ -9,6 +9,9 @@ A Job is unsuspended only if a read from the API server, made after the Job was 
 
 The state is read once more afterwards, and the Job is deleted if it has just become obsolete. A command that the pod
 has already sent cannot be recalled. See docs/design/crash-safety.md.
+
+Startups and shutdowns also share two steps from here that come before a Job is created: `stop_orphaned_pods` and
+`job_name_conflict`.
 """
 
 from __future__ import annotations
@@ -35,11 +38,18 @@ log = structlog.get_logger(__name__)
 
 _POWER_ACTIONS: Final = {Operation.START_NODE: Action.ON, Operation.SHUTDOWN_NODE: Action.OFF}
 _LOCK_KINDS: Final = {Operation.START_NODE: LockKind.SCALE_UP, Operation.SHUTDOWN_NODE: LockKind.SCALE_DOWN}
-_DEFERRED: Final = {Operation.START_NODE: events.SCALE_UP_DEFERRED, Operation.SHUTDOWN_NODE: events.SCALE_DOWN_DEFERRED}
+_DEFERRED_EVENT_REASONS: Final = {
+    Operation.START_NODE: events.SCALE_UP_DEFERRED,
+    Operation.SHUTDOWN_NODE: events.SCALE_DOWN_DEFERRED,
+}
 
 
 def stop_orphaned_pods(ctx: TransitionContext) -> None:
-    """Stop the pods of deleted Jobs before a new Job is created. They could still send their power command."""
+    """Before a new Job is created, stop probe pods and the pods of ended Jobs, which could still send a command.
+
+    Raises:
+        RequeueError: Such pods were found.
+    """
     if ctx.job is None and ctx.deps.jobs.stop_orphaned_pods(ctx.slot):
         raise RequeueError(ctx.deps.soon(ctx.snapshot.now))
 
@@ -56,17 +66,18 @@ def try_unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | Non
     """Run the uncached check, unsuspend `ctx.job` and check again.
 
     Returns:
-        None if the Job is unsuspended and still needed. Otherwise the block, whose effect the caller must carry out.
-        `ctx.job` is then either still suspended, or it was unsuspended and has been deleted here.
+        None if the Job is unsuspended and still needed. Otherwise a `Blocked`, whose `effect` the caller must carry
+        out. `ctx.job` is then either still suspended, or it was unsuspended and has been deleted here.
     """
     if not ctx.require_job().suspended:
         return None
     blocked = _unsuspend(ctx, operation)
+    # The pause between two Jobs on the same power device is routine, so it gets no event.
     if blocked is not None and blocked.reason != DEVICE_COOLDOWN:
         name = ctx.require_job().name
         log.info("Job is blocked", slot=ctx.slot.name, job=name, reason=blocked.reason, because=blocked.message)
         message = f"Job {name} was not released: {blocked.message}"
-        ctx.deps.recorder.event(ctx.slot, "Normal", _DEFERRED[operation], message)
+        ctx.deps.recorder.event(ctx.slot, "Normal", _DEFERRED_EVENT_REASONS[operation], message)
     return blocked
 
 
@@ -77,15 +88,16 @@ def _unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | None:
     if uncached is None:
         return check_guards(ctx, operation, uncached)  # Reports that the slot is gone.
     job = next((entry for entry in uncached.jobs if entry.uid == job_uid), None)
-    ctx.job = job or ctx.job
+    ctx.job = job or ctx.job  # If the Job is gone, the caller still needs the last known copy.
     if job is not None and not job.suspended:
-        # A newer leader, or a request whose response was lost, has unsuspended it. A finished Job is kept as evidence
-        # of the command, which would otherwise be sent again.
+        # A newer leader, or a request whose response was lost, has unsuspended it. A finished Job is never deleted
+        # here, because it is the evidence that stops the command from being sent again.
         return None if job.finished else _recall_if_obsolete(ctx, operation, uncached)
     blocked = _check_preconditions(ctx, operation, uncached)
     if blocked is not None:
         return blocked
-    if job is None or not deps.jobs.unsuspend(job, deps.locks.unsuspend_token(ctx.claim_uid or uncached.slot.uid)):
+    requester_uid = ctx.claim_uid or uncached.slot.uid
+    if job is None or not deps.jobs.unsuspend(job, deps.locks.unsuspend_token(requester_uid)):
         return Blocked.unreported("JobChanged", "the Job changed while it was being released", Effect.PAUSE)
     log.info("unsuspended power Job", slot=ctx.slot.name, job=job.name, operation=operation, claim=ctx.claim_uid)
     ctx.job = job.model_copy(update={"spec": job.spec.model_copy(update={"suspend": False})})
@@ -93,7 +105,11 @@ def _unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | None:
 
 
 def _check_preconditions(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot) -> Blocked | None:
-    """Check the guards, the lock, the drain and the Job. Without the lock, only a guard that cancels takes effect."""
+    """Check the guards, the lock, the drain and the Job.
+
+    A guard that cancels the operation comes first. A lost lock comes before the other guards, because their effect
+    could delete a Job that the new lock holder needs.
+    """
     blocked = check_guards(ctx, operation, uncached)
     if blocked is not None and blocked.effect is Effect.CANCEL:
         return blocked
@@ -112,7 +128,7 @@ def _check_drain_and_job(ctx: TransitionContext, operation: Operation, uncached:
         return Blocked.unreported("DrainIncomplete", remaining, Effect.DELAY)
     digest = template_annotations(ctx.require_job()).get(names.ANNOTATION_COMMAND_DIGEST)
     if not digest:
-        return None  # An older version created the Job.
+        return None  # An older version of the operator created the Job.
     command = build_power_command(uncached.slot, _POWER_ACTIONS[operation], ctx.deps.job_options.driver_image())
     if digest != command.digest():
         return Blocked.unreported("JobOutdated", "its slot or this manager changed: it is made anew", Effect.DELAY)

@@ -2,10 +2,10 @@
 
 A NotReady or missing Node proves nothing, because the kubelet may still be running. The heartbeat counts as stopped if
 the node lifecycle controller set Ready=Unknown, or if the kubelet's Lease was unchanged or missing across two reads at
-least `lease_silence` apart. A Lease that is renewed after Ready=Unknown means that the kubelet is alive and only its
-status updates fail.
+least `lease_silence` apart (a setting, 40 seconds by default). A Lease that is renewed after Ready=Unknown means that
+the kubelet is alive and only its status updates fail.
 
-Only resourceVersions and the operator's own clock are used, so a machine's clock can be wrong. See
+Only resourceVersions and the operator's own clock are used, so a wrong clock on a machine does no harm. See
 docs/design/crash-safety.md.
 """
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 
 _RECENT_FRACTION: Final = 0.3
-"""A kubelet renews its Lease every quarter of `lease_silence`. This is that quarter plus a margin."""
+"""By default, a kubelet renews its Lease every 10 seconds, a quarter of `lease_silence`. This adds a margin."""
 _NO_LEASE: Final = ""
 """The version of a Lease that does not exist."""
 
@@ -48,6 +48,7 @@ class _LeaseSample:
     version: str
     read_at: float
     renewed_at: float | None
+    """When a read last found a new version, or None if none has."""
 
 
 _PRUNE_THRESHOLD: Final = 1024
@@ -130,8 +131,8 @@ class HeartbeatTracker:
         than one already processed is ignored.
         """
         now = self._clock.monotonic()
-        # If the Lease shows nothing yet, the node lifecycle controller's verdict counts.
-        without_evidence = Heartbeat.STOPPED if node_unknown else Heartbeat.UNKNOWN
+        # Until a renewal or a long enough pause has been seen, only the Node's Ready=Unknown is evidence.
+        result_from_node = Heartbeat.STOPPED if node_unknown else Heartbeat.UNKNOWN
         with self._lock:
             history = self._history.get(name)
             if history is None:
@@ -139,7 +140,7 @@ class HeartbeatTracker:
                 self._history[name] = _LeaseHistory(
                     version, unchanged_since=now, renewal_seen=False, node_unknown=node_unknown, read_at=now
                 )
-                return without_evidence
+                return result_from_node
             if requested_at < history.read_at and _is_older_version(version, history.version):
                 return Heartbeat.ALIVE if history.renewal_seen else Heartbeat.UNKNOWN
             has_changed = version != history.version
@@ -157,7 +158,7 @@ class HeartbeatTracker:
                 return Heartbeat.ALIVE if history.renewal_seen else Heartbeat.UNKNOWN
             if requested_at - history.unchanged_since >= self._lease_silence:
                 return Heartbeat.STOPPED
-            return Heartbeat.ALIVE if history.renewal_seen else without_evidence
+            return Heartbeat.ALIVE if history.renewal_seen else result_from_node
 
     def _prune(self, now: float) -> None:
         """Drop Nodes that have not been read for a long time, because no slot refers to them any more."""
@@ -172,7 +173,8 @@ class HeartbeatTracker:
         """Read a Ready Node's Lease and return whether a renewal was seen within `recent_seconds`.
 
         This is for a machine that the operator did not power on, whose Ready condition may be left over from before a
-        power-off. It keeps its own history, because the history of `read` is reset on each update of a Ready Node.
+        power-off. A renewal is a difference between two calls, so the first call returns False. The samples are kept
+        apart from the history of `read`, which is reset on each update of a Ready Node.
         """
         if node is None:
             return False
@@ -187,6 +189,7 @@ class HeartbeatTracker:
         version = f"{lease.uid}/{lease.metadata.resource_version}"
         now = self._clock.monotonic()
         with self._lock:
+            # Drop old samples. A change since then would not show that the renewal was recent.
             self._recent_samples = {
                 name: sample
                 for name, sample in self._recent_samples.items()
@@ -204,10 +207,10 @@ class HeartbeatTracker:
 
     @property
     def recent_seconds(self) -> float:
-        """The time within which a live kubelet renews its Lease. It does so every quarter of `lease_silence`."""
+        """The time within which a live kubelet renews its Lease."""
         return _RECENT_FRACTION * self._lease_silence
 
     def forget(self, name: str) -> None:
-        """Reset the history of a Node that is Ready or deleted, so that its next outage is measured afresh."""
+        """Reset the history of a Node that is Ready or deleted, so that old reads do not count the next time."""
         with self._lock:
             self._history.pop(name, None)

@@ -1,11 +1,11 @@
 """Detects when a Node name is used by the wrong physical machine, for example through DHCP or a cloned disk.
 
 The kubelet reports two IDs: `systemUUID` from the mainboard and `machineID` from the OS installation. Together they are
-the machine's "pair", which is recorded on the slot when the machine becomes ready. Unknown IDs mean new hardware or a
-reinstall, and are accepted.
+the machine's "pair", which is recorded on the slot when the machine becomes ready. A pair that no slot has recorded
+means new hardware or a reinstall, and is accepted.
 
 For example, slot A's Node reports the pair that slot B recorded. That Node is the wrong machine if B's machine is not
-running under its own name, that is, if B's Node is missing, has no heartbeat or is yet another slot's machine.
+running under its own name, that is, if B's Node is missing, has no heartbeat or reports another slot's pair.
 
 An ID is ignored if it is empty, a single repeated digit or a known vendor placeholder. To support pools of clones, a
 Node is never the wrong machine if another Ready Node reports one of its IDs, or if two slots recorded its pair.
@@ -65,19 +65,19 @@ _PLACEHOLDER_IDS: Final = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class MachineIdentity:
-    """A machine's normalized IDs. An ID that cannot identify a machine is ""."""
+    """A machine's normalized IDs. An ID is "" if it is missing or a placeholder."""
 
     system_uuid: str = ""
     machine_id: str = ""
 
     @property
     def pair(self) -> str:
-        """Both IDs as one key, or "" unless both are usable."""
+        """Both IDs as one key, or "" if either is missing."""
         return f"{self.system_uuid}/{self.machine_id}" if self.system_uuid and self.machine_id else ""
 
     @property
     def id_keys(self) -> tuple[str, ...]:
-        """Each usable ID as `<field name> <value>`, which is its key in `INDEX_REPORTED_ID`."""
+        """Each non-empty ID as `<field name> <value>`, which is its key in `INDEX_REPORTED_ID`."""
         ids = {"systemUUID": self.system_uuid, _MACHINE_ID_FIELD: self.machine_id}
         return tuple(f"{field} {value}" for field, value in ids.items() if value)
 
@@ -98,12 +98,12 @@ class IdentityCheck:
 
     Attributes:
         wrong_machine_message: Set if the Node is another slot's machine. Names that slot.
-        maybe_wrong_message: Set if the IDs match another slot whose own Node still appears to be alive. The readiness
-            gate then waits, because that Node may be about to become Unknown.
+        maybe_wrong_message: Set if another slot recorded the IDs, and that slot's Node also reports them and still has
+            a heartbeat. The readiness gate then waits, because that Node may be about to become Unknown.
         shared_ids_message: Set if another Ready Node reports some of the same IDs. Lists those IDs.
         machine_id_shared: Whether `machineID` is a shared ID. The reclaim agent relies on it to identify its Node.
-        other_node_name: The only Ready Node with this slot's recorded IDs, while the slot's own Node is missing or has
-            no heartbeat.
+        other_node_name: The name under which the slot's machine is running instead, if exactly one Ready Node reports
+            its recorded IDs. Only set while the slot's own Node is missing or has no heartbeat.
     """
 
     wrong_machine_message: str = ""
@@ -139,7 +139,7 @@ def recorded_identity(slot: Node) -> MachineIdentity:
 
 
 def _normalize_id(value: object, *, is_uuid: bool = False) -> str:
-    """Normalize an ID's case, separators and, for a UUID, byte order. Return "" if it is unusable.
+    """Normalize an ID's case, separators and, for a UUID, byte order. Return "" if it identifies no machine.
 
     Before SMBIOS 2.6, firmware reported the first three UUID fields in the opposite byte order. A firmware or kernel
     update can therefore change the UUID of the same mainboard.
@@ -230,9 +230,10 @@ class IdentityChecker:
 
         In that case, the other slot's own Node decides the result:
 
-        - It is missing, has no heartbeat or is a different slot's machine: wrong machine, unless an ID is shared.
-        - It has a heartbeat and reports the same pair: accepted, but marked as maybe wrong.
-        - It has a heartbeat and reports other IDs: accepted.
+        - If it is missing, has no heartbeat or is a different slot's machine, `node` is the wrong machine, unless
+          another Ready Node reports one of the same IDs.
+        - If it has a heartbeat and reports the same pair, `node` is accepted, but marked as maybe wrong.
+        - If it has a heartbeat and reports other IDs, `node` is accepted.
         """
         reported = reported_identity(node)
         shared_ids = [id_key for id_key in reported.id_keys if self.ready_nodes_with_id(id_key, exclude=node.name)]
@@ -246,10 +247,10 @@ class IdentityChecker:
             f"node {node.name} is the machine of slot {other_slot.namespace}/{other_slot.name}, by "
             f"{' and '.join(reported.id_keys)}, whose own node {other_slot.spec.kubernetes_node_name}"
         )
-        absence = self._describe_absence(other_slot, other_node)
-        if absence:
+        absence_evidence = self._describe_absence(other_slot, other_node)
+        if absence_evidence:
             # IDs that two running machines share prove nothing.
-            return accepted if shared_ids else IdentityCheck(wrong_machine_message=f"{message} {absence}")
+            return accepted if shared_ids else IdentityCheck(wrong_machine_message=f"{message} {absence_evidence}")
         if other_node is not None and reported_identity(other_node).pair == reported.pair:
             # Either a clone, or the same machine was renamed and its old Node has not become Unknown yet.
             return replace(accepted, maybe_wrong_message=f"{message} still looks alive")
@@ -325,8 +326,10 @@ class IdentityChangeTracker:
     def _swapped_nodes(self, node: CoreNode) -> set[str]:
         """Return the names of the Nodes that this Node may have swapped machines with.
 
-        These are the Node of the slot that recorded this Node's IDs, and the Node that reports the IDs recorded by this
-        Node's slot.
+        If this is slot A's Node, they are:
+
+        - Slot B's Node, if this Node reports the pair that slot B recorded.
+        - The Node that reports the pair that slot A recorded.
         """
         swapped: set[str] = set()
         matching_slot = self._checker.slot_with_pair(reported_identity(node).pair)

@@ -1,7 +1,8 @@
 """The operator's changes to a Kubernetes Node: labels, annotations, taints, cordon and deletion.
 
-The `*_patch` functions are pure and return {} if nothing has to change. `NodeWriter` applies them. A cordon that
-someone else set is never removed. See docs/design/crash-safety.md.
+The `*_patch` functions are pure and return {} if nothing has to change. `NodeWriter` applies them. The operator
+records its own cordon in an annotation, and never removes a cordon that someone else set. See
+docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
@@ -46,8 +47,7 @@ def identity_patch(node: CoreNode, slot: Node, group: Group | None, provider_id:
 def _should_set_provider_id(node: CoreNode, taints: Iterable[Taint]) -> bool:
     """Return whether the operator should set the Node's providerID, which is immutable once set.
 
-    A Node with the `uninitialized` taint gets its providerID from a cloud controller. The claim's placeholder ID is
-    used until then.
+    If `taints` contains the `uninitialized` taint, a cloud controller will set the providerID instead.
     """
     return not node.spec.provider_id and all(taint.key != names.TAINT_UNINITIALIZED for taint in taints)
 
@@ -65,8 +65,8 @@ def should_disable_scale_down(claim: NodeClaim | None, *, scheduled: bool) -> bo
 def scale_down_patch(node: CoreNode, *, disable: bool) -> JsonObject:
     """Return a patch that adds or removes Cluster Autoscaler's `scale-down-disabled` annotation.
 
-    The annotation is removed only if the operator added it. A value other than `true` has no effect on the autoscaler
-    and is overwritten when needed.
+    The annotation is removed only if the operator added it, which a second annotation records. An existing value other
+    than `true` has no effect on the autoscaler, so `disable` overwrites it.
 
     Args:
         node: The Node as it was read.
@@ -129,8 +129,8 @@ def was_uncordoned_during_drain(node: CoreNode) -> bool:
 def drain_patch(node: CoreNode, since: datetime) -> JsonObject:
     """Return a patch that cordons the Node and adds the draining taint.
 
-    The cordon is recorded as the operator's only if the Node was schedulable. The taint shows when the drain began. A
-    later time on an existing taint comes from a wrong clock and is replaced.
+    The cordon is recorded as the operator's only if the Node was schedulable. The taint's `timeAdded` is `since`, the
+    start of the drain. An existing taint with a time after `since` comes from a wrong clock and is replaced.
     """
     spec: JsonObject = {}
     patch: JsonObject = {}
@@ -150,7 +150,7 @@ def drain_patch(node: CoreNode, since: datetime) -> JsonObject:
 
 
 def drain_patch_with_fallbacks(node: CoreNode, since: datetime) -> list[JsonObject]:
-    """Return `drain_patch` and its fallbacks for a denial: only the cordon, then only the taint."""
+    """Return `drain_patch`, followed by the patches to try if it is denied: only the cordon, then only the taint."""
     patch = drain_patch(node, since)
     spec = patch.get("spec", {})
     if not {"unschedulable", "taints"} <= spec.keys():
@@ -177,9 +177,10 @@ def undrain_patch(node: CoreNode) -> JsonObject:
 def reclaim_patch(node: CoreNode, effect: str) -> JsonObject:
     """Return a patch that cordons and taints the Node of a reclaimed machine.
 
-    It replaces the taint and cordon annotation of a drain, because the machine is no longer being shut down. An
-    existing NoExecute taint is never weakened. Otherwise retrying an earlier reclaim step would keep undoing a later
-    one.
+    It replaces the taint and cordon annotation of a drain, because the machine is no longer being shut down.
+
+    A reclaim sets the taint's `effect` to NoSchedule first and to NoExecute later. NoExecute is never changed back,
+    because retrying the first step would otherwise keep undoing the second.
     """
     patch: JsonObject = {}
     spec: JsonObject = {}
@@ -199,7 +200,10 @@ def reclaim_patch(node: CoreNode, effect: str) -> JsonObject:
 
 
 def returning_patch(node: CoreNode) -> JsonObject:
-    """Return a patch that replaces the reclaim taint with the NoSchedule returning taint. The cordon stays."""
+    """Return a patch for a machine that its owner has returned: the returning taint replaces the reclaim taint.
+
+    The returning taint and the cordon keep new pods away until `ready_patch` removes them.
+    """
     kept = _without_lifecycle_taints(node)
     taints = [*kept, Taint(key=names.TAINT_RETURNING, effect="NoSchedule")]
     has_one_lifecycle_taint = len(node.spec.taints) == len(kept) + 1
@@ -310,7 +314,7 @@ class NodeWriter:
 
 
 def foreign_namespace(node: CoreNode | None, slot: Node) -> str:
-    """Return the namespace in the Node's label if it is not the slot's, otherwise "".
+    """Return the value of the operator's namespace label on the Node if it is not the slot's namespace, else "".
 
     Such a Node may belong to another installation of the operator.
     """
@@ -335,12 +339,12 @@ def _changed_entries(current: dict[str, str], desired: dict[str, str]) -> dict[s
 
 
 def _ready_taints(node: CoreNode, slot: Node, group: Group) -> list[Taint]:
-    removed_keys = _AUTOSCALER_TAINTS | {names.TAINT_DRAINING, names.TAINT_RETURNING}
-    removed = {(taint.key, taint.effect) for taint in slot.spec.taints_to_remove}
+    leftover_keys = _AUTOSCALER_TAINTS | {names.TAINT_DRAINING, names.TAINT_RETURNING}
+    slot_removals = {(taint.key, taint.effect) for taint in slot.spec.taints_to_remove}
     kept = [
         taint
         for taint in node.spec.taints
-        if taint.key not in removed_keys and (taint.key, taint.effect) not in removed
+        if taint.key not in leftover_keys and (taint.key, taint.effect) not in slot_removals
     ]
     return _merge_taints(kept, [*group.spec.node_taints, *slot.spec.node_taints])
 
@@ -349,8 +353,9 @@ def _merge_taints(current: list[Taint], desired: Iterable[Taint]) -> list[Taint]
     """Add the desired taints. Each replaces a taint with the same key and effect but another value."""
     result = list(current)
     for taint in desired:
-        conflicting = [existing for existing in result if (existing.key, existing.effect) == (taint.key, taint.effect)]
-        if all(existing.value != taint.value for existing in conflicting):
-            result = [existing for existing in result if existing not in conflicting]
+        matching = [existing for existing in result if (existing.key, existing.effect) == (taint.key, taint.effect)]
+        is_missing = all(existing.value != taint.value for existing in matching)
+        if is_missing:
+            result = [existing for existing in result if existing not in matching]
             result.append(taint)
     return result

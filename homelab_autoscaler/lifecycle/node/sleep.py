@@ -1,8 +1,9 @@
 """Maintains the `Suspended` condition on Nodes that are kept while their machine is asleep or off.
 
-A kubelet that resumes from suspend-to-RAM does not register again. So the Node is kept if the slot sets `power.sleep:
-keepNode` or the Group sets `deleteNodeObjects: false`. The condition lets users tell a sleeping Node from a failed one
-and is only informational. See docs/design/power-drivers.md.
+The operator normally deletes the Node after a shutdown, but a kubelet that resumes from suspend-to-RAM does not
+register again. So the Node is kept if the slot sets `power.sleep: keepNode` or the Group sets
+`deleteNodeObjects: false`. The condition lets users tell such a Node from a failed one and is only informational. See
+docs/design/power-drivers.md.
 """
 
 from __future__ import annotations
@@ -28,7 +29,8 @@ _OFF_AND_IDLE_RULES: Final = frozenset({RuleName.UNCLAIMED_OFF, RuleName.RELEASE
 def update_suspended_condition(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     """Update the condition if the machine has gone to sleep or woken up.
 
-    A denied write does not fail the reconcile. It is reported like any other denial.
+    A denied write does not fail the reconcile. The API client has already passed the denial to `ApiDenials`, which
+    reports it.
     """
     node = snapshot.node
     if node is None or node.deleting:
@@ -37,7 +39,8 @@ def update_suspended_condition(deps: Dependencies, snapshot: SlotSnapshot) -> No
         return
     current = node.condition(SUSPENDED)
     was_suspended = current is not None and current.status == "True"
-    if was_suspended == _is_asleep(snapshot, was_suspended=was_suspended):
+    is_suspended = _is_asleep(snapshot, was_suspended=was_suspended)
+    if is_suspended == was_suspended:
         return
     if was_suspended:
         change = {"status": "False", "reason": "Awake", "message": "its kubelet speaks"}
@@ -46,7 +49,7 @@ def update_suspended_condition(deps: Dependencies, snapshot: SlotSnapshot) -> No
     entry = {"type": SUSPENDED, **change, "lastTransitionTime": format_time(snapshot.now)}
     patch = StrategicMergePatch({"metadata": {"uid": node.uid}, "status": {"conditions": [entry]}})
     try:
-        deps.client.patch(CoreNode, node.name, None, patch, subresource="status")
+        deps.client.patch(CoreNode, node.name, namespace=None, patch=patch, subresource="status")
     except (ConflictError, NotFoundError):
         return  # The Node was deleted or replaced, which triggers another reconcile.
     except ApiError as error:
@@ -55,6 +58,11 @@ def update_suspended_condition(deps: Dependencies, snapshot: SlotSnapshot) -> No
 
 
 def _is_asleep(snapshot: SlotSnapshot, *, was_suspended: bool) -> bool:
+    """Return the new value of the condition.
+
+    It becomes True only after a successful shutdown Job, so that a crashed machine does not look asleep. It then stays
+    True until the kubelet runs again, even if the machine is requested in the meantime.
+    """
     if was_suspended:
         return not snapshot.is_kubelet_running
     inputs = snapshot.decision_input()

@@ -66,22 +66,22 @@ class PowerConditionTracker:
 
         Args:
             snapshot: The snapshot of a slot with no operation in progress.
-            since: Ignore a Job that ended at or before this time, because there is a newer answer.
+            since: When the latest probe started, or None. Jobs that had ended by then are ignored as outdated.
         """
         if snapshot.key in self._recorded_job_uids or snapshot.slot.spec.power is None:
             return
-        latest: Job | None = None
+        latest_job: Job | None = None
         latest_end = since
         for job in snapshot.jobs:
             ended_at = job_ended_at(job) if job.finished else None
             if ended_at is not None and (latest_end is None or ended_at > latest_end):
-                latest, latest_end = job, ended_at
-        if latest is not None:
-            self.record_once(snapshot, latest)
+                latest_job, latest_end = job, ended_at
+        if latest_job is not None:
+            self.record_once(snapshot, latest_job)
         self._recorded_job_uids.setdefault(snapshot.key, "")  # Catch up only once, even if there was no Job.
 
     def check_pending_probe(self, snapshot: SlotSnapshot, job: Job) -> datetime | None:
-        """Record why an unfinished probe Job cannot start, if so. Return when to check again, or None."""
+        """If an unfinished probe Job cannot start, record the reason. Return when to check again, or None."""
         problem, check_at = self._pods.check_start_problem(job, snapshot.now)
         if problem:
             not_started = new_condition(
@@ -101,7 +101,7 @@ class PowerConditionTracker:
         if result is None:
             return None
         message = result.message or "it was ended before its driver could speak"
-        status: bool | None = None
+        status: bool | None = None  # The condition's status: True if on, False if off and None for Unknown.
         if result.reported_power is None:
             reason = "NotAsked" if result.sent_nothing else "NotProvable"
         else:
@@ -114,7 +114,11 @@ class PowerConditionTracker:
         return DeviceAnswer(result.reported_power, message)
 
     def current_condition(self, snapshot: SlotSnapshot) -> Condition | None:
-        """Return the `Power` condition to write, or None if the slot uses scripts or nothing is known to update."""
+        """Return the `Power` condition to write, or None if there is nothing to write.
+
+        The result is None for a slot that uses scripts. It is also None if the slot already has the condition and this
+        process has recorded no answer, for example after a restart.
+        """
         if snapshot.slot.spec.power is None:
             return None
         with self._lock:

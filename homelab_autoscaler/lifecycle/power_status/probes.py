@@ -1,8 +1,10 @@
 """Probe Jobs, which ask a power device whether its machine is on without changing anything.
 
 A probe runs when a user changes the slot's `infra.homecluster.dev/probe` annotation, and a few minutes after a power
-change. An answer that contradicts the cluster's view is checked once more. Two contradictions in a row set the
-`PowerMismatch` condition. An idle pool runs no probes.
+change. An idle pool runs no probes. On request, a probe looks up the machine's MAC address instead.
+
+An answer is a *contradiction* if it is "off" while the Node is Ready, or "on" after a successful shutdown. The probe is
+then repeated once. Two contradictions in a row set the `PowerMismatch` condition.
 
 Answers never affect the decision table. A probe starts only while the slot has no operation and no lock, which a
 conditional write enforces. An operation that starts later stops the probe's pod first. See
@@ -51,7 +53,7 @@ _MISMATCH_THRESHOLD: Final = 2
 """The number of consecutive contradictions that sets `PowerMismatch`."""
 _MAX_ANSWER_LENGTH: Final = 400
 _RECENT_CHANGE_FACTOR: Final = 3
-"""A power change that is older than this multiple of the probe delay is no longer probed."""
+"""A power change that is older than this multiple of `Settings.probe_after` is no longer probed."""
 
 
 def slot_of_probe(job: Job) -> Iterable[str]:
@@ -72,7 +74,7 @@ class ProbeRecord:
         started_at: When the latest probe was created.
         job_uid: The last Job whose answer was read.
         answer: That answer as text for users, or "" while a probe is running.
-        contradictions: How many consecutive answers contradicted the cluster's view.
+        contradictions: How many consecutive answers were contradictions.
     """
 
     trigger: str = ""
@@ -168,8 +170,9 @@ def _start_probe_if_due(deps: Dependencies, snapshot: SlotSnapshot, record: Prob
 def _next_probe_at(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeRecord) -> datetime | None:
     """Return when to probe after a power change or a first contradiction, or None if no probe is due."""
     delay = timedelta(seconds=deps.settings.probe_after)
+    # The command is built only to see whether a driver can report the power state, so it needs no image.
     if not delay or build_status_command(snapshot.slot, image="") is None:
-        return None  # Automatic probes are turned off, or no driver can report the power state.
+        return None  # Automatic probes are turned off or impossible.
     if 0 < record.contradictions < _MISMATCH_THRESHOLD and record.started_at is not None:
         return record.started_at + delay
     changed_at = _last_power_change(snapshot)
@@ -189,14 +192,23 @@ def _last_power_change(snapshot: SlotSnapshot) -> datetime | None:
 
 
 def _start_probe(deps: Dependencies, slot: Node, command: PowerCommand | None, record: ProbeRecord) -> None:
+    """Write the record and create the Job. If no driver can answer (`command` is None), only record that."""
     if command is None:
         _write_record(deps, slot, replace(record, answer=_NO_DEVICE_MESSAGE))
         return
     assert record.started_at is not None
     name = job_name(slot.name, f"probe-{int(record.started_at.timestamp())}", slot.uid)
-    body = build_job(name, names.JOB_TYPE_PROBE, slot, None, command, deps.job_options, deps.pool_node_names())
+    manifest = build_job(
+        name,
+        names.JOB_TYPE_PROBE,
+        slot,
+        claim=None,
+        command=command,
+        options=deps.job_options,
+        pool_nodes=deps.pool_node_names(),
+    )
     _write_record(deps, slot, record)  # This fails with a conflict if the slot has been locked in the meantime.
-    deps.jobs.create_probe(body)
+    deps.jobs.create_probe(manifest)
     log.info("device asked for its status", slot=slot.name, job=name)
 
 

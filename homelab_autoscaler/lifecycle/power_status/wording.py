@@ -1,8 +1,8 @@
 """Describes a machine's power state for users, in the same terms everywhere.
 
 In the decision table, "off" only means that the Node is not Ready. User-facing text is more precise. A machine with a
-live kubelet is on, even if it is NotReady. A machine without a heartbeat may be off, hung or partitioned. It is called
-off only after a successful shutdown Job.
+live kubelet is on, even if it is NotReady. A machine without a heartbeat may be off, hung or partitioned. Such a
+machine is called off only after a successful shutdown Job.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ POWER_REASONS: Final = {
     KnownPower.NO_NODE: "NoNode",
     KnownPower.UNKNOWN: "Unknown",
 }
-"""The condition reason for each state."""
+"""The `reason` of a status condition that reports each state."""
 
 
 def power_from_node(node: CoreNode | None, *, powered_off: bool) -> KnownPower:
@@ -87,6 +87,7 @@ def power_from_snapshot(snapshot: SlotSnapshot) -> KnownPower:
     from_node = power_from_node(snapshot.node, powered_off=_is_known_off(snapshot))
     # The kubelet is not running, so Ready=False is only the last status that it reported before it stopped.
     has_stale_status = from_node is KnownPower.NOT_READY
+    # Here, UNKNOWN means that the Node has no Ready condition.
     stopped_without_status = from_node is KnownPower.UNKNOWN and snapshot.heartbeat is Heartbeat.STOPPED
     if has_stale_status or stopped_without_status:
         return KnownPower.OFF if _is_known_off(snapshot) else KnownPower.SILENT
@@ -140,7 +141,7 @@ def stable_message(message: str, previous: str) -> str:
 
 
 def describe_unconfirmed_shutdown(record: ShutdownRecord) -> str:
-    """Return a message that the machine may still be on because its shutdown Jobs failed."""
+    """Return a message that the machine may still be on because its shutdown Jobs failed or could not reach it."""
     summary = "its shutdown Job found nobody" if record.unreachable else "every shutdown Job failed"
     detail = f" ({record.last_error})" if record.last_error else ""
     return f"{summary}{detail}: whether the machine is off is not known"
@@ -152,16 +153,16 @@ def last_claim_powered_off(slot: Node) -> bool:
     power_unknown = any(
         entry.type == SlotCondition.POWER_UNKNOWN and entry.status == "True" for entry in slot.status.conditions
     )
-    completed = (
+    completed_without_abandon = (
         last_claim is not None
         and last_claim.phase is ClaimPhase.COMPLETED
         and last_claim.reason is not Reason.ABANDONED
     )
-    return completed and not power_unknown
+    return completed_without_abandon and not power_unknown
 
 
 def _is_known_off(snapshot: SlotSnapshot) -> bool:
-    """Return whether a successful shutdown Job, or else the last claim, shows that the machine is off."""
+    """Return whether a successful shutdown Job or, on an unclaimed slot, the last claim shows the machine is off."""
     if snapshot.is_proven_off:
         return True
     return snapshot.owning_claim is None and last_claim_powered_off(snapshot.slot)

@@ -21,9 +21,10 @@ if TYPE_CHECKING:
 
 
 def next_shutdown_attempt(snapshot: SlotSnapshot, settings: Settings) -> int | datetime:
-    """Return the number of the next shutdown attempt, or the end of the pause if the attempts are used up.
+    """Return the number of the next shutdown attempt, or the time until which shutdowns are paused.
 
-    Attempts are counted on the owning claim, or in the slot's shutdown record if there is no claim.
+    After `max_attempts` attempts, shutdowns pause for `shutdown_pause` seconds and the count restarts. Attempts are
+    counted on the owning claim, or in the slot's shutdown record if there is no claim.
     """
     claim = snapshot.owning_claim
     record = snapshot.shutdown_record
@@ -37,7 +38,7 @@ def can_reuse_sequence(snapshot: SlotSnapshot) -> bool:
 
     A shutdown takes the lock and a new number, drains the Node, creates a suspended Job, counts it as an attempt and
     then unsuspends it. This can take several reconciles. The number is reused as long as its Job does not exist and
-    was not counted. A counted Job that is now missing may have sent its command, so the next Job gets a new number.
+    was not counted. A counted Job that is missing may have sent its power command, so the next Job gets a new number.
     """
     claim = snapshot.owning_claim
     record = snapshot.shutdown_record
@@ -48,7 +49,7 @@ def can_reuse_sequence(snapshot: SlotSnapshot) -> bool:
     name = shutdown_job_name(snapshot.slot, current_sequence)
     claim_uid = claim.uid if claim else ""
     if record.job_name != name or record.claim_uid != claim_uid:
-        return False
+        return False  # The number belongs to another shutdown.
     if any(job.name == name for job in snapshot.jobs):
         return False
     # Counting an attempt stores the Job's name on the claim, or in the shutdown record if there is no claim.

@@ -1,9 +1,9 @@
 """Cordons and drains a Node before its machine is powered off.
 
-`ShutdownDrainer.step` does the work, and `ShutdownDrainer.remaining_work` verifies it just before the power command. A
-machine with a live kubelet is not powered off until its Node is unschedulable and empty, or the drain timeout has
-passed. The timeout comes from the claim or else the Group. Its start is stored on the slot, so API denials and manual
-changes to the Node cannot postpone it.
+`ShutdownDrainer.step` evicts the pods, `wait_for_volumes` waits for their volumes to detach, and `remaining_work`
+verifies the drain just before the power command. A machine with a live kubelet is not powered off until its Node is
+unschedulable and empty, or the drain timeout has passed. The timeout comes from the claim or else the Group. The
+drain's start is stored on the slot, so API denials and manual changes to the Node cannot postpone the deadline.
 
 A pod that bypasses the scheduler and is bound to the Node after the last check is not protected. See
 docs/design/crash-safety.md.
@@ -65,13 +65,13 @@ class DrainWait:
 def current_drain_start(snapshot: SlotSnapshot) -> datetime | None:
     """Return when the drain for the owning claim, or for the unclaimed slot, began. None if it has not.
 
-    The slot's shutdown record (see `record.py`) is authoritative. The taint's time is a fallback for a record that has
-    no start.
+    The slot's shutdown record is authoritative. If it has no start, the time of the Node's draining taint is used. A
+    start in the future counts as not begun, which is how `rollback.pause_drain` restarts the timeout after a freeze.
     """
     record = ShutdownRecord.read(snapshot.slot)
     claim_uid = snapshot.owning_claim.uid if snapshot.owning_claim else ""
     if record.claim_uid != claim_uid:
-        return None
+        return None  # The record describes a shutdown for a different claim.
     started_at = record.drain_started_at
     if started_at is None and record.job_name and snapshot.node is not None:
         started_at = drain_taint_time(snapshot.node)
@@ -165,10 +165,11 @@ class ShutdownDrainer:
         except ApiError as error:
             if not error.refused:
                 raise
+            # The evictor handles denied evictions itself, so this denial is of the pod list.
             return self._handle_pod_list_denied(snapshot, node, error, deadline, already_reported=already_reported)
         if not already_reported:
             wait_for_exit = progress.timed_out and _must_wait_for_deleted_pods(snapshot, drain_spec)
-            # Steps repeat during that wait, so the event is limited to one per drain.
+            # `step` runs repeatedly while the deleted pods exit, so limit the event to one per drain.
             dedupe_key = (format_time(started_at),) if wait_for_exit else None
             self._report_if_forced(snapshot, node, progress, cordon_error, dedupe_key)
             if wait_for_exit and snapshot.now < deadline + timedelta(seconds=self._settings.forced_pod_wait):
@@ -194,7 +195,7 @@ class ShutdownDrainer:
         elif not progress.timed_out:
             return
         if progress.blocking_pods:
-            problems.append(_summarize(progress.blocking_pods, "; "))
+            problems.append(_summarize(progress.blocking_pods, separator="; "))
         message = f"node {node.name}: {'; '.join(problems)}"
         self._recorder.event(snapshot.slot, "Warning", events.DRAIN_FORCED, message, dedupe=dedupe_key)
 
@@ -227,22 +228,22 @@ class ShutdownDrainer:
         return DrainWait(min(deadline, snapshot.now + delay), (blocked,), detach_started_at=started_at)
 
     def _cordon(self, snapshot: SlotSnapshot, node: CoreNode, started_at: datetime) -> tuple[CoreNode, ApiError | None]:
-        """Cordon and taint the Node. If that is denied, try each alone, because either one is enough.
+        """Cordon and taint the Node. If that is denied, try the cordon and the taint separately. Either is enough.
 
         Returns:
             The latest Node, and the first error if the Node could not be made unschedulable.
         """
-        uncordoned = was_uncordoned_during_drain(node)
+        was_uncordoned = was_uncordoned_during_drain(node)
         first_error: ApiError | None = None
         for patch in drain_patch_with_fallbacks(node, started_at):
             node, error = self._nodes.try_apply(node, patch)
             if error is None:
-                if uncordoned and node.spec.unschedulable:
+                if was_uncordoned and node.spec.unschedulable:
                     message = f"somebody uncordoned node {node.name} while it is drained: cordoned again"
                     self._recorder.event(snapshot.slot, "Warning", events.CORDON_RESTORED, message)
                 if is_unschedulable(node):
                     return node, None
-                break
+                break  # The patch was accepted but had no effect. The fallbacks are only for denials.
             first_error = first_error or error
             if not error.refused:
                 break
@@ -251,6 +252,7 @@ class ShutdownDrainer:
     def _handle_cordon_failure(
         self, snapshot: SlotSnapshot, node: CoreNode, error: ApiError | None, drain_spec: Drain, deadline: datetime
     ) -> DrainWait:
+        """Report that the Node is still schedulable, and retry. `error` is None if an accepted patch had no effect."""
         reason = error.message if error else "its cordon did not hold"
         message = (
             f"node {node.name} cannot be cordoned: {reason}. It is tried until {format_time(deadline)}: "
@@ -283,7 +285,8 @@ class ShutdownDrainer:
 def _must_wait_for_deleted_pods(snapshot: SlotSnapshot, drain_spec: Drain) -> bool:
     """Return whether the pods that are deleted at the timeout get some time to exit.
 
-    This is needed with a power driver, which may remove power within a second. A timeout of zero requests no waiting.
+    Pods are deleted only if `drain_spec.force` is set. They need the time with a power driver, which may remove power
+    within a second. A drain timeout of zero means that the user does not want any wait.
     """
     uses_power_driver = snapshot.slot.spec.shutdown_pod_spec is None
     return uses_power_driver and drain_spec.force and drain_spec.timeout != timedelta()
@@ -297,18 +300,18 @@ def _summarize(entries: list[str] | tuple[str, ...], separator: str = ", ") -> s
 
 
 def _describe_deadline_action(drain_spec: Drain) -> str:
-    """Describe what happens at the deadline, in words that hold even if requests are denied."""
+    """Describe what happens at the deadline. The text must stay true if the API server denies the pod deletions."""
     if drain_spec.force:
         return "then what is left there is deleted, as far as the API server allows, and the machine is switched off"
     return "then the machine is switched off with what is left there"
 
 
 def _blocked_conditions(progress: EvictionProgress, drain_spec: Drain, deadline: datetime) -> tuple[Condition, ...]:
-    """Return a `DrainBlocked` condition that lists the blocking pods and the deadline, if there are any."""
+    """Return a `DrainBlocked` condition that lists the blocking pods and the deadline. Empty if no pod blocks."""
     if not progress.blocking_pods:
         return ()
     message = (
-        f"{_summarize(progress.blocking_pods, '; ')}: waited for until {format_time(deadline)}; "
+        f"{_summarize(progress.blocking_pods, separator='; ')}: waited for until {format_time(deadline)}; "
         f"{_describe_deadline_action(drain_spec)}"
     )
     return (new_condition(SlotCondition.DRAIN_BLOCKED, True, "PodsNotEvicted", message),)

@@ -4,6 +4,8 @@ DaemonSet pods, mirror pods and finished pods are skipped. PodDisruptionBudgets 
 After that, the Group's `drain.force` decides whether the remaining pods are deleted or left running until the
 power-off.
 
+The ejection in a reclaim (`PodEvictor.eject`) deletes the pods immediately and ignores PodDisruptionBudgets.
+
 A denied request affects only its own pod. The other pods are still tried, and the timeout still applies.
 """
 
@@ -29,7 +31,10 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, Clock
 
 _SHORT_GRACE_SECONDS: Final = 3.0
-"""The one-second grace period of an ejected pod, plus an allowance for clock skew against the API server."""
+"""`eject` does not shorten the grace period of a terminating pod that has at most this many seconds left.
+
+This is the one second that `eject` itself grants, plus an allowance for clock skew against the API server.
+"""
 _MAX_CONCURRENT_DELETES: Final = 48
 """High enough to send all deletes in one batch, and lower than the client's connection pool size.
 
@@ -81,7 +86,7 @@ def _is_pdb_violation(error: ApiError) -> bool:
 
 
 class PodEvictor:
-    """Removes the pods from a Node."""
+    """Removes the pods from a Node. `step_seconds` is the time limit of one call to `step`."""
 
     def __init__(self, client: Client, clock: Clock, step_seconds: float) -> None:
         self._client = client
@@ -134,7 +139,7 @@ class PodEvictor:
         Args:
             node: The Node, already cordoned.
             keep: Selects pods to keep, in addition to those that every drain skips.
-            force_after: How long a pod may remain after its deletion timestamp.
+            force_after: How long a pod may remain after its grace period has ended.
 
         Returns:
             The `namespace/name` of every pod that still existed, including terminating ones.
@@ -145,11 +150,11 @@ class PodEvictor:
         now = self._clock.now()
         deletions: list[tuple[Pod, int]] = []  # Each pod with its grace period in seconds.
         for pod in remaining:
-            deletion_time = pod.metadata.deletion_timestamp
+            grace_ends_at = pod.metadata.deletion_timestamp
             # An earlier drain may have evicted the pod with its full grace period. A second delete shortens it.
-            if deletion_time is None or (deletion_time - now).total_seconds() > _SHORT_GRACE_SECONDS:
+            if grace_ends_at is None or (grace_ends_at - now).total_seconds() > _SHORT_GRACE_SECONDS:
                 deletions.append((pod, 1))
-            elif may_force and now >= deletion_time + force_after:
+            elif may_force and now >= grace_ends_at + force_after:
                 deletions.append((pod, 0))
         if deletions:
             self._delete_concurrently(deletions)
@@ -158,7 +163,7 @@ class PodEvictor:
     def _delete_concurrently(self, deletions: list[tuple[Pod, int]]) -> None:
         workers = min(_MAX_CONCURRENT_DELETES, len(deletions))
         with ThreadPoolExecutor(workers, thread_name_prefix="eject") as executor:
-            # Copy the context so that API denials are attributed to this reconcile's slot.
+            # Threads do not inherit context variables, which attribute a denied request to this reconcile's slot.
             futures = [
                 executor.submit(copy_context().run, self._delete_with_grace, pod, grace) for pod, grace in deletions
             ]
@@ -169,7 +174,7 @@ class PodEvictor:
         """Delete one pod. An error response is ignored, so that it does not affect the other pods."""
         try:
             self._client.delete(Pod, pod.name, pod.namespace, uid=pod.uid, grace_period=grace)
-        except (NotFoundError, ConflictError):
+        except (NotFoundError, ConflictError):  # The pod is gone, or a new pod has its name.
             return
         except ApiError as error:
             if not error.status:  # There was no HTTP response.
@@ -189,11 +194,11 @@ class PodEvictor:
 
     def _check_terminating(self, pod: Pod) -> _PodBlocker | None:
         """Return a blocker if a terminating pod is overdue, otherwise None."""
-        deletion_time = pod.metadata.deletion_timestamp
-        if deletion_time is None or self._clock.now() < deletion_time + _STUCK_AFTER:
+        grace_ends_at = pod.metadata.deletion_timestamp
+        if grace_ends_at is None or self._clock.now() < grace_ends_at + _STUCK_AFTER:
             return None
         finalizer_note = f", held by finalizers {', '.join(pod.metadata.finalizers)}" if pod.metadata.finalizers else ""
-        return _PodBlocker(f"it should have ended by {format_time(deletion_time)}{finalizer_note}")
+        return _PodBlocker(f"it should have ended by {format_time(grace_ends_at)}{finalizer_note}")
 
     def _finish_on_timeout(self, remaining: list[Pod], *, force: bool) -> EvictionProgress:
         """Finish the drain at its timeout: list the remaining pods, and delete them if `force` is set."""
@@ -204,7 +209,7 @@ class PodEvictor:
         return EvictionProgress(done=True, blocking_pods=tuple(entries), timed_out=True)
 
     def _delete_after_timeout(self, pod: Pod) -> str:
-        """Delete a pod that remains after the timeout. Return a suffix for its entry in the message.
+        """Delete a pod that remains after the timeout. Return a suffix for its entry in `blocking_pods`.
 
         An error response affects only this pod. A connection error aborts the step, and the next step retries.
         """

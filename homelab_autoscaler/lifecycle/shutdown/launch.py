@@ -1,7 +1,9 @@
 """The callbacks of the ShutdownNode transition, which drains a machine and launches its shutdown Job.
 
-`fsm` lists them in order. They run in every reconcile until the drain is finished. All progress is stored on API
-objects, so any process can continue after a crash. Two slot annotations hold most of it:
+`lifecycle/fsm.py` lists them in two sequences: one for a new shutdown, and one for a shutdown that was interrupted
+after it created its Job. A callback that has to wait raises `RequeueError`, and the next reconcile starts from the
+first callback again. All progress is stored on API objects, so any process can continue after a crash. Two slot
+annotations hold most of it:
 
 - The sequence number is a counter that is part of the Job's name. Each new shutdown increments it.
 - The shutdown record (see `record.py`) has the current Job's name, the drain's start and the attempts so far.
@@ -70,7 +72,9 @@ def check_job_is_allowed(ctx: TransitionContext) -> None:
     if not can_reuse_sequence(ctx.snapshot):
         sequence += 1
     elif not ctx.snapshot.shutdown_record.lost_reason:
-        return  # An earlier reconcile has done the dry run for this sequence number, and it passed.
+        # An earlier reconcile has passed the dry run for this sequence number. The exception is a number that
+        # `_report_namespace_terminating` recorded, which has a `lost_reason`.
+        return
     name = shutdown_job_name(ctx.slot, sequence)
     try:
         ctx.deps.jobs.dry_run_create(_job_manifest(ctx, name), _requester_uid(ctx))
@@ -83,7 +87,7 @@ def check_job_is_allowed(ctx: TransitionContext) -> None:
 
 
 def lock_slot(ctx: TransitionContext) -> None:
-    """Acquire the lock with the next sequence number, or continue with the current one if it is unused.
+    """Acquire the slot lock. Increment the sequence number, unless this shutdown already has one and no Job yet.
 
     The same patch records the drain's start and the claim's drain timeout. After that, neither a crash nor a manual
     change to the Node can postpone the drain's deadline.
@@ -93,7 +97,8 @@ def lock_slot(ctx: TransitionContext) -> None:
     drain_start = current_drain_start(snapshot)
     annotations = {}
     if not can_reuse_sequence(snapshot):
-        # Restart the drain timer of an unclaimed machine. It may have been used since the previous attempt.
+        # Restart the drain timer of an unclaimed machine whose previous Job no longer exists. The machine may have
+        # been used since that attempt.
         if ctx.claim is None and not any(job.name == record.job_name for job in snapshot.jobs):
             drain_start = None
         sequence = shutdown_sequence(ctx.slot) + 1
@@ -133,14 +138,15 @@ def wait_for_volumes(ctx: TransitionContext) -> None:
 def confirm_drain_uncached(ctx: TransitionContext) -> None:
     """Check the drain again without the cache, before the Job is created.
 
-    Otherwise a stale Node cache would make the operator create Jobs that the final check keeps deleting.
+    Otherwise a stale Node cache would make the operator create Jobs that are deleted again each time, when they
+    fail the uncached check in `unsuspend_job`.
     """
     deps, snapshot = ctx.deps, ctx.snapshot
     record = ShutdownRecord.read(ctx.slot)
     uncached = deps.uncached_snapshots.read(*snapshot.key)
     if uncached is None or not deps.drainer.remaining_work(uncached):
         return
-    if record.drain_started_at is None:
+    if record.drain_started_at is None:  # The cache showed nothing to drain, so the drain begins only now.
         record = record.with_drain(snapshot.now.replace(microsecond=0), claim_drain_timeout(uncached))
         _write_record(ctx, record)
     refreshed = replace(snapshot, node=uncached.node, heartbeat=uncached.heartbeat)
@@ -175,12 +181,13 @@ def count_attempt(ctx: TransitionContext) -> None:
     name = ctx.require_job().name
     attempt = next_shutdown_attempt(ctx.snapshot, ctx.deps.settings)
     if isinstance(attempt, datetime):
-        attempt = 1  # The attempts were used up, so the count restarts.
+        attempt = 1  # A time instead of a number means that the attempts were used up. The count restarts.
     with _roll_back_if_denied(ctx):
         if ctx.claim is None:
             _count_attempt_on_slot(ctx, name, attempt)
         elif ctx.claim.status.shutdown_job_name != name:
             updated = ctx.deps.claim_status.record_shutdown_attempt(ctx.claim, attempt, name)
+            # Later callbacks must see the updated claim.
             claims = tuple(updated if claim.uid == updated.uid else claim for claim in ctx.snapshot.claims)
             ctx.claim = updated
             ctx.snapshot = replace(ctx.snapshot, claims=claims)
@@ -193,14 +200,14 @@ def _count_attempt_on_slot(ctx: TransitionContext, job_name: str, attempt: int) 
 
 
 def unsuspend_job(ctx: TransitionContext) -> None:
-    """Send the power-off command, if the guards still pass on an uncached read."""
+    """Unsuspend the Job, which then sends the power-off command, if the guards still pass on an uncached read."""
     job = ctx.require_job()
     with _roll_back_if_denied(ctx):
         blocked = try_unsuspend(ctx, Operation.SHUTDOWN_NODE)
     if blocked is not None:
         rollback.discard_job(ctx, blocked)
         raise RequeueError(blocked.until or ctx.deps.soon(ctx.snapshot.now))
-    if job.suspended:  # `job` is the copy from before the call, so this call has unsuspended it.
+    if job.suspended:  # `job` was read before `try_unsuspend`, so the Job has only just been unsuspended.
         message = f"Job {job.name} asked the machine to stop"
         ctx.deps.recorder.event(ctx.slot, "Normal", events.SHUTDOWN_STARTED, message)
 
@@ -218,7 +225,8 @@ def _roll_back_if_denied(ctx: TransitionContext) -> Iterator[None]:
 
 
 def _run_drain_step(ctx: TransitionContext, snapshot: SlotSnapshot, record: ShutdownRecord) -> None:
-    # The wait for volumes begins only after a step has finished the drain and reported any pods that remained.
+    # The step that finishes the drain reports any pods that remain, and the wait for volumes begins after it. Steps
+    # during that wait must not report those pods again.
     already_reported = record.detach_started_at is not None
     wait = ctx.deps.drainer.step(snapshot, record.drain_started_at, already_reported=already_reported)
     _requeue_if_waiting(ctx, wait)
@@ -228,6 +236,7 @@ def _requeue_if_waiting(ctx: TransitionContext, wait: DrainWait | None) -> None:
     """Raise `RequeueError` if the drain has to wait."""
     if wait is None:
         return
+    # This reconcile ends before it repeats any request that was denied earlier, so keep reporting those denials.
     ctx.deps.denials.keep_blocking_denials()
     record = ShutdownRecord.read(ctx.slot)
     if wait.detach_started_at is not None and wait.detach_started_at != record.detach_started_at:
@@ -251,7 +260,8 @@ def _report_namespace_terminating(ctx: TransitionContext) -> RequeueError:
         lock_slot(ctx)
         record = ShutdownRecord.read(ctx.slot)
     if not record.lost_reason:
-        # No Job can run. From now on, a stopped heartbeat is enough to show that a person powered the machine off.
+        # Treat the shutdown like one whose Job was lost. A stopped heartbeat is then enough to show that a person
+        # powered the machine off.
         _write_record(ctx, replace(record, lost_reason=_NAMESPACE_TERMINATING))
     needs_human = new_condition(SlotCondition.NEEDS_HUMAN, True, _NAMESPACE_TERMINATING, message)
     if ctx.claim is not None:
@@ -265,6 +275,7 @@ def _requester_uid(ctx: TransitionContext) -> str:
 
 
 def _started_record(ctx: TransitionContext, job_name: str) -> ShutdownRecord:
+    """Return the slot's shutdown record with a new shutdown started for this Job."""
     window = timedelta(seconds=ctx.deps.settings.flapping_window)
     return ctx.snapshot.shutdown_record.started(ctx.snapshot.now, window, job_name, ctx.claim_uid)
 
@@ -275,6 +286,7 @@ def _acquire_lock(ctx: TransitionContext, annotations: Mapping[str, str]) -> Non
 
 
 def _write_record(ctx: TransitionContext, record: ShutdownRecord) -> None:
+    """Write the record through `acquire`, which updates the slot lock and other annotations in one patch."""
     annotations = {names.ANNOTATION_SHUTDOWN_RECORD: record.serialize()}
     ctx.slot = ctx.deps.locks.acquire(ctx.slot, LockKind.SCALE_DOWN, annotations)
 

@@ -1,11 +1,13 @@
 """Detects many machines in a pool losing their heartbeat together, as in a power cut or network partition.
 
 During a suspected mass failure, automatic shutdowns are delayed and ready claims do not fail as MachineGone. The delay
-ends after one boot window or when half of the machines are back. Each remaining machine then gets its full grace
-period, and delayed operations run one at a time. Startups and deleted claims are never delayed.
+ends one boot window after the last heartbeat stopped, or earlier if too few machines are still lost to count as a mass
+failure. A machine that is still lost then gets one more boot window before its claim fails. Delayed operations run one
+at a time. Startups, and shutdowns of released claims, are never delayed.
 
-Everything is computed from claims, so it survives a restart. As an exception to the rule that conditions are only
-informational, it reads the transition time of `MachineObservedOff`.
+Everything is computed from claims, so it survives a restart. Conditions are normally only informational. This module
+is an exception: the transition time of a claim's `MachineObservedOff` condition is when its heartbeat stopped or
+resumed.
 """
 
 from __future__ import annotations
@@ -32,7 +34,7 @@ class MassFailure:
     Attributes:
         lost_count: How many machines with a ready claim have no heartbeat.
         ready_count: How many claims are ready and not being deleted.
-        since: When the last of those heartbeats stopped.
+        since: When the most recently lost heartbeat stopped.
         until: When delayed operations begin to run, one at a time.
     """
 
@@ -75,11 +77,14 @@ def detect_mass_failure(claims: Sequence[NodeClaim], settings: Settings) -> Mass
 
 
 def detect_partial_recovery(claims: Sequence[NodeClaim], settings: Settings) -> MassFailure | None:
-    """Return the mass failure that a pool is recovering from, or None. `until` is when half was back.
+    """Return the mass failure that a pool is recovering from, or None.
 
-    Claims do not record when a recovered machine failed. A machine that recovered after the first remaining failure is
-    assumed to have failed with it. A rolling restart can therefore be mistaken for a mass failure. That only delays the
-    handling of a dead machine, and never for longer than if no machine had recovered.
+    Its `until` is no later than the time at which the number of lost machines fell below the threshold.
+
+    Claims do not record when a recovered machine failed. A machine is assumed to have been part of the failure if it
+    recovered after the earliest loss among the machines that are still lost. A rolling restart can therefore be
+    mistaken for a mass failure. That only delays the handling of a dead machine, and never for longer than if no
+    machine had recovered.
     """
     ready = _ready_claims(claims)
     loss_times = _heartbeat_loss_times(ready)
@@ -92,8 +97,8 @@ def detect_partial_recovery(claims: Sequence[NodeClaim], settings: Settings) -> 
     if len(loss_times) >= threshold or failed_count < threshold:
         return None  # Too many machines are still lost, or too few ever were.
     # This is the recovery that brought the number of lost machines below the threshold.
-    half_recovered_at = recovery_times[failed_count - threshold]
-    until = min(half_recovered_at, loss_times[-1] + _longest_boot_window(ready, settings))
+    below_threshold_at = recovery_times[failed_count - threshold]
+    until = min(below_threshold_at, loss_times[-1] + _longest_boot_window(ready, settings))
     return MassFailure(lost_count=len(loss_times), ready_count=len(ready), since=loss_times[-1], until=until)
 
 
@@ -136,13 +141,13 @@ def delayed_until(
         position: The operation's zero-based position among those that wait.
         now: The current time.
         settings: Provides the interval between delayed operations.
-        previous_at: When the previous delayed operation ran. Finished operations leave the queue, which can end the
-            mass failure itself. This keeps the remaining ones spaced out.
+        previous_at: When the previous delayed operation ran. Each claim that fails lowers the number of lost machines,
+            so `failure` can become None while operations still wait. `previous_at` keeps those spaced out.
     """
-    candidates = []
+    earliest_times = []
     if failure is not None:
-        candidates.append(failure.until + timedelta(seconds=position * settings.mass_failure_pace))
+        earliest_times.append(failure.until + timedelta(seconds=position * settings.mass_failure_pace))
     if previous_at is not None and previous_at <= now:
-        candidates.append(previous_at + timedelta(seconds=(position + 1) * settings.mass_failure_pace))
-    run_at = max(candidates, default=now)
+        earliest_times.append(previous_at + timedelta(seconds=(position + 1) * settings.mass_failure_pace))
+    run_at = max(earliest_times, default=now)
     return run_at if now < run_at else None

@@ -32,7 +32,7 @@ def check(deps: Dependencies, snapshot: SlotSnapshot) -> OperationEnd | datetime
     """Check the slot's shutdown Job once.
 
     Returns:
-        How the shutdown ended, or else the latest time to requeue. None if there is nothing to monitor.
+        How the shutdown ended, or the time to check again if it has not ended. None if there is nothing to monitor.
     """
     job = snapshot.unrecorded_shutdown_job
     if job is None:
@@ -40,6 +40,7 @@ def check(deps: Dependencies, snapshot: SlotSnapshot) -> OperationEnd | datetime
     if not job.finished:
         return _wait_for_job(deps, snapshot, job)
     lock = read_lock(snapshot.slot)
+    # Record the result only if this operator is responsible for the shutdown, and not another tool or process.
     if lock is None:
         is_ours = was_unsuspended_by_operator(job)
     else:
@@ -76,6 +77,7 @@ def check_missing_job(deps: Dependencies, snapshot: SlotSnapshot) -> OperationEn
     """
     name = snapshot.missing_shutdown_job
     try:
+        # The cache may not have the Job yet. A Job with this name that belongs to another slot does not count.
         exists = job_slot_name(deps.client.get(Job, name, snapshot.slot.namespace)) == snapshot.slot.name
     except NotFoundError:
         exists = False
@@ -90,8 +92,9 @@ def _wait_for_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> Opera
     deps.locks.renew(snapshot.slot, LockKind.SCALE_DOWN)
     timeout = timedelta(seconds=deps.settings.effective_job_timeout(snapshot.slot.spec.shutdown_timeout))
     started_at = job_timeout_start(job, snapshot.now)
+    # The Job controller normally enforces the timeout. Give it one more poll interval to do so.
     deadline = started_at + timeout + timedelta(seconds=deps.settings.monitor_poll)
-    failure_target = job.condition("FailureTarget")
+    failure_target = job.condition("FailureTarget")  # Kubernetes sets this before Failed, while the pods terminate.
     if failure_target is not None or snapshot.now >= started_at + deps.pods.pod_timeout:
         deps.pods.observe(job)  # Inspect the pod now. It may be gone by the time the Job has failed.
     if failure_target is not None and failure_target.last_transition_time is not None:
@@ -109,8 +112,8 @@ def _wait_for_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> Opera
 def unlock_and_record_result(ctx: TransitionContext) -> None:
     """Release the lock and, in the same patch, record the result and update the pending shutdown.
 
-    A Job counts only once. If it is seen again after the next startup, it must not complete that startup's pending
-    shutdown.
+    The same finished Job can be seen again after the next startup. It must then not mark the pending shutdown of that
+    startup as completed, because the machine is on again.
     """
     end = ctx.end
     slot = latest_slot(ctx.deps, ctx.snapshot)
@@ -121,13 +124,15 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
     other_shutdown_in_progress = record.in_progress and record.job_name != job.name
     if locked_for_other_operation or other_shutdown_in_progress:
         return  # A later operation has begun.
-    at = job_ended_at(job) or ctx.snapshot.now
+    ended_at = job_ended_at(job) or ctx.snapshot.now
     annotations: dict[str, str | None] = {}
     if record.in_progress:
-        ended = record.ended(at, never_ran=end.never_ran, unreachable=end.unreachable, last_error=end.last_error)
-        annotations[names.ANNOTATION_SHUTDOWN_RECORD] = ended.serialize()
+        ended_record = record.ended(
+            ended_at, never_ran=end.never_ran, unreachable=end.unreachable, last_error=end.last_error
+        )
+        annotations[names.ANNOTATION_SHUTDOWN_RECORD] = ended_record.serialize()
     if end.event is EndEvent.JOB_COMPLETED and (record.in_progress or pending_shutdown.is_completed_by(slot, job)):
-        annotations |= pending_shutdown.completed_annotation(slot, at)
+        annotations |= pending_shutdown.completed_annotation(slot, ended_at)
     ctx.deps.locks.release_and_annotate(slot, annotations)
 
 
@@ -137,14 +142,14 @@ def report_failure(ctx: TransitionContext) -> None:
 
 
 def unlock_and_record_lost_job(ctx: TransitionContext) -> None:
-    """Record that the Job's result is unknown. The shutdown stays pending, and the machine gets time to go off."""
+    """Record that the Job's result is unknown. The shutdown stays pending, and the settle time begins."""
     deps, end = ctx.deps, ctx.end
     slot = latest_slot(deps, ctx.snapshot)
     record = ShutdownRecord.read(slot)
     if not record.in_progress or record.job_name != end.job_name:
         return
-    ended = record.ended(ctx.snapshot.now, lost_reason=end.reason)
-    deps.locks.release_and_annotate(slot, {names.ANNOTATION_SHUTDOWN_RECORD: ended.serialize()})
+    ended_record = record.ended(ctx.snapshot.now, lost_reason=end.reason)
+    deps.locks.release_and_annotate(slot, {names.ANNOTATION_SHUTDOWN_RECORD: ended_record.serialize()})
     settle = format_duration(timedelta(seconds=deps.settings.off_settle))
     message = f"{end.message}: after {settle} it is judged by whether its machine is on"
     deps.recorder.event(ctx.claim or slot, "Warning", end.reason, message)

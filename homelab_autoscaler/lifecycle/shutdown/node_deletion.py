@@ -34,11 +34,13 @@ class NodeDeleter:
         self._settings = settings
 
     def step(self, snapshot: SlotSnapshot, off_since: datetime | None) -> datetime | None:
-        """Delete the slot's Node, unless the slot, the Group or a control-plane role requires keeping it.
+        """Delete the slot's Node, unless it must be kept.
+
+        It is kept if `NodeWriter.may_delete` is False, or if it turned out to be the Node of another slot's machine.
 
         Args:
             snapshot: The slot's snapshot. The machine is confirmed off.
-            off_since: When the machine went off. If None, nothing is waited for.
+            off_since: When the machine went off. Both timeouts count from here. If None, neither wait applies.
 
         Returns:
             When to requeue, or None if there is nothing more to wait for. The Node may still exist.
@@ -52,10 +54,10 @@ class NodeDeleter:
         if snapshot.identity.wrong_machine_message or not self._nodes.may_delete(node, snapshot.slot, snapshot.group):
             return None
         deadline = snapshot.now if off_since is None else off_since + timedelta(seconds=self._settings.node_detach_wait)
-        attached = self._volumes.attached(node)
+        attached_volumes = self._volumes.attached(node)
         requeue_at = min(deadline, snapshot.now + timedelta(seconds=self._settings.retry_interval))
-        if attached:
-            details = f"volumes are still attached to node {node.name}: {', '.join(attached)}"
+        if attached_volumes:
+            details = f"volumes are still attached to node {node.name}: {', '.join(attached_volumes)}"
             if snapshot.now < deadline:
                 message = f"{details}; its node object waits for them until {format_time(deadline)}"
                 self._recorder.event(snapshot.slot, "Warning", events.VOLUMES_ATTACHED, message)
@@ -67,10 +69,10 @@ class NodeDeleter:
             if not error.refused:
                 raise
             will_retry = snapshot.now < deadline
-            outlook = (
+            next_step = (
                 f"tried until {format_time(deadline)}" if will_retry else "it stays until the next boot, or a hand"
             )
-            message = f"node {node.name} of a machine that is off could not be deleted, {outlook}: {error.message}"
+            message = f"node {node.name} of a machine that is off could not be deleted, {next_step}: {error.message}"
             self._recorder.event(snapshot.slot, "Warning", events.NODE_DELETE_REFUSED, message)
             return requeue_at if will_retry else None
         if node.metadata.finalizers:

@@ -1,8 +1,10 @@
 """The shutdown record: a slot annotation with the current shutdown's progress and recent history.
 
-It outlives operator restarts and claims, and is written together with the lock. Its history limits how often a
-power-off command can be sent. The "requester" of a shutdown is its claim, or the slot itself if there is no claim.
-"Flapping" means too many shutdowns in a short time. See docs/design/crash-safety.md.
+It outlives operator restarts and claims, and is written together with the slot lock. Its history limits how often a
+power-off command can be sent. See docs/design/crash-safety.md.
+
+The "requester" of a shutdown is its claim, or the slot itself if there is no claim. The "sequence number" makes the
+name of a shutdown Job unique: `<slot>-shutdown-<sequence>`. "Flapping" means too many shutdowns in a short time.
 """
 
 from __future__ import annotations
@@ -43,7 +45,7 @@ class ShutdownOutcome(Enum):
     NEVER_RAN = auto()
     """The Job sent no command and did not try to reach the machine."""
     UNREACHABLE = auto()
-    """The power driver got no response and sent no command. This counts as having tried the machine."""
+    """The power driver tried to reach the machine, got no response and sent no command."""
     UNREACHABLE_MAY_HAVE_RUN = auto()
     """The power driver got no response in every observed pod, but a command cannot be ruled out."""
 
@@ -60,18 +62,21 @@ class ShutdownRecord:
     """The parsed annotation. Methods that change it return a copy.
 
     Attributes:
-        start_times: When each shutdown in the flapping window acquired the lock, oldest first.
-        attempts: Shutdown attempts without a claim since the machine was last observed off.
+        start_times: When each shutdown of the last `flapping_window` seconds acquired the slot lock, oldest first.
+        attempts: Shutdown attempts without a claim since the machine was last observed off. A claim counts its own
+            attempts in its status.
         last_attempt_at: The time of the latest of those attempts.
-        job_name: The Job for the current sequence number.
-        claim_uid: The claim that requested it, or "" if there is none. A sequence number is never reused for another
-            requester.
-        phase: Whether that shutdown is still running. Records from older versions count as finished.
+        job_name: The Job of the latest shutdown. The name is stored before the Job is created.
+        claim_uid: The claim that requested that shutdown, or "" if there is none. A sequence number is never reused for
+            another requester.
+        phase: Whether that shutdown is still running. A record from an older operator version, which lacks this field,
+            reads as IDLE.
         ended_at: When the Job ended or was found missing. None while in progress.
         lost_reason: Why the Job's result is unknown, or "" if it is known.
         outcome: The outcome of the requester's last finished Job.
         last_error: Why the last Job failed, from the power driver or else from the pod's status.
-        counted_job: The Job that the latest of `attempts` was counted for. This proves that it existed.
+        counted_job: The Job that the latest of `attempts` was counted for. Attempts are counted after the Job is
+            created, so this proves that the Job existed.
         drain_started_at: When the requester's drain began. The timeout counts from here, regardless of restarts and
             changes to the Node.
         drain_timeout: The claim's own drain timeout, or None to use the pool's.
@@ -125,6 +130,7 @@ class ShutdownRecord:
             strings = {key: body.get(key, "") for key in _STRING_KEYS}
         except (ValueError, TypeError, AttributeError):
             return None
+        # The `read_*` functions return None for an invalid value. For an optional key, None may also mean "absent".
         if attempts is None or None in start_times:
             return None
         if any(at is None and body.get(key) is not None for key, at in times.items()):
@@ -199,7 +205,7 @@ class ShutdownRecord:
         return replace(self, drain_started_at=since, drain_timeout=timeout if since is not None else None)
 
     def with_drain_paused(self, until: datetime) -> ShutdownRecord:
-        """Pause the drain, so that its full timeout counts from `until`."""
+        """Move the drain's start to `until`, the end of a freeze, so that its full timeout counts from then."""
         return replace(self, drain_started_at=until, detach_started_at=None)
 
     def ended(
@@ -243,9 +249,9 @@ class ShutdownRecord:
         )
 
     def rolled_back(self, job_name: str) -> ShutdownRecord:
-        """Remove the current shutdown after a denial. It counts neither as an attempt nor towards flapping.
+        """Undo the shutdown with this Job after the API server denied one of its requests.
 
-        The sequence number stays used.
+        It then counts neither as an attempt nor towards flapping. Its sequence number is not used again.
         """
         if self.job_name != job_name:
             return self
@@ -270,9 +276,9 @@ class ShutdownRecord:
     def flapping_until(self, now: datetime, settings: Settings) -> datetime | None:
         """Return until when shutdowns are paused because there were too many, or None.
 
-        The window ends at the latest shutdown and not now, so an announced pause is not cut short when an older
-        shutdown ages out. Future timestamps come from a wrong clock and are ignored, because they could cause a pause
-        of years.
+        Shutdowns are counted in the `flapping_window` before the latest shutdown, not before `now`. Otherwise a pause
+        would end early when an older shutdown leaves the window. Future timestamps come from a wrong clock and are
+        ignored, because they could cause a pause of years.
         """
         past = [at for at in self.start_times if at <= now]
         if not past:
@@ -291,7 +297,10 @@ def _format_optional_time(at: datetime | None) -> str | None:
 def next_attempt_or_retry_at(
     attempts: int, last_at: datetime | None, now: datetime, settings: Settings
 ) -> int | datetime:
-    """Return the next attempt number, or the end of the pause if the attempt limit has been reached."""
+    """Return the next attempt number, or the time until which shutdowns pause after `max_attempts` attempts.
+
+    `attempts` is the number of attempts so far, and `last_at` is the time of the latest one.
+    """
     if attempts < settings.max_attempts:
         return attempts + 1
     if last_at is not None and last_at <= now:

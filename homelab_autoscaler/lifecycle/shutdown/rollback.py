@@ -1,4 +1,10 @@
-"""Pauses, aborts or rolls back a shutdown that has not sent its power command."""
+"""Pauses, aborts or rolls back a shutdown that has not sent its power command.
+
+- `pause_drain`: the pool is frozen. The Node stays cordoned and the slot stays locked.
+- `abort`: the shutdown is cancelled. The Node is uncordoned and the lock is released.
+- `roll_back`: the API server denied a request. Like `abort`, but the shutdown is also removed from the attempt count
+  and from the shutdown record.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +35,7 @@ log = structlog.get_logger(__name__)
 
 
 def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
-    """Roll back a shutdown that was blocked after its Job was created, as far as the block's effect requires."""
+    """Handle a shutdown that a guard blocked after its Job was created. With `Effect.PAUSE`, nothing changes."""
     job = ctx.require_job()
     if blocked.effect is Effect.DELAY:
         delete_and_uncount_job(ctx)
@@ -46,6 +52,7 @@ def delete_and_uncount_job(ctx: TransitionContext) -> None:
     if ctx.claim is not None:
         deps.claim_status.revert_shutdown_attempt(ctx.claim, job.name)
         return
+    # Without a claim, the attempt is in the shutdown record. `acquire` writes the record and keeps the lock.
     slot = deps.locks.refresh_slot(ctx.slot)
     record = ShutdownRecord.read(slot)
     if record.counted_job == job.name:
@@ -56,7 +63,7 @@ def delete_and_uncount_job(ctx: TransitionContext) -> None:
 def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
     """Abort a shutdown whose Job has not run: remove the cordon and taint and release the lock.
 
-    If the uncordon is denied, the rest still happens. The readiness gate retries it and reports the error.
+    If the uncordon is denied, the lock is still released. The readiness gate retries the uncordon and reports errors.
     """
     uncordon_error = None
     if snapshot.node is not None:
@@ -85,7 +92,7 @@ def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> None:
 
 
 def close(deps: Dependencies, snapshot: SlotSnapshot, job_name: str = "") -> None:
-    """Release the lock and close the shutdown record without a power command having been sent.
+    """Release the lock and record that the shutdown has ended without sending a power command.
 
     If `job_name` is given and the shutdown in progress uses another Job, nothing changes.
     """
@@ -102,8 +109,8 @@ def close(deps: Dependencies, snapshot: SlotSnapshot, job_name: str = "") -> Non
 def roll_back_if_pod_denied(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
     """Roll back a shutdown whose Job is unsuspended but whose pod the API server denies.
 
-    This runs in the slot controller and not in the monitor. Otherwise the slot controller could see the Job gone
-    before the shutdown record explains why.
+    This runs in the slot controller and not in the Job monitor. Otherwise the slot controller could find the Job
+    deleted before the shutdown record shows the rollback, and assume that the Job has run.
 
     Returns:
         When to check again, or None if there is nothing to wait for.
@@ -112,6 +119,7 @@ def roll_back_if_pod_denied(deps: Dependencies, snapshot: SlotSnapshot) -> datet
     if job is None or job.deleting or not was_unsuspended_by_operator(job):
         return None
     slot_key = SlotKey(*snapshot.key)
+    # An earlier Job's pod denial stays reported until this Job has a pod.
     deps.denials.keep_pod_denial()
     if job.status.active:
         deps.denials.record_pod_created(slot_key)
@@ -127,11 +135,11 @@ def roll_back_if_pod_denied(deps: Dependencies, snapshot: SlotSnapshot) -> datet
 
 
 def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason: str) -> None:
-    """Undo a shutdown after a denial that followed the drain. No attempt is counted.
+    """Undo a shutdown because the API server denied a request after the drain. No attempt is counted.
 
-    The cordon and taint are removed first, because they keep pods off the Node. After a crash in between, the
-    sequence number is still open and the next reconcile runs into the same denial. A denial of the uncordon or of
-    the claim update does not stop the remaining steps.
+    The cordon and taint are removed first, because they keep pods off the Node. If the operator crashes before the
+    last step, the shutdown record is still in progress and the next reconcile runs into the same denial. A denial of
+    the uncordon or of the claim update does not stop the remaining steps.
     """
     deps.denials.record_rollback()
     if snapshot.node is not None:

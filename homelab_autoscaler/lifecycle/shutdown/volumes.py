@@ -1,6 +1,6 @@
 """Finds the volumes that are attached to a Node that is being shut down.
 
-A clean detach needs a running kubelet, so the shutdown waits for it before the power-off. A volume that is still
+A clean detach needs a running kubelet, so the power-off waits for volumes to detach. A volume that is still
 attached afterwards is unavailable to other pods until Kubernetes force-detaches it, six minutes after the kubelet
 stopped. The Node is kept that long, because the VolumeAttachments refer to it.
 """
@@ -34,7 +34,7 @@ class VolumeReader:
         """Return the names of the volumes attached to the Node.
 
         VolumeAttachments have no field selector for the Node, so all of them are listed. If the list is denied, the
-        result is empty and the denial is reported like any other.
+        result is empty, so that the shutdown can continue. `ApiDenials` sees the response and reports the denial.
         """
         try:
             attachments = self._client.list(VolumeAttachment).items
@@ -51,11 +51,13 @@ class VolumeReader:
         if not attached:
             return []
         pods = self._client.list(Pod, field_selector=f"spec.nodeName={node.name}").items
+        # A pod is leaving only if the drain has to remove it and it is already terminating.
         staying_pods = [pod for pod in pods if not (pod.deleting and needs_eviction(pod))]
         in_use = set(self._volumes_of(pod for pod in staying_pods if pod.status.phase not in {"Succeeded", "Failed"}))
         return [volume for volume in attached if volume not in in_use]
 
     def _volumes_of(self, pods: Iterable[Pod]) -> Iterable[str]:
+        """Yield the names of the pods' PersistentVolumes. Skip a PVC that is missing or may not be read."""
         for pod in pods:
             for name in pod.pvc_names:
                 try:

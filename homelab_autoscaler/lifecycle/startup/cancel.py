@@ -4,8 +4,8 @@ Each startup records a pending shutdown on the slot, so that a cancelled startup
 record is cancelled too if it is certain that no power command was sent: no container of the Job ever ran, or the Job
 was never created. This evidence is kept in memory. After a restart, the command is assumed to have been sent.
 
-If a new claim has replaced the one that created the Job, the Job keeps running for the new claim (see `takeover`),
-unless its container fails to start. See docs/design/crash-safety.md.
+If a new claim has superseded the one that created the Job, the Job keeps running for the new claim (see `takeover`),
+unless the Job's container fails to start. See docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
@@ -45,13 +45,13 @@ class _DeletedJob(NamedTuple):
 
 
 class StartupCanceller:
-    """Deletes the startup Jobs of claims that were deleted or have ended."""
+    """Deletes obsolete startup Jobs, which are those of claims that were deleted or have ended."""
 
     def __init__(
         self, jobs: JobClient, locks: SlotLocks, pods: JobPodInspector, unlaunched: UnlaunchedStartups
     ) -> None:
         self._jobs = jobs
-        self._locks = locks
+        self._slot_locks = locks
         self._pods = pods
         self._unlaunched = unlaunched
         self._deleted_jobs: dict[_SlotKey, _DeletedJob] = {}
@@ -79,7 +79,7 @@ class StartupCanceller:
         return self._resolve_unlaunched(snapshot, active_claim_uid)
 
     def next_check_at(self, snapshot: SlotSnapshot) -> datetime | None:
-        """Return when to check whether the replaced claim's Job has started a container, or None."""
+        """Return when to check whether a superseded claim's Job has started a container, or None."""
         job = takeover.running_predecessor_job(snapshot)
         if job is None:
             return None
@@ -87,7 +87,7 @@ class StartupCanceller:
         return check_at if snapshot.now < check_at else None
 
     def _job_to_keep(self, snapshot: SlotSnapshot) -> Job | None:
-        """Return the replaced claim's Job if it may still power the machine on for the new claim."""
+        """Return a superseded claim's Job if it may still power the machine on for the new claim."""
         job = takeover.running_predecessor_job(snapshot)
         if job is not None and self._pods.has_started_or_may_start(job, snapshot.now):
             return job
@@ -121,14 +121,14 @@ class StartupCanceller:
             return True
         with self._lock:
             self._deleted_jobs.pop(snapshot.key, None)
-        job_id = identify_job(deleted.job)
-        if run_status is not RunStatus.NEVER_RAN or job_id is None:
+        job_identity = identify_job(deleted.job)
+        if run_status is not RunStatus.NEVER_RAN or job_identity is None:
             return False
-        annotations = pending_shutdown.cancelled_annotation(snapshot.slot, job_id.requester_uid)
+        annotations = pending_shutdown.cancelled_annotation(snapshot.slot, job_identity.requester_uid)
         if not annotations:
             return False  # This claim has no pending shutdown that can be cancelled.
         log.info("cancelled startup Job never ran, no shutdown needed", slot=snapshot.slot.name, job=deleted.job.name)
-        self._locks.release_and_annotate(snapshot.slot, annotations)
+        self._slot_locks.release_and_annotate(snapshot.slot, annotations)
         return True
 
     def _resolve_unlaunched(self, snapshot: SlotSnapshot, active_claim_uid: str) -> bool:
@@ -142,7 +142,7 @@ class StartupCanceller:
         if not annotations:
             return False  # This claim has no pending shutdown that can be cancelled.
         log.info("startup Job was never created, no shutdown needed", slot=snapshot.slot.name, claim=claim_uid)
-        self._locks.release_and_annotate(snapshot.slot, annotations)
+        self._slot_locks.release_and_annotate(snapshot.slot, annotations)
         self._unlaunched.discard(snapshot.key)
         return True
 

@@ -2,7 +2,7 @@
 
 A booting machine draws more power than an idle one, and many booting at once can trip a breaker. Two settings prevent
 that. A slot's `spec.circuit` limits concurrent boots on a circuit, across pools. A Group's `spec.bootSpacing` sets the
-minimum time between power-ons.
+minimum time between power-ons. `StartupsInProgress.check` applies both limits to a new startup.
 
 The counts come from claims and Jobs, so they survive a restart. A machine counts as booting from the creation of its
 suspended Job until its claim is ready or terminal. If the claim is deleted, it counts until the Job ends. A stuck
@@ -118,14 +118,15 @@ class StartupsInProgress:
             if limit is not None and len(self._booting_slots(request.circuit) - {request.slot}) >= limit:
                 return ThrottleWait(conditions.circuit_busy(request.circuit, limit), until=None)
         if request.spacing:
-            # A time far in the future comes from a wrong clock. Counting it would block the pool until then.
-            other_times = [
+            # Ignore a power-on that is more than one spacing in the future. It comes from a wrong clock, and counting
+            # it would block the pool until then.
+            other_power_on_times = [
                 power_on.at
                 for power_on in self._pool_power_ons(request.pool)
                 if power_on.claim_uid != request.claim_uid and power_on.at <= self._now + request.spacing
             ]
-            if other_times:
-                until = max(other_times) + request.spacing
+            if other_power_on_times:
+                until = max(other_power_on_times) + request.spacing
                 if self._now < until:
                     return ThrottleWait(conditions.boot_spacing(request.pool.name, request.spacing), until)
         return None
@@ -176,7 +177,7 @@ class StartupsInProgress:
         return self._power_ons_by_pool[pool]
 
     def _slot_power_ons(self, slot: Node) -> Iterable[_PowerOn]:
-        """Yield each known power-on of the slot. One can appear more than once, since only the latest time matters.
+        """Yield each known power-on of the slot. Duplicates do no harm, because only the latest time matters.
 
         The times come from three places:
 
@@ -185,19 +186,20 @@ class StartupsInProgress:
         - The slot's pending shutdown annotation, which remains after the claim and the Job are deleted. It is written
           before the power-on command, so its `committed_at` approximates the time of that command.
         """
-        claims_with_time = set()
+        yielded_claim_uids = set()
         for claim in self._source.claims_of(slot):
             if claim.status.power_requested_at is not None:
-                claims_with_time.add(claim.uid)
+                yielded_claim_uids.add(claim.uid)
                 yield _PowerOn(claim.uid, claim.status.power_requested_at)
         for job, claim_uid in self._startup_jobs(slot):
             if not job.suspended:
-                yield _PowerOn(claim_uid, job_timeout_start(job, self._now))
+                job_started_at = job_timeout_start(job, self._now)
+                yield _PowerOn(claim_uid, job_started_at)
             elif not self._is_stuck_suspended(job):
                 yield _PowerOn(claim_uid, self._now)
         pending = PendingShutdown.read(slot)
         # Skip the annotation if no command was sent (`cancelled`), or if its claim has already provided a time.
-        if pending is None or pending.cancelled or pending.claim_uid in claims_with_time:
+        if pending is None or pending.cancelled or pending.claim_uid in yielded_claim_uids:
             return
         if pending.committed_at is not None:
             yield _PowerOn(pending.claim_uid, pending.committed_at)

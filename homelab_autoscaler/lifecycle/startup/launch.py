@@ -2,6 +2,9 @@
 
 `fsm` lists them in order. The process can crash after any write. Job names are deterministic, so running the callbacks
 again finds the earlier writes and does the rest. See docs/design/crash-safety.md.
+
+`deps.unlaunched` tracks the slots that have a pending shutdown but certainly no startup Job. If such a startup is
+cancelled, the machine was never powered on and needs no shutdown.
 """
 
 from __future__ import annotations
@@ -57,9 +60,9 @@ def reload_claim(ctx: TransitionContext) -> None:
     try:
         claim = ctx.deps.client.get(NodeClaim, cached.name, cached.namespace)
     except NotFoundError:
-        raise RequeueError(None) from None
+        raise RequeueError(requeue_at=None) from None
     if claim.uid != cached.uid or not claim.wants_machine or claim.phase is ClaimPhase.READY:
-        raise RequeueError(None)
+        raise RequeueError(requeue_at=None)
     ctx.claim = claim
 
 
@@ -67,7 +70,8 @@ def wait_for_node_deletion(ctx: TransitionContext) -> None:
     """Wait while the previous boot's Node is being deleted.
 
     A kubelet that booted now would reuse that Node and would not register again once it is gone. The machine would then
-    be on but invisible. So a stale Node with finalizers is deleted before anything else.
+    be on but invisible. Finalizers make a deletion slow, so a stale Node that has any is deleted here, before the slot
+    is locked. `delete_stale_node` handles a Node without finalizers.
     """
     deps, snapshot, node = ctx.deps, ctx.snapshot, ctx.snapshot.node
     if node is None:
@@ -75,7 +79,7 @@ def wait_for_node_deletion(ctx: TransitionContext) -> None:
     if node.deleting:
         message = f"machine {snapshot.slot.name} is not switched on yet: {describe_deletion(node)}"
         deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, message)
-        raise RequeueError(None, conditions.node_deletion_pending(message))
+        raise RequeueError(None, conditions.node_deletion_pending(message))  # Wait for a watch event.
     if node.metadata.finalizers and _is_stale_node(deps, snapshot, node) and _try_delete_node(deps, snapshot, node):
         message = f"node {node.name} of an earlier boot was asked to go: {describe_finalizers(node)}"
         deps.recorder.event(snapshot.slot, "Normal", events.NODE_DELETION_WAITS, message)
@@ -97,10 +101,11 @@ def lock_slot_and_record_pending_shutdown(ctx: TransitionContext) -> None:
     deps, snapshot = ctx.deps, ctx.snapshot
     if ctx.inherited is not None:
         deps.unlaunched.discard(snapshot.key)  # The inherited Job has sent a power command.
-    pending = pending_shutdown.pending_annotation(ctx.slot, ctx.claim_uid, snapshot.now)
+    # This is empty if an earlier try has already recorded the pending shutdown.
+    new_annotation = pending_shutdown.pending_annotation(ctx.slot, ctx.claim_uid, snapshot.now)
     finalizers = pending_shutdown.with_finalizer(ctx.slot)
-    ctx.slot = deps.locks.acquire(ctx.slot, LockKind.SCALE_UP, pending, finalizers=finalizers)
-    if pending and not ctx.job_may_exist:
+    ctx.slot = deps.locks.acquire(ctx.slot, LockKind.SCALE_UP, new_annotation, finalizers=finalizers)
+    if new_annotation and not ctx.job_may_exist:
         deps.unlaunched.add(snapshot.key, ctx.claim_uid)
 
 
@@ -154,7 +159,7 @@ def mark_claim_booting(ctx: TransitionContext) -> None:
 
 
 def unsuspend_job(ctx: TransitionContext) -> None:
-    """Send the power-on command, if the guards still pass on an uncached read."""
+    """Unsuspend the Job, which then sends the power-on command, if the uncached check passes."""
     blocked = try_unsuspend(ctx, Operation.START_NODE)
     if blocked is not None:
         discard_job(ctx, blocked)
@@ -171,7 +176,7 @@ def record_takeover(ctx: TransitionContext) -> None:
     """Move the claim to `booting` with the superseded claim's Job.
 
     A crash before this write leaves the claim pending. The next reconcile repeats the takeover, or launches a new
-    startup if the registration timeout has passed by then.
+    startup if the Node should have registered by then.
     """
     claim_status = ctx.deps.claim_status
     claim = ctx.require_claim()
@@ -191,13 +196,18 @@ def record_takeover(ctx: TransitionContext) -> None:
             nodeName=node_name,
             powerRequestedAt=format_time(inherited.requested_at),
         )
-    else:
+    else:  # The claim is already `booting`, but its own startup was rolled back.
         claim = claim_status.record_startup_retry(claim, inherited.job.name, node_name)
         claim_status.record_commit(claim, message, power_requested=True, at=inherited.requested_at)
 
 
 def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
-    """Roll back a startup that was blocked after its Job was created, as far as the block's effect requires."""
+    """Roll back a startup that was blocked after its Job was created.
+
+    With `Effect.PAUSE`, nothing changes. With `CANCEL`, the Job is deleted. With `DELAY`, the Job is deleted unless it
+    has started, and the claim is reset so that it can get a new Job. The pending shutdown is cancelled only if it is
+    certain that the Job never ran.
+    """
     deps, job, claim = ctx.deps, ctx.require_job(), ctx.require_claim()
     if blocked.effect is Effect.PAUSE:
         return
@@ -208,7 +218,7 @@ def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
     never_ran = job.suspended and deps.jobs.cancel(job, keep_if_started=is_delayed)
     if never_ran:
         deps.locks.release(ctx.slot, pending_shutdown.cancelled_annotation(ctx.slot, claim.uid))
-    elif not is_delayed:
+    elif not is_delayed:  # After a delay, the Job may still be running, so the slot stays locked.
         deps.locks.release(ctx.slot)
 
 

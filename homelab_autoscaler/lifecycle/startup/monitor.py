@@ -1,7 +1,9 @@
 """Monitors a startup from its unsuspended Job to the readiness gate, and records how it ended.
 
 `check` finds out whether the startup has ended. The functions that take a `TransitionContext` are the callbacks that
-record a failure. See docs/design/state-machine.md.
+record a failure. A claim whose machine is already on needs no Job and goes straight to the readiness gate.
+
+See docs/design/state-machine.md.
 """
 
 from __future__ import annotations
@@ -38,7 +40,7 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
     """Check the startup once, from the unsuspended Job through the readiness gate.
 
     Returns:
-        How the startup ended, or else the latest time to requeue. None if there is nothing to monitor.
+        How the startup ended, or else the time by which to check again. None if there is nothing to monitor.
     """
     group = snapshot.group
     if group is None:
@@ -56,6 +58,7 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
         message = launch.power_requested_message(job.name, snapshot.slot.name)
         claim = deps.claim_status.record_commit(claim, message, power_requested=True, at=requested_at)
     if job is not None and not (job.finished and job.succeeded):
+        # The Job has failed or is still running.
         check_job = check_finished_job if job.failed else _wait_for_job
         return check_job(deps, snapshot, claim, job)
     if claim.phase is ClaimPhase.PENDING:
@@ -69,7 +72,7 @@ def check_finished_job(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job
 ) -> OperationEnd | datetime:
     """Return how the Job ended, or a requeue time while it is not yet known whether a failed Job's pod ever ran."""
-    # A new leader must own the lock, because the unlock also updates the pending shutdown.
+    # This takes over a previous leader's lock. Only the lock's owner can unlock and cancel the pending shutdown.
     deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
     if job.succeeded:
         return OperationEnd(EndEvent.JOB_COMPLETED, claim=claim)
@@ -119,7 +122,7 @@ def _run_readiness_gate(
 ) -> OperationEnd | datetime | None:
     if job is None:
         claim = _report_missing_job(deps, snapshot, claim)
-        return readiness.check(deps, snapshot, claim, group, GateStart(claim.status.started_at or snapshot.now))
+        return readiness.check(deps, snapshot, claim, group, GateStart(at=claim.status.started_at or snapshot.now))
     deps.power_status.record_once(snapshot, job)
     ended = job_ended_at(job) or snapshot.now
     requested_at = job.status.start_time or claim.status.power_requested_at or claim.status.started_at or ended
@@ -127,9 +130,8 @@ def _run_readiness_gate(
         # The Job was taken over. Count from when this claim started, so that it gets the full timeout.
         ended = max(ended, claim.status.started_at)
         requested_at = max(requested_at, claim.status.started_at)
-    return readiness.check(
-        deps, snapshot, claim, group, GateStart(ended, requested_at, lambda: _driver_message(deps, job))
-    )
+    start = GateStart(at=ended, power_requested_at=requested_at, driver_message=lambda: _driver_message(deps, job))
+    return readiness.check(deps, snapshot, claim, group, start)
 
 
 def _driver_message(deps: Dependencies, job: Job) -> str:
@@ -147,7 +149,7 @@ def _report_missing_job(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeC
     name = claim.status.job_name
     requested_at = claim.status.power_requested_at
     if name != startup_job_name(claim.name, claim.uid):
-        return claim  # The Job was taken over from another claim, which requires that it succeeded.
+        return claim  # This was another claim's Job. A Job is only taken over after it has succeeded.
     already_reported = claim.condition(ClaimCondition.JOB_LOST) is not None
     job_ttl = timedelta(seconds=snapshot.slot.spec.startup_job_ttl)
     is_past_ttl = requested_at is not None and snapshot.now >= requested_at + job_ttl
@@ -195,7 +197,8 @@ def _wait_for_job(
         fail_at = failure_target.last_transition_time + timedelta(seconds=deps.settings.job_failure_target_grace)
         if snapshot.now < fail_at:
             return fail_at
-        # Backdate the Job's end by the pod timeout, so that the result is final and never UNDETERMINED.
+        # `run_status` may return UNDETERMINED until `pod_timeout` after a Job's end. This Job is deleted next, so pass
+        # an earlier end to get a final answer.
         run_status = deps.pods.run_status(job, fail_at - deps.pods.pod_timeout, snapshot.now)
         deps.jobs.delete(job)
         message = deps.pods.failure_message(job, failure_target.message, run_status)
@@ -207,7 +210,7 @@ def _enforce_job_timeout(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job
 ) -> OperationEnd | datetime:
     """Delete the Job and end the startup if the Job is overdue. Otherwise return when to check again."""
-    started_at = snapshot.timeout_start(job_timeout_start(job, snapshot.now))
+    started_at = snapshot.timeout_start(job_timeout_start(job, snapshot.now))  # A freeze restarts the timeout.
     timeout = timedelta(seconds=deps.settings.effective_job_timeout(snapshot.slot.spec.startup_timeout))
     # The Job controller normally enforces the deadline. Give it one more poll interval to do so.
     deadline = started_at + timeout + timedelta(seconds=deps.settings.monitor_poll)
@@ -238,7 +241,7 @@ def _roll_back_denied_pod(
 ) -> datetime | None:
     """Roll back a startup whose Job was deleted because its pod was denied. No attempt is counted.
 
-    The claim is updated first, because no retry happens while it records a power request. A crash between the two
+    The claim is updated first, because it is not retried while `powerRequestedAt` is set. A crash between the two
     writes leaves an unnecessary pending shutdown on the slot, which does not affect the retry.
     """
     deps.denials.record_pod_denied(SlotKey(*snapshot.key), job.name, denial_message)
@@ -254,15 +257,16 @@ def _roll_back_denied_pod(
 
 
 def running_machine_wait_until(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
-    """Return how long the claim of an already running machine must wait, or None if it can proceed.
+    """Return the time until which a claim must wait before it uses a machine that is on, or None.
 
     A power-off whose Job is no longer visible may still take effect. The claim waits one lock timeout to rule that
-    out.
+    out. An adoption claim does not wait, because the operator has never powered its machine off.
     """
     if source_of(claim).machine_already_running:
         return None
     if snapshot.claimed_during_return_grace(claim):
-        # No command was sent while the machine was reclaimed, so only recorded shutdowns matter.
+        # The machine was reclaimed until just now, and no power command is sent during a reclaim. Only a shutdown from
+        # before the reclaim can still take effect, so the wait does not count from the claim's creation.
         last_activity = list(snapshot.shutdown_record.start_times)
     else:
         job_ends = (job_ended_at(job) for job in snapshot.jobs)
@@ -288,7 +292,7 @@ def _use_running_machine(
     if claim.committed and claim.status.started_at is not None:
         group = snapshot.group
         assert group is not None
-        return readiness.check(deps, snapshot, claim, group, GateStart(claim.status.started_at))
+        return readiness.check(deps, snapshot, claim, group, GateStart(at=claim.status.started_at))
     if snapshot.unfinished_jobs() or deps.jobs.stop_orphaned_pods(snapshot.slot):
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
     until = running_machine_wait_until(deps, snapshot, claim)
@@ -319,7 +323,7 @@ def _sample_heartbeat_before(deps: Dependencies, snapshot: SlotSnapshot, until: 
     sample_at = until - timedelta(seconds=deps.heartbeats.recent_seconds)
     if snapshot.now < sample_at:
         return sample_at
-    deps.heartbeats.renewed_recently(snapshot.node)
+    deps.heartbeats.renewed_recently(snapshot.node)  # Stores the first of two samples. The result is not needed yet.
     return until
 
 

@@ -3,8 +3,11 @@
 The gate runs after the startup Job, or for a machine that was already on. It waits for the Node to register, labels it,
 and then waits until it can accept pods. Timeouts count from timestamps on API objects, so they survive a restart.
 
-If the pool's `maxNodeProvisionTime` exceeds the boot budget, both waits are extended by the difference. Otherwise a
-slow machine would be powered off repeatedly, long before its claim's deadline.
+If the pool's `maxNodeProvisionTime` exceeds the sum of all startup timeouts, both waits are extended by the difference.
+Otherwise a slow machine would be powered off repeatedly, long before its claim's deadline.
+
+The gate is the last part of a startup, so its result uses the events of the state machine that end a startup:
+`JOB_COMPLETED` and `JOB_TIMEOUT`. This also applies if there is no Job.
 
 See docs/design/claims.md.
 """
@@ -42,11 +45,7 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 _UNKNOWN_AFTER_FACTOR: Final = 1.5
-"""Multiple of `lease_silence` after which the node lifecycle controller has marked a dead Node Unknown (40 to 55 s).
-
-The gate also waits this long if the machine has the identity of another slot whose Node is still Ready. That is either
-a kubelet restarted under this slot's name or a clone that runs next to its original for the first time.
-"""
+"""Multiple of `lease_silence` after which a dead Node is no longer Ready. Kubernetes needs 40 to 55 s to notice."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,7 +71,7 @@ def check(
     """Check the Node once.
 
     Returns:
-        How the startup ended if the gate has passed or timed out, or else the latest time to requeue.
+        How the startup ended if the gate has passed or timed out, or else the time by which to check again.
 
     Raises:
         ConflictError: The Node or the claim changed since it was read. The next step decides again.
@@ -95,13 +94,15 @@ def check(
     problem = patch_error or identity_problem or _unusable_after_ready_patch(node, snapshot.slot, group)
     requeue_at = deadline
     if not problem:
+        # The machine may have the IDs of another slot whose Node is still Ready. If that Node is about to go Unknown,
+        # this is the other slot's machine under a new name. If it stays Ready, this is a clone, which is allowed.
         identity_known_at = registered_at + timedelta(seconds=deps.settings.lease_silence * _UNKNOWN_AFTER_FACTOR)
         if snapshot.identity.maybe_wrong_message and snapshot.now < identity_known_at:
             return identity_known_at
         result, problem = _open_gate(deps, snapshot, claim, group, can_retry=can_retry)
         if isinstance(result, OperationEnd) or not problem:
             return result
-        requeue_at = result
+        requeue_at = result  # The last patch failed, so the gate's timeout still applies.
     if not can_retry:
         return _timeout(claim, f"{problem}, {format_duration(timeout)} after it registered")
     if patch_error:
@@ -183,14 +184,14 @@ def _open_gate(
 def _is_ready_current(deps: Dependencies, node: CoreNode, claim: NodeClaim, now: datetime) -> bool:
     """Return whether Ready=True is current, and not left over from before a power-off or suspend.
 
-    If the operator powered the machine on, the uncached check saw the Node not Ready, so the condition is newer. An
+    The operator only starts a startup Job while the Node is not Ready, so after such a Job the condition is current. An
     adopted machine was never shut down by the operator. Any other machine that was already on must renew its Lease
     between two reads, or stay Ready for longer than a dead Node would.
     """
     if claim.status.power_requested_at is not None or source_of(claim).machine_already_running:
         return True
-    committed_at = claim.status.started_at or now
-    unknown_by = committed_at + timedelta(seconds=_UNKNOWN_AFTER_FACTOR * deps.settings.lease_silence)
+    started_at = claim.status.started_at or now
+    unknown_by = started_at + timedelta(seconds=_UNKNOWN_AFTER_FACTOR * deps.settings.lease_silence)
     return deps.heartbeats.renewed_recently(node) or now >= unknown_by
 
 

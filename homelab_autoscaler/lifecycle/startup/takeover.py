@@ -11,7 +11,8 @@ In case of doubt, the new claim sends its own power command. That happens in the
 - The machine may have been powered off since the earlier command: its heartbeat stopped, a shutdown began, or a claim
   ended without being superseded.
 
-All functions here are pure.
+In the names below, a *predecessor* is the superseded claim, and to *inherit* a startup means to take it over. All
+functions here are pure.
 """
 
 from __future__ import annotations
@@ -55,7 +56,7 @@ def running_predecessor_job(snapshot: SlotSnapshot) -> Job | None:
     """Return a superseded claim's running startup Job, if the owning claim has not launched its own."""
     if not _can_inherit(snapshot):
         return None
-    jobs = (job for claim in _superseded_claims(snapshot) for job in _startup_jobs(snapshot, claim))
+    jobs = (job for claim in _predecessors(snapshot) for job in _startup_jobs(snapshot, claim))
     return next((job for job in jobs if not job.finished and not job.suspended and not job.deleting), None)
 
 
@@ -70,7 +71,7 @@ def find_inherited_startup(snapshot: SlotSnapshot, settings: Settings) -> Inheri
         settings.effective_job_timeout(snapshot.slot.spec.startup_timeout) + settings.registration_wait
     )
     registration_timeout += settings.extra_provision_time(group.spec.max_node_provision_time if group else None)
-    for claim in _superseded_claims(snapshot):
+    for claim in _predecessors(snapshot):
         for job in _startup_jobs(snapshot, claim):
             requested_at = job.status.start_time or claim.status.power_requested_at
             if not job.succeeded or not was_unsuspended_by_operator(job) or requested_at is None:
@@ -86,19 +87,19 @@ def has_predecessor_job(snapshot: SlotSnapshot) -> bool:
 
     This is a cheap first check. If it is true, the caller reads the Job's result from the API server.
     """
-    return _can_inherit(snapshot) and any(claim.status.job_name for claim in _superseded_claims(snapshot))
+    return _can_inherit(snapshot) and any(claim.status.job_name for claim in _predecessors(snapshot))
 
 
 def _can_inherit(snapshot: SlotSnapshot) -> bool:
-    """Return whether the owning claim still requests the machine, which is not reclaimed, and has no startup yet."""
+    """Return whether the owning claim wants the machine and has no startup yet. False for a reclaimed machine."""
     claim = snapshot.owning_claim
     if claim is None or not claim.wants_machine or snapshot.reclaim is not None:
         return False
     return claim.phase is ClaimPhase.PENDING or awaits_startup_retry(claim)
 
 
-def _superseded_claims(snapshot: SlotSnapshot) -> list[NodeClaim]:
-    """Return the claims that were superseded before they became ready. A ready claim's startup is over."""
+def _predecessors(snapshot: SlotSnapshot) -> list[NodeClaim]:
+    """Return the claims that were superseded before they became ready. Any other has no startup left to take over."""
     return [
         claim
         for claim in snapshot.claims
@@ -121,12 +122,12 @@ def _startup_jobs(snapshot: SlotSnapshot, claim: NodeClaim) -> list[Job]:
 def _may_have_been_undone(snapshot: SlotSnapshot, requested_at: datetime) -> bool:
     """Return whether anything since the power command may have powered the machine off again."""
     shutdowns = [job for job in snapshot.jobs if job_type(job) == names.JOB_TYPE_SHUTDOWN]
-    record = PendingShutdown.read(snapshot.slot)
+    pending_shutdown = PendingShutdown.read(snapshot.slot)
     event_times = [
         *snapshot.shutdown_record.start_times,
         *(job.metadata.creation_timestamp for job in shutdowns),
         *(claim.status.finished_at for claim in snapshot.claims if claim.status.reason is not Reason.SUPERSEDED),
-        record.completed_at if record else None,
+        pending_shutdown.completed_at if pending_shutdown else None,
         _heartbeat_lost_at(snapshot),
     ]
     return any(at is not None and at >= requested_at for at in event_times)

@@ -5,8 +5,9 @@ first. The second uses the API server and happens while the startup Job exists b
 count as boots, so of two simultaneous startups at least one sees the other and deletes its own Job. This holds even
 across two operator processes.
 
-The queue of waiting claims is kept in memory. After a restart it is refilled from the cache, and each claim has a short
-time to ask again before it loses its position.
+The queue of waiting claims is kept in memory. A claim stays in the queue only while its slot keeps being reconciled,
+because each reconcile calls `enqueue` again. After a restart the queue is refilled from the cache, and each claim keeps
+its position for a short time until its first reconcile.
 """
 
 from __future__ import annotations
@@ -47,7 +48,7 @@ INDEX_CIRCUIT: Final = "circuit"
 
 
 def circuit_of_slot(slot: Node) -> Iterable[str]:
-    """Return a slot's `INDEX_CIRCUIT` key."""
+    """Return a slot's keys in `INDEX_CIRCUIT`: the name of its circuit, or nothing if it has none."""
     return (slot.spec.circuit.name,) if slot.spec.circuit else ()
 
 
@@ -57,7 +58,7 @@ class _QueueEntry:
 
     Attributes:
         request: The startup.
-        expires_at: When it is dropped from the queue unless it asks again.
+        expires_at: When the entry is dropped, unless `enqueue` is called for it again.
     """
 
     request: StartupRequest
@@ -92,7 +93,7 @@ class StartupThrottle:
         return self._enqueue(request, snapshot.now)
 
     def dequeue(self, snapshot: SlotSnapshot) -> None:
-        """Remove a startup that is blocked by something else, so that it does not hold up the queue."""
+        """Remove a startup that is blocked for a reason other than the throttle, so that it does not hold up others."""
         with self._lock:
             self._queue.pop(NamespacedName(*snapshot.key), None)
 
@@ -108,7 +109,7 @@ class StartupThrottle:
         """Return the longest-waiting slots on the claim's circuit, which this claim's change may unblock."""
         is_still_starting = claim.in_boot_window and not awaits_startup_retry(claim)
         if not self._queue or is_still_starting:
-            return []
+            return []  # No startup is waiting, or this claim has not made room for one.
         slot = self._cached.slots.get(claim.slot_name, claim.namespace)
         circuit = slot.spec.circuit if slot is not None else None
         if circuit is None:
@@ -121,23 +122,23 @@ class StartupThrottle:
         """Return a condition if the slots on this slot's circuit have different `maxBooting` values."""
         if slot.spec.circuit is None:
             return []
-        max_booting = circuit_limits(self._cached.slots_on_circuit(slot.spec.circuit.name))
-        if len(max_booting) <= 1:
+        distinct_limits = circuit_limits(self._cached.slots_on_circuit(slot.spec.circuit.name))
+        if len(distinct_limits) <= 1:
             return []
         message = (
             f'spec.circuit.maxBooting: the slots of circuit "{slot.spec.circuit.name}" say '
-            f"{' and '.join(map(str, sorted(max_booting)))}, and the smallest counts: write the same number in each"
+            f"{' and '.join(map(str, sorted(distinct_limits)))}, and the smallest counts: write the same number in each"
         )
         return [new_condition(SlotCondition.CIRCUIT_LIMITS_DIFFER, True, "SmallestCounts", message)]
 
     def _enqueue(self, request: StartupRequest, now: datetime) -> ThrottleWait | None:
         """Queue the startup. Return why it must wait, counting older claims first."""
-        poll = timedelta(seconds=self._settings.retry_interval)
+        retry_interval = timedelta(seconds=self._settings.retry_interval)
         with self._lock:
             if not self._queue_restored:
                 self._queue_restored = True
                 self._restore_queue(now)
-            self._queue[request.slot] = _QueueEntry(request, now + poll)
+            self._queue[request.slot] = _QueueEntry(request, now + retry_interval)
             self._queue = {key: entry for key, entry in self._queue.items() if self._is_still_waiting(entry, now)}
             in_progress = StartupsInProgress(self._cached, now, self._settings)
             # Reserve room for each older claim that could start now.
@@ -149,8 +150,9 @@ class StartupThrottle:
             blocked = in_progress.check(request)
             if blocked is None:
                 return None
-            retry_at = blocked.until or now + poll
-            self._queue[request.slot] = _QueueEntry(request, retry_at + poll)
+            retry_at = blocked.until or now + retry_interval
+            # Keep the entry beyond `retry_at`, so that a late reconcile does not cost the claim its position.
+            self._queue[request.slot] = _QueueEntry(request, retry_at + retry_interval)
             return ThrottleWait(blocked.condition, retry_at)
 
     def _restore_queue(self, now: datetime) -> None:
@@ -158,6 +160,7 @@ class StartupThrottle:
         expires_at = now + timedelta(seconds=self._settings.requeue_delay)
         for slot in self._cached.slots.list():
             group = self._groups.get(slot.group, slot.namespace) if slot.group else None
+            # This adds claims in any phase. `_enqueue` then drops those that are not waiting.
             for claim in self._cached.claims_of(slot):
                 request = _startup_request(slot, group, claim)
                 if request.has_limits:
@@ -174,6 +177,7 @@ class StartupThrottle:
 
 
 def _throttled_request(snapshot: SlotSnapshot) -> StartupRequest | None:
+    """Return the owning claim's startup, or None if there is no such claim or no limit applies to it."""
     if snapshot.owning_claim is None:
         return None
     request = _startup_request(snapshot.slot, snapshot.group, snapshot.owning_claim)

@@ -26,12 +26,17 @@ from homelab_autoscaler.power.driver import (
 )
 
 _NETFN_CHASSIS: Final = 0
-_STATUS: Final = 1
-_CONTROL: Final = 2
-_OFF, _ON, _SOFT = 0, 1, 5
-_BUSY_CODES: Final = frozenset({0xC0, 0xC3, 0xCE})
-_UNSUPPORTED_CODES: Final = frozenset({0xC1, 0xCC})
+"""The IPMI "network function", or command group, of the next two commands."""
+_GET_CHASSIS_STATUS: Final = 1
+_CHASSIS_CONTROL: Final = 2
+_POWER_DOWN, _POWER_UP, _SOFT_SHUTDOWN = 0, 1, 5  # The argument of _CHASSIS_CONTROL.
+
+# Completion codes in the BMC's response.
+_BUSY_CODES: Final = frozenset({0xC0, 0xC3, 0xCE})  # Busy, timed out, could not respond.
+_UNSUPPORTED_CODES: Final = frozenset({0xC1, 0xCC})  # Invalid command, invalid data field.
 _INSUFFICIENT_PRIVILEGE: Final = 0xD4
+
+# Parts of pyghmi's error messages for a failed login. "Kg" is the BMC's optional second key.
 _LOGIN_ERROR_TEXTS: Final = ("incorrect password", "unauthorized", "invalid role", "username", "wrong kg")
 _NO_FREE_SESSION_TEXT: Final = "insufficient resources"
 
@@ -44,26 +49,27 @@ class IpmiDriver(Driver):
     def __init__(self, settings: Ipmi, context: DriverContext) -> None:
         super().__init__(settings, context)
         self._settings = settings
-        # Given str instead of bytes, pyghmi never forgets a session and returns it again after it has ended.
+        # Pass the credentials as bytes. With str, pyghmi keeps a closed session in its cache and reuses it.
         self._login = tuple(context.secret(settings.secret_name, key).encode() for key in ("username", "password"))
         self._client: Any = None  # pyghmi has no type hints.
 
     def read(self) -> DeviceState:
         """Return the chassis power state."""
-        response = self._send(_STATUS, [])
-        return DeviceState.ON if response["data"][0] & 1 else DeviceState.OFF
+        response = self._send(_GET_CHASSIS_STATUS, data=[])
+        power_is_on = response["data"][0] & 1  # Bit 0 of the first byte.
+        return DeviceState.ON if power_is_on else DeviceState.OFF
 
     def power_on(self) -> None:
         """Power up the chassis."""
-        self._send(_CONTROL, [_ON])
+        self._send(_CHASSIS_CONTROL, [_POWER_UP])
 
     def power_off(self) -> None:
         """Request a soft shutdown, like a short press of the power button. Many BMCs do not support this."""
-        self._send(_CONTROL, [_SOFT])
+        self._send(_CHASSIS_CONTROL, [_SOFT_SHUTDOWN])
 
     def force_off(self) -> None:
         """Power down the chassis immediately."""
-        self._send(_CONTROL, [_OFF])
+        self._send(_CHASSIS_CONTROL, [_POWER_DOWN])
 
     def close(self) -> None:
         """Log out, because a BMC supports only a few sessions."""
@@ -101,7 +107,7 @@ class IpmiDriver(Driver):
         try:
             response = cast("dict[str, Any]", client.raw_command(netfn=_NETFN_CHASSIS, command=command, data=data))
         except (PyghmiException, OSError) as error:
-            response = {"error": str(error), "code": 0xFFFF}
+            response = {"error": str(error), "code": 0xFFFF}  # What pyghmi itself returns for a timeout.
         code, detail = int(response.get("code", 0)), response.get("error")
         if not code and not detail:
             return response
@@ -111,8 +117,9 @@ class IpmiDriver(Driver):
             raise BusyError(f"the BMC is busy ({detail})")
         if code == _INSUFFICIENT_PRIVILEGE:
             raise CredentialsError(f"the BMC's user may not switch ({detail}): give it the role Operator")
-        if code > 0xFF:
-            self._client = None
-            error_class = UnconfirmedError if command == _CONTROL else ConnectError
+        if code > 0xFF:  # Completion codes are one byte, so this is not a response from the BMC.
+            self._client = None  # The next request logs in again.
+            # A power command may have arrived even though its response did not.
+            error_class = UnconfirmedError if command == _CHASSIS_CONTROL else ConnectError
             raise error_class(f"the BMC at {self._settings.address} answers no more ({detail})")
         raise CommandRejectedError(f"the BMC refuses ({detail or hex(code)})")

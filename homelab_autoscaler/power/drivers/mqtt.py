@@ -1,7 +1,10 @@
 """Driver for a smart plug behind an MQTT broker, for example with Zigbee2MQTT or Tasmota.
 
+The driver publishes commands on the command topic, and the plug publishes its state and watts on the state topic. If
+there is a query topic, a message on it asks the plug to publish its state now.
+
 Retained messages are ignored, because the plug may have been disconnected long ago. MQTT 5 is required, because its
-PUBACK reports whether the user may publish the command. See MQTT 5.0, sections 3.4 and 4.3.2.
+acknowledgement (PUBACK) reports whether the MQTT user may publish the command. See MQTT 5.0, sections 3.4 and 4.3.2.
 """
 
 from __future__ import annotations
@@ -67,12 +70,19 @@ class MqttDriver(Driver):
         self._broker = urlsplit(settings.broker)
         self._tls = None
         if self._broker.scheme == "mqtts":
-            name = settings.ca_secret_name
-            self._tls = context_for_ca(context.secret(name, "ca.crt"), name) if name else ssl.create_default_context()
+            ca_secret = settings.ca_secret_name
+            self._tls = (
+                context_for_ca(context.secret(ca_secret, "ca.crt"), ca_secret)
+                if ca_secret
+                else ssl.create_default_context()
+            )
         self._client = self._new_client()
         self._updated = Condition()
+        """Notified by the `_on_*` callbacks, which run in the network thread of paho, the MQTT library."""
         self._connect_result: ReasonCode | None = None
+        """The broker's rejection of the connection, or else its response to the subscription. None until then."""
         self._publish_results: dict[int, ReasonCode] = {}
+        """The broker's acknowledgements by message ID, which paho calls `mid`."""
         self._command_sent = False
         self._message_count = 0
         self._state_values = {
@@ -89,7 +99,7 @@ class MqttDriver(Driver):
             return self._status().state
         except _NoStateError:
             if self._settings.query_topic or self._command_sent:
-                raise
+                raise  # The plug should have responded to the query or the command.
             return DeviceState.UNKNOWN  # Many plugs publish nothing until they are switched.
 
     def watts(self) -> float | None:

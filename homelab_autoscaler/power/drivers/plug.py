@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 _DEFAULT_USER: Final = "admin"
-"""The only user name on Shelly and Tasmota devices."""
+"""The standard user name of Shelly and Tasmota devices."""
 _WATT_HOURS_PER_UNIT: Final = {"Wh": 1, "kWh": 1000, "MWh": 1_000_000}
 _STATES: Final = {"on": DeviceState.ON, "true": DeviceState.ON, "off": DeviceState.OFF, "false": DeviceState.OFF}
 
@@ -58,7 +58,7 @@ class _Relay(ABC):
         return user, self._context.secret(name, "password")
 
     def _relay_index(self, first: int) -> int:
-        """Return the relay's index. `first` is the index at which the vendor starts counting."""
+        """Return the relay number in the `entity` setting. The default is `first`, where the vendor starts counting."""
         entity = self._settings.entity
         if entity is None:
             return first
@@ -89,7 +89,7 @@ class _Shelly(_Relay):
     def __init__(self, settings: Plug, context: DriverContext) -> None:
         super().__init__(settings, context)
         self.web = DeviceClient(settings, context, headers={}, login=self._login())
-        self._id = self._relay_index(first=0)
+        self._index = self._relay_index(first=0)
         self._gen1: bool | None = None
 
     def _is_gen1(self) -> bool:
@@ -100,28 +100,28 @@ class _Shelly(_Relay):
     def turn(self, *, on: bool) -> None:
         if self._is_gen1():
             target = "on" if on else "off"
-            self.web.request("GET", f"/relay/{self._id}?turn={target}")
+            self.web.request("GET", f"/relay/{self._index}?turn={target}")
         else:
-            self.web.request("POST", "/rpc/Switch.Set", {"id": self._id, "on": on})
+            self.web.request("POST", "/rpc/Switch.Set", {"id": self._index, "on": on})
 
     def status(self) -> _RelayStatus:
         if not self._is_gen1():
-            response = _require_object(self.web.get(f"/rpc/Switch.GetStatus?id={self._id}").body, "Shelly")
+            response = _require_object(self.web.get(f"/rpc/Switch.GetStatus?id={self._index}").body, "Shelly")
             return _RelayStatus(_parse_state(response.get("output")), parse_number(response.get("apower")))
         response = _require_object(self.web.get("/status").body, "Shelly")
         relays = response.get("relays") or []
         meters = response.get("meters") or []
-        if self._id >= len(relays):
+        if self._index >= len(relays):
             raise SettingError(f"the plug has {len(relays)} relays, the first is 0: set entity")
-        watts = parse_number(meters[self._id].get("power")) if self._id < len(meters) else None
-        return _RelayStatus(_parse_state(relays[self._id].get("ison")), watts)
+        watts = parse_number(meters[self._index].get("power")) if self._index < len(meters) else None
+        return _RelayStatus(_parse_state(relays[self._index].get("ison")), watts)
 
     def watt_hours(self) -> float | None:
         if not self._is_gen1():
-            response = _require_object(self.web.get(f"/rpc/Switch.GetStatus?id={self._id}").body, "Shelly")
+            response = _require_object(self.web.get(f"/rpc/Switch.GetStatus?id={self._index}").body, "Shelly")
             return parse_number((response.get("aenergy") or {}).get("total"))
         meters = _require_object(self.web.get("/status").body, "Shelly").get("meters") or []
-        watt_minutes = parse_number(meters[self._id].get("total")) if self._id < len(meters) else None
+        watt_minutes = parse_number(meters[self._index].get("total")) if self._index < len(meters) else None
         return None if watt_minutes is None else watt_minutes / 60
 
 
@@ -138,11 +138,12 @@ class _Tasmota(_Relay):
             headers = basic_auth_header(user, password)
             self._query = {"user": user, "password": password}
         self.web = DeviceClient(settings, context, headers)
-        self._id = self._relay_index(first=1)
+        self._index = self._relay_index(first=1)
 
-    def _send(self, text: str, *, command: bool) -> dict[str, Any]:
+    def _send(self, text: str, *, changes_power: bool) -> dict[str, Any]:
+        """Run a Tasmota console command and return its response."""
         path = f"/cm?{urlencode({**self._query, 'cmnd': text}, quote_via=quote)}"
-        response = _require_object(self.web.request("GET", path, command=command).body, "Tasmota")
+        response = _require_object(self.web.request("GET", path, command=changes_power).body, "Tasmota")
         if "password" in str(response.get("WARNING", "")).lower():
             raise CredentialsError("Tasmota wants its web password: check the Secret")
         if response.get("Command") in {"Unknown", "Error"}:
@@ -151,32 +152,33 @@ class _Tasmota(_Relay):
 
     def turn(self, *, on: bool) -> None:
         target = "ON" if on else "OFF"
-        self._send(f"Power{self._id} {target}", command=True)
+        self._send(f"Power{self._index} {target}", changes_power=True)
 
     def status(self) -> _RelayStatus:
-        response = self._send("Status 0", command=False)
+        response = self._send("Status 0", changes_power=False)  # 0 selects all status sections.
         relays = response.get("StatusSTS") or {}
-        only_relay = relays.get("POWER") if self._id == 1 else None  # A plug with one relay omits the number.
-        relay = relays.get(f"POWER{self._id}", only_relay)
-        if relay is None:
-            raise SettingError(f"the plug has no relay {self._id}: set entity")
-        return _RelayStatus(_parse_state(relay), self._meter_value(response, "Power"))
+        unnumbered_state = relays.get("POWER") if self._index == 1 else None  # A plug with one relay omits the number.
+        state = relays.get(f"POWER{self._index}", unnumbered_state)
+        if state is None:
+            raise SettingError(f"the plug has no relay {self._index}: set entity")
+        return _RelayStatus(_parse_state(state), self._meter_value(response, "Power"))
 
     def watt_hours(self) -> float | None:
-        kilowatt_hours = self._meter_value(self._send("Status 0", command=False), "Total")
+        kilowatt_hours = self._meter_value(self._send("Status 0", changes_power=False), "Total")
         return None if kilowatt_hours is None else kilowatt_hours * 1000
 
     def _meter_value(self, status: dict[str, Any], field: str) -> float | None:
+        """Return this relay's value of a meter field, or None. A list has one value per relay."""
         meter = (status.get("StatusSNS") or {}).get("ENERGY") or {}
         value = meter.get(field)
         if isinstance(value, list):
-            return parse_number(value[self._id - 1]) if self._id <= len(value) else None
-        # On a meter with several channels, a single value is the sum of all channels.
+            return parse_number(value[self._index - 1]) if self._index <= len(value) else None
+        # If the plug meters several relays, a single value is their sum and cannot be used for this relay.
         return None if isinstance(meter.get("Power"), list) else parse_number(value)
 
 
 class _HomeAssistant(_Relay):
-    """A switch in Home Assistant, which returns 200 for a command even if the entity does not exist."""
+    """A switch entity in Home Assistant. The API answers a command with 200 even if the entity does not exist."""
 
     def __init__(self, settings: Plug, context: DriverContext) -> None:
         super().__init__(settings, context)
@@ -196,7 +198,7 @@ class _HomeAssistant(_Relay):
         try:
             response = _require_object(self.web.get(f"/api/states/{quote(entity)}").body, "Home Assistant")
         except BusyError:
-            raise  # Unlike other rejections, this one is retried.
+            raise  # A subclass of CommandRejectedError. The caller retries it.
         except CommandRejectedError as error:
             raise SettingError(f"Home Assistant knows no {entity} ({error}): check entity and powerEntity") from error
         state = str(response.get("state"))

@@ -1,7 +1,8 @@
 """Driver for a virtual machine on Proxmox VE.
 
 Each command starts a task. The task's exit status shows whether the command failed, and the VM's status confirms the
-result. See /nodes/{node}/qemu/{vmid}/status and /nodes/{node}/tasks in the Proxmox VE API viewer.
+result. See /nodes/{node}/qemu/{vmid}/status and /nodes/{node}/tasks in the Proxmox VE API viewer. In this
+module, a node is the Proxmox host, not a Kubernetes Node.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from homelab_autoscaler.power.http_client import DeviceClient
 
 _STATES: Final = {"running": DeviceState.ON, "stopped": DeviceState.OFF}
 _SHUTDOWN_TIMEOUT: Final = 3600
-"""Seconds that Proxmox gives the guest to shut down. This is long because the Job applies its own timeout."""
+"""Seconds that Proxmox gives the guest to shut down. This is long so that the Job's own timeout applies first."""
 
 
 class ProxmoxDriver(Driver):
@@ -33,7 +34,7 @@ class ProxmoxDriver(Driver):
     def __init__(self, settings: Proxmox, context: DriverContext) -> None:
         super().__init__(settings, context)
         token_id, token = (context.secret(settings.secret_name, key) for key in ("tokenId", "token"))
-        self._web = DeviceClient(settings, context, {"Authorization": f"PVEAPIToken={token_id}={token}"})
+        self._http = DeviceClient(settings, context, {"Authorization": f"PVEAPIToken={token_id}={token}"})
         self._node_path = f"/api2/json/nodes/{quote(settings.node, safe='')}"
         self._status_path = f"{self._node_path}/qemu/{settings.vmid}/status"
         self._description = f"virtual machine {settings.vmid} on node {settings.node}"
@@ -44,7 +45,7 @@ class ProxmoxDriver(Driver):
         """Return the VM's state. If the last command's task failed, raise `CommandFailedError` once."""
         if self._task_id:
             task = self._get_data(f"{self._node_path}/tasks/{quote(self._task_id, safe='')}/status")
-            if task.get("status") == "stopped":
+            if task.get("status") == "stopped":  # The task has finished. This is not the state of the VM.
                 self._task_id = ""
                 exit_status = str(task.get("exitstatus"))
                 if exit_status != "OK" and not exit_status.startswith("WARNINGS"):
@@ -57,11 +58,11 @@ class ProxmoxDriver(Driver):
         self._send_command("start", {})
 
     def power_off(self) -> None:
-        """Shut down the guest through its agent, or through ACPI if it has no agent."""
+        """Shut down the guest through the QEMU guest agent, or through ACPI if it has none."""
         self._send_command("shutdown", {"timeout": _SHUTDOWN_TIMEOUT})
 
     def force_off(self) -> None:
-        """Stop the VM. This overrules a pending shutdown, which would hold the VM's lock."""
+        """Stop the VM immediately. This aborts a shutdown task that is still running and holds the VM's lock."""
         try:
             self._send_command("stop", {"overrule-shutdown": 1})
         except CommandRejectedError as error:
@@ -71,15 +72,15 @@ class ProxmoxDriver(Driver):
 
     def close(self) -> None:
         """Close the connection."""
-        self._web.close()
+        self._http.close()
 
     def _send_command(self, command: str, form: dict[str, int]) -> None:
-        body = self._web.request("POST", f"{self._status_path}/{command}", form=form).body
+        body = self._http.request("POST", f"{self._status_path}/{command}", form=form).body
         self._task_id = str(body.get("data") or "") if isinstance(body, dict) else ""
 
     def _get_data(self, path: str) -> dict[str, Any]:
         try:
-            body = self._web.get(path).body
+            body = self._http.get(path).body
         except CommandRejectedError as error:
             if "does not exist" in str(error) or "no such" in str(error):
                 raise SettingError(f"there is no {self._description} ({error}): check node and vmid") from error

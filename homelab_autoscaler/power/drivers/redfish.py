@@ -1,8 +1,10 @@
 """Driver for a BMC with Redfish: most servers, PiKVM, and Intel AMT through its console.
 
 Every request uses Basic authentication. A BMC supports only a few sessions, so sessions left open by killed Jobs could
-lock out all users. The reset types are read from the BMC, because many support only some of them. See DMTF DSP2046,
-ComputerSystem.Reset.
+lock out all users.
+
+Redfish calls every power command a "reset", including power-on. The supported reset types are read from the BMC,
+because many BMCs support only some of them. See DMTF DSP2046, ComputerSystem.Reset.
 """
 
 from __future__ import annotations
@@ -28,10 +30,11 @@ _STATES: Final = {
     "Off": DeviceState.OFF,
     "PoweringOn": DeviceState.OFF,
 }
+"""A transition counts as the state that it started from, until it has finished."""
 _POWER_ON_TYPES: Final = ("On", "ForceOn")
-_BUTTON: Final = "PushPowerButton"
-"""The only graceful shutdown on some BMCs. It powers on a machine that is off."""
-_SHUTDOWN_TYPES: Final = ("GracefulShutdown", _BUTTON)
+_PUSH_BUTTON: Final = "PushPowerButton"
+"""The only graceful shutdown on some BMCs. It toggles the power, so it is only sent to a machine that is on."""
+_SHUTDOWN_TYPES: Final = ("GracefulShutdown", _PUSH_BUTTON)
 _FORCE_OFF_TYPES: Final = ("ForceOff",)
 
 
@@ -43,7 +46,7 @@ class RedfishDriver(Driver):
     def __init__(self, settings: Redfish, context: DriverContext) -> None:
         super().__init__(settings, context)
         user, password = (context.secret(settings.secret_name, key) for key in ("username", "password"))
-        self._web = DeviceClient(settings, context, basic_auth_header(user, password))
+        self._http = DeviceClient(settings, context, basic_auth_header(user, password))
         self._system_id = settings.system
         self._system_path = ""
 
@@ -65,27 +68,27 @@ class RedfishDriver(Driver):
 
     def close(self) -> None:
         """Close the connection."""
-        self._web.close()
+        self._http.close()
 
     def _system(self) -> dict[str, Any]:
         if not self._system_path:
             self._system_path = self._find_system_path()
-        return _require_object(self._web.get(self._system_path).body, self._system_path)
+        return _require_object(self._http.get(self._system_path).body, self._system_path)
 
     def _list_system_paths(self) -> list[str]:
         """Return the paths of all systems of the BMC, following the collection's pagination."""
         paths: list[str] = []
-        page: object = _SYSTEMS
-        while isinstance(page, str):
+        page_path: object = _SYSTEMS
+        while isinstance(page_path, str):
             try:
-                collection = _require_object(self._web.get(page).body, page)
+                collection = _require_object(self._http.get(page_path).body, page_path)
             except BusyError:
-                raise  # Unlike other rejections, this one is retried.
+                raise  # A CommandRejectedError too, but the caller retries it.
             except CommandRejectedError as error:
                 raise SettingError(f"no Redfish service there ({error}): check address") from error
             members = collection.get("Members") or []
             paths += [str(entry["@odata.id"]) for entry in members if isinstance(entry, dict) and "@odata.id" in entry]
-            page = collection.get("Members@odata.nextLink")
+            page_path = collection.get("Members@odata.nextLink")
         return paths
 
     def _find_system_path(self) -> str:
@@ -100,7 +103,7 @@ class RedfishDriver(Driver):
         raise SettingError(f"the BMC has {problem}: set system to one of {', '.join(paths_by_id) or '(none)'}")
 
     def _reset(self, reset_types: tuple[str, ...]) -> None:
-        """Send the first of these reset types that the BMC supports, or the first one if the BMC lists none."""
+        """Send the first of `reset_types` that the BMC supports. If the BMC lists no types, assume it supports all."""
         system = self._system()
         actions = system.get("Actions")
         action = actions.get("#ComputerSystem.Reset") if isinstance(actions, dict) else None
@@ -112,13 +115,13 @@ class RedfishDriver(Driver):
         reset_type = next((candidate for candidate in reset_types if not allowed or candidate in allowed), None)
         if reset_type is None:
             raise NotSupportedError(f"the BMC knows no {reset_types[0]}, only {', '.join(map(str, allowed or ()))}")
-        if reset_type == _BUTTON and system.get("PowerState") != "On":
+        if reset_type == _PUSH_BUTTON and system.get("PowerState") != "On":
             raise BusyError("the machine is between on and off: its button would do the opposite")
-        self._web.request("POST", str(action["target"]), {"ResetType": reset_type})
+        self._http.request("POST", str(action["target"]), {"ResetType": reset_type})
 
     def _allowed_reset_types(self, path: str) -> list[str] | None:
         """Return the allowed values of ResetType from the ActionInfo resource at `path`."""
-        parameters = _require_object(self._web.get(path).body, path).get("Parameters")
+        parameters = _require_object(self._http.get(path).body, path).get("Parameters")
         if not isinstance(parameters, list):
             return None
         for entry in parameters:

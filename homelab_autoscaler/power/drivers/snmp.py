@@ -1,4 +1,4 @@
-"""Driver for an outlet of a switched PDU with SNMP v2c or v3.
+"""Driver for an outlet of a switched power distribution unit (PDU) with SNMP v2c or v3.
 
 No vendor MIB is loaded. The numeric OIDs come from PowerNet-MIB (APC), CPS-MIB (CyberPower), EATON-EPDU-MIB and
 PDU2-MIB (Raritan). See RFC 3416 and RFC 3414.
@@ -36,7 +36,7 @@ _RESPONSE_TIMEOUT: Final = 2.0
 _PERMISSION_ERRORS: Final = frozenset({4, 6, 16, 17})
 """The SNMP errors readOnly, noAccess, authorizationError and notWritable."""
 _NO_SUCH_NAME: Final = 2
-"""The SNMP v1 error for an unknown OID."""
+"""The SNMP error noSuchName, which means that the OID is unknown."""
 _LOGIN_ERRORS: Final = (
     errind.UnknownUserName,
     errind.WrongDigest,
@@ -64,30 +64,41 @@ class _OutletOids:
     watts: str
 
 
-_APC: Final = "1.3.6.1.4.1.318.1.1.12.3.3.1.1.4.{}"
-_CPS: Final = "1.3.6.1.4.1.3808.1.1.3.3.3.1.1.4.{}"
-_EATON: Final = "1.3.6.1.4.1.534.6.6.7.6"
-_RARITAN: Final = "1.3.6.1.4.1.13742.6.4.1.2.1"
+# APC and CyberPower use one OID both to read and to set an outlet's state.
+_APC_OUTLET: Final = "1.3.6.1.4.1.318.1.1.12.3.3.1.1.4.{}"
+_CYBERPOWER_OUTLET: Final = "1.3.6.1.4.1.3808.1.1.3.3.3.1.1.4.{}"
+_EATON_PREFIX: Final = "1.3.6.1.4.1.534.6.6.7.6"
+_RARITAN_PREFIX: Final = "1.3.6.1.4.1.13742.6.4.1.2.1"
 _COMMON_STATES: Final = {1: DeviceState.ON, 2: DeviceState.OFF}
 _PROFILES: Final[Mapping[SnmpProfile, _OutletOids]] = {
     SnmpProfile.APC: _OutletOids(
-        state=_APC, states=_COMMON_STATES, on=(_APC, 1), off=(_APC, 2), watts="1.3.6.1.4.1.318.1.1.26.9.4.3.1.7.{}"
+        state=_APC_OUTLET,
+        states=_COMMON_STATES,
+        on=(_APC_OUTLET, 1),
+        off=(_APC_OUTLET, 2),
+        watts="1.3.6.1.4.1.318.1.1.26.9.4.3.1.7.{}",
     ),
     SnmpProfile.CYBERPOWER: _OutletOids(
-        state=_CPS, states=_COMMON_STATES, on=(_CPS, 1), off=(_CPS, 2), watts="1.3.6.1.4.1.3808.1.1.3.3.5.1.1.8.{}"
+        state=_CYBERPOWER_OUTLET,
+        states=_COMMON_STATES,
+        on=(_CYBERPOWER_OUTLET, 1),
+        off=(_CYBERPOWER_OUTLET, 2),
+        watts="1.3.6.1.4.1.3808.1.1.3.3.5.1.1.8.{}",
     ),
     SnmpProfile.EATON: _OutletOids(
-        state=f"{_EATON}.6.1.2.0.{{}}",
+        state=f"{_EATON_PREFIX}.6.1.2.0.{{}}",
+        # 2 is pendingOff, so the outlet is still on. 3 is pendingOn.
         states={0: DeviceState.OFF, 1: DeviceState.ON, 2: DeviceState.ON, 3: DeviceState.OFF},
-        on=(f"{_EATON}.6.1.4.0.{{}}", 0),
-        off=(f"{_EATON}.6.1.3.0.{{}}", 0),
-        watts=f"{_EATON}.5.1.3.0.{{}}",
+        # Each command has its own OID. The value is a delay in seconds.
+        on=(f"{_EATON_PREFIX}.6.1.4.0.{{}}", 0),
+        off=(f"{_EATON_PREFIX}.6.1.3.0.{{}}", 0),
+        watts=f"{_EATON_PREFIX}.5.1.3.0.{{}}",
     ),
     SnmpProfile.RARITAN: _OutletOids(
-        state=f"{_RARITAN}.3.1.{{}}",
+        state=f"{_RARITAN_PREFIX}.3.1.{{}}",
         states={7: DeviceState.ON, 8: DeviceState.OFF},
-        on=(f"{_RARITAN}.2.1.{{}}", 1),
-        off=(f"{_RARITAN}.2.1.{{}}", 0),
+        on=(f"{_RARITAN_PREFIX}.2.1.{{}}", 1),
+        off=(f"{_RARITAN_PREFIX}.2.1.{{}}", 0),
         watts="1.3.6.1.4.1.13742.6.5.4.3.1.4.1.{}.5",
     ),
 }
@@ -101,27 +112,27 @@ class SnmpDriver(Driver):
     def __init__(self, settings: Snmp, context: DriverContext) -> None:
         super().__init__(settings, context)
         self._settings = settings
-        self._outlet = _PROFILES[settings.profile]
+        self._oids = _PROFILES[settings.profile]
         self._client = _SnmpClient(settings, context)
 
     def read(self) -> DeviceState:
         """Return the outlet's state."""
-        result = self._request(self._outlet.state)
+        result = self._request(self._oids.state)
         if result is None:
             raise SettingError(f"the unit has no outlet {self._settings.outlet}: check outlet and profile")
-        return self._outlet.states.get(result, DeviceState.UNKNOWN)
+        return self._oids.states.get(result, DeviceState.UNKNOWN)
 
     def power_on(self) -> None:
         """Turn the outlet on immediately."""
-        self._request(*self._outlet.on)
+        self._request(*self._oids.on)
 
     def power_off(self) -> None:
         """Turn the outlet off immediately."""
-        self._request(*self._outlet.off)
+        self._request(*self._oids.off)
 
     def watts(self) -> float | None:
         """Return the outlet's power draw."""
-        return self._request(self._outlet.watts)
+        return self._request(self._oids.watts)
 
     def close(self) -> None:
         """Close the SNMP client."""
@@ -130,17 +141,18 @@ class SnmpDriver(Driver):
     def _request(self, oid: str, value: int | None = None) -> int | None:
         """Read an OID of the outlet, or write `value` to it. Return its value, or None if the PDU has no such OID."""
         try:
-            error, result = self._client.request(oid.format(self._settings.outlet), value)
+            error_status, result = self._client.request(oid.format(self._settings.outlet), value)
         except ConnectError as failure:
             if value is None:
                 raise
+            # SNMP uses UDP, so the write may have arrived although there was no response.
             raise UnconfirmedError(f"no answer to the command: {failure}") from failure
-        if error in _PERMISSION_ERRORS:
+        if error_status in _PERMISSION_ERRORS:
             raise CredentialsError("the unit lets this login only read: give it the right to write")
-        if error == _NO_SUCH_NAME:
+        if error_status == _NO_SUCH_NAME:
             return None
-        if error:
-            raise CommandRejectedError(f"the unit refuses (SNMP error {error})")
+        if error_status:
+            raise CommandRejectedError(f"the unit refuses (SNMP error {error_status})")
         return result
 
 
@@ -152,7 +164,7 @@ class _SnmpClient:
         self._port = settings.port
         community = context.optional_secret(settings.secret_name, "community")
         if community is not None:
-            self._login = hlapi.CommunityData("pdu", community)
+            self._login = hlapi.CommunityData("pdu", community)  # "pdu" only names the entry inside pysnmp.
         else:
             self._login = hlapi.UsmUserData(
                 *(context.secret(settings.secret_name, key) for key in ("username", "authPassword", "privPassword")),

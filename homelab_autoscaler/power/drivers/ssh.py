@@ -1,7 +1,7 @@
 """Driver that runs a command over SSH, either on the machine itself or on another host that controls it.
 
 The host key must match the one in the slot. No SSH configuration, agent or key of the local user is used. See RFC 4253
-section 8 and RFC 4254 section 6.10.
+section 8 (host key verification) and RFC 4254 section 6.10 (exit status).
 """
 
 from __future__ import annotations
@@ -51,14 +51,14 @@ class SshDriver(Driver):
         super().__init__(settings, context)
         self._settings = settings
         self._address = f"{settings.host}:{settings.port}"
-        name = settings.secret_name
+        secret_name = settings.secret_name
         try:
             self._key = asyncssh.import_private_key(
-                context.secret(name, "ssh-privatekey"), context.optional_secret(name, "passphrase")
+                context.secret(secret_name, "ssh-privatekey"), context.optional_secret(secret_name, "passphrase")
             )
         except (asyncssh.KeyImportError, asyncssh.KeyEncryptionError):
             raise SettingError(
-                f'ssh-privatekey of Secret "{name}" is no private key, or its passphrase is wrong'
+                f'ssh-privatekey of Secret "{secret_name}" is no private key, or its passphrase is wrong'
             ) from None
         try:
             self._host_key = asyncssh.import_public_key(settings.host_key)
@@ -72,7 +72,11 @@ class SshDriver(Driver):
         self._command_sent = False
 
     def read(self) -> DeviceState:
-        """Check the login before the command is sent. Afterwards, check only whether the port responds."""
+        """Return ON if the machine's SSH server answers, or NO_RESPONSE if the machine does not respond at all.
+
+        Until the command is sent, this also tests the login. Afterwards it checks only the port, because a system that
+        is shutting down rejects logins. With `otherHost`, the server is not the machine, so the state is UNKNOWN.
+        """
         if self._settings.other_host:
             if not self._command_sent:
                 self._log_in()
@@ -107,7 +111,7 @@ class SshDriver(Driver):
 
     def _log_in(self) -> asyncssh.SSHClientConnection:
         if self._connection is None or self._connection.is_closed():
-            self._probe_port()
+            self._probe_port()  # Tells a host that does not respond from a failed login.
             self._connection = self._loop.run(self._connect())
         return self._connection
 
@@ -139,7 +143,7 @@ class SshDriver(Driver):
             raise ConnectError(f"{self._address} answers, and lets nobody log in ({detail})") from error
 
     def _connection_error(self, error: Exception) -> ConnectError:
-        """Classify a failed connection. A timeout is what a machine that is off looks like, but a refusal is not."""
+        """Classify a failed connection. No response suggests that the machine is off. A refusal shows that it is on."""
         detail = self._excerpt(f"{type(error).__name__}: {error}")
         no_response = isinstance(error, TimeoutError) or (
             isinstance(error, OSError) and error.errno in _NO_RESPONSE_ERRNOS
@@ -151,7 +155,7 @@ class SshDriver(Driver):
         return self.context.redactor.excerpt(text, _MAX_EXCERPT_LENGTH)
 
     def _probe_port(self) -> DeviceState:
-        """Check that the port accepts connections. A system that is shutting down would reject a login."""
+        """Return ON if the port accepts a TCP connection. Otherwise raise `ConnectError`."""
         try:
             socket.create_connection((self._settings.host, self._settings.port), _CONNECT_TIMEOUT).close()
         except OSError as error:

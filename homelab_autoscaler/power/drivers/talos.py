@@ -1,7 +1,8 @@
 """Driver for the Machine API of Talos Linux, which has no shell and no SSH.
 
-Calls go to the machine itself or through another node as endpoint. A machine that stops responding after an accepted
-shutdown counts as off. See Talos's machine.proto and its documentation of endpoints and nodes.
+In Talos's terms, `node` is the machine to shut down, and `endpoints` are other nodes that proxy calls to it. Without
+endpoints, the driver calls the machine directly. A machine that stops responding after an accepted shutdown counts as
+off. See Talos's machine.proto and its documentation of endpoints and nodes.
 """
 
 from __future__ import annotations
@@ -56,7 +57,11 @@ class TalosDriver(Driver):
         self._tls = _mutual_tls_context(settings.secret_name, context)
 
     def read(self) -> DeviceState:
-        """Return whether the Machine API responds. A machine that only accepts connections is not reported as off."""
+        """Return ON if the Machine API responds, or NO_RESPONSE if the machine itself does not.
+
+        Raises:
+            ConnectError: The machine may still be on. Its kernel responds but its API does not, or no endpoint does.
+        """
         if not self._settings.endpoints and not self._host_responds():
             return DeviceState.NO_RESPONSE
         try:
@@ -67,7 +72,7 @@ class TalosDriver(Driver):
 
     def power_off(self) -> None:
         """Shut down the machine. `force` skips Talos's own drain, because the operator has already drained it."""
-        self._call_any_endpoint("Shutdown", ShutdownRequest(force=True), command=True)
+        self._call_any_endpoint("Shutdown", ShutdownRequest(force=True), is_power_command=True)
 
     def _host_responds(self) -> bool:
         """Return whether the machine's kernel responds, even if it refuses the connection."""
@@ -77,12 +82,12 @@ class TalosDriver(Driver):
             return isinstance(error, ConnectionError)
         return True
 
-    def _call_any_endpoint(self, method: str, request: Message, *, command: bool = False) -> None:
-        """Call a method through the first endpoint that responds. `command` is True if it changes the power state."""
+    def _call_any_endpoint(self, method: str, request: Message, *, is_power_command: bool = False) -> None:
+        """Call a method through the first endpoint that responds."""
         endpoints = self._settings.endpoints or [self._settings.node]
         for number, endpoint in enumerate(endpoints, start=1):
             try:
-                self._call(endpoint, method, request, command=command)
+                self._call(endpoint, method, request, is_power_command=is_power_command)
             except _EndpointDownError as error:
                 if number < len(endpoints):
                     continue
@@ -105,7 +110,7 @@ class TalosDriver(Driver):
                 ) from error
             raise _EndpointDownError(f"{endpoint} does not answer") from error
 
-    def _call(self, endpoint: str, method: str, request: Message, *, command: bool) -> None:
+    def _call(self, endpoint: str, method: str, request: Message, *, is_power_command: bool) -> None:
         metadata = (("node", self._settings.node),) if self._settings.endpoints else ()
         try:
             with self._connect(endpoint) as connection:
@@ -113,17 +118,19 @@ class TalosDriver(Driver):
                 unary_call(connection, path, request.SerializeToString(), metadata=metadata, timeout=_CALL_TIMEOUT)
         except (grpc.RpcError, ConnectionLostError) as error:
             if isinstance(error, grpc.RpcError) and error.code() not in _NO_RESPONSE_CODES:
-                raise self._translate_error(error, command=command) from error
-            if command:
+                raise self._translate_error(error, is_power_command=is_power_command) from error
+            if is_power_command:
+                # The command may have been delivered, so do not repeat it through the next endpoint.
                 raise UnconfirmedError(f"{endpoint} did not answer to the command") from error
             if isinstance(error, ConnectionLostError) and not error.has_responded:
+                # A TLS 1.3 server rejects a client certificate by closing the connection after the handshake.
                 raise CredentialsError(
                     f"{endpoint} ended the connection when it saw our certificate: "
                     "check tls.crt, which ends after a year"
                 ) from error
             raise _EndpointDownError(f"{endpoint} does not answer") from error
 
-    def _translate_error(self, error: grpc.RpcError, *, command: bool) -> PowerError:
+    def _translate_error(self, error: grpc.RpcError, *, is_power_command: bool) -> PowerError:
         status = error.code()
         status_text = status.name.lower().replace("_", " ")
         detail = self.context.redactor.excerpt(f"{status_text}: {error.details()}", _MAX_EXCERPT_LENGTH)
@@ -131,7 +138,7 @@ class TalosDriver(Driver):
             return CredentialsError(f"Talos refuses ({detail}): the certificate needs the role os:operator")
         if status is grpc.StatusCode.UNAVAILABLE and self._settings.endpoints:
             message = f"{self._settings.node} does not answer its endpoint ({detail})"
-            if command:
+            if is_power_command:
                 return UnconfirmedError(message)
             if "connection refused" in detail:
                 return ConnectError(message)  # The machine's kernel responded, so the machine is not off.
@@ -147,25 +154,28 @@ class _NoResponseError(ConnectError):
     """The endpoint responded, but the target machine did not."""
 
 
-def _mutual_tls_context(name: str, context: DriverContext) -> ssl.SSLContext:
+def _mutual_tls_context(secret_name: str, context: DriverContext) -> ssl.SSLContext:
     """Return a TLS context with the cluster's CA and the client certificate from the Secret."""
-    tls = context_for_ca(context.secret(name, "ca.crt"), name)
+    tls = context_for_ca(context.secret(secret_name, "ca.crt"), secret_name)
     tls.set_alpn_protocols(["h2"])
-    certificate = context.secret_file(name, "tls.crt")
+    certificate = context.secret_file(secret_name, "tls.crt")
     # talosctl writes a PKCS #8 key under a PEM label that OpenSSL does not know.
-    key = context.secret(name, "tls.key").replace("ED25519 PRIVATE KEY-----", "PRIVATE KEY-----")
+    key = context.secret(secret_name, "tls.key").replace("ED25519 PRIVATE KEY-----", "PRIVATE KEY-----")
     try:
         with _in_memory_file(f"{key}\n".encode()) as path:
-            # Without a password, an encrypted key would prompt on the terminal.
+            # The empty password makes an encrypted key fail instead of prompting on the terminal.
             tls.load_cert_chain(certificate, path, password="")
     except OSError as error:  # With a key from a pipe, ssl reports a failed seek instead of SSLError.
-        raise SettingError(f'tls.crt and tls.key of Secret "{name}" are no pair in PEM form') from error
+        raise SettingError(f'tls.crt and tls.key of Secret "{secret_name}" are no pair in PEM form') from error
     return tls
 
 
 @contextlib.contextmanager
 def _in_memory_file(content: bytes) -> Iterator[str]:
-    """Yield a path from which `content` can be read once. `ssl` loads keys only from paths, and keys stay off disk."""
+    """Yield a path from which `content` can be read once.
+
+    `ssl` loads keys only from paths. A pipe provides one without writing the key to disk.
+    """
     reader, writer = os.pipe()
     try:
         with os.fdopen(writer, "wb", buffering=0) as pipe:

@@ -35,8 +35,8 @@ _POINT_TO_POINT_PREFIX: Final = 31
 """Networks with this prefix length or longer have no broadcast address."""
 _IP_PKTINFO: Final = 8
 """IP_PKTINFO selects the outgoing interface. Unlike binding the socket to an interface, it needs no privileges."""
-_PASSWORD: Final = re.compile(r"([0-9A-Fa-f]{2}[:-]){5}[0-9A-Fa-f]{2}")
-"""A SecureOn password has the format of a MAC address."""
+_PASSWORD_PATTERN: Final = re.compile(r"([0-9A-Fa-f]{2}[:-]){5}[0-9A-Fa-f]{2}")
+"""Some network cards only wake if the packet has their SecureOn password, which has the format of a MAC address."""
 
 
 class WakeTarget(WakeOnLan):
@@ -61,14 +61,17 @@ class WakeOnLanDriver(Driver):
     def __init__(self, settings: WakeTarget, context: DriverContext) -> None:
         super().__init__(settings, context)
         self._settings = settings
-        self._packet = magic_packet(settings.mac, self._password(settings.secure_on_secret_name))
+        self._packet = magic_packet(settings.mac, self._read_password(settings.secure_on_secret_name))
 
     def read(self) -> DeviceState:
         """Return UNKNOWN, because Wake-on-LAN cannot report the power state."""
         return DeviceState.UNKNOWN
 
     def describe_state(self, state: DeviceState) -> str:
-        """Report the MAC address behind the machine's last IP address, which works only while it is on."""
+        """Return a message with the MAC address of the machine's last IP address, instead of the unknown state.
+
+        The lookup works only while the machine is on.
+        """
         del state
         address = self._settings.last_address
         if not address:
@@ -91,6 +94,7 @@ class WakeOnLanDriver(Driver):
                 self.context.clock.wait(_PACKET_INTERVAL)
             results = [self._send(route) for route in routes]
             errors = [code for code in results if code is not None]
+            # Later failures are ignored, because a packet has already been sent and may have woken the machine.
             if is_first and len(errors) == len(routes):
                 raise ConnectError(
                     f"no wake packet left this node ({os.strerror(errors[0])}): check its network, or set broadcast "
@@ -113,12 +117,14 @@ class WakeOnLanDriver(Driver):
             return error.errno or errno.EIO
         return None
 
-    def _password(self, secret: str | None) -> str:
-        if secret is None:
+    def _read_password(self, secret_name: str | None) -> str:
+        if secret_name is None:
             return ""
-        password = self.context.secret(secret, "secureOn").strip()
-        if not _PASSWORD.fullmatch(password):
-            raise SettingError(f'secureOn of Secret "{secret}" is not six pairs like 01:23:45:67:89:ab: correct it')
+        password = self.context.secret(secret_name, "secureOn").strip()
+        if not _PASSWORD_PATTERN.fullmatch(password):
+            raise SettingError(
+                f'secureOn of Secret "{secret_name}" is not six pairs like 01:23:45:67:89:ab: correct it'
+            )
         return password
 
 
@@ -136,9 +142,14 @@ def magic_packet(mac: str, password: str = "") -> bytes:
 def routes_to(settings: WakeTarget, interfaces: Sequence[NetworkInterface]) -> list[WakeRoute]:
     """Return the routes on which to send packets so that one reaches the machine's network.
 
-    The interface is the one that the slot names. Otherwise it is each interface in the subnet of the machine's last
-    address, or failing that, each external interface. The destination is the slot's broadcast address, or the broadcast
-    address of the interface's subnet.
+    The first of these that applies selects the interfaces:
+
+    1. The interface that the slot names.
+    2. The host's routing table, if the slot sets a broadcast address other than 255.255.255.255.
+    3. Each interface in the subnet of the machine's last address.
+    4. Each external interface, which is one that can reach other machines with a broadcast.
+
+    The destination is the slot's broadcast address, or else the broadcast address of the interface's subnet.
 
     Raises:
         SettingError: The named interface is missing or down, or the node has no external interface.
@@ -171,12 +182,12 @@ def _find_interface(name: str, interfaces: Iterable[NetworkInterface]) -> Networ
 
 
 def _addresses_in_subnet(link: NetworkInterface, address: str) -> list[IPv4Interface | IPv6Interface]:
-    """Return the interface's addresses that are in the same subnet as `address`. An invalid address has none."""
+    """Return the interface's addresses whose subnet contains `address`. Empty if `address` is "" or invalid."""
     try:
-        machine = ip_address(address)
+        machine_ip = ip_address(address)
     except ValueError:
         return []
-    return [own for own in link.addresses if machine in own.network]
+    return [link_ip for link_ip in link.addresses if machine_ip in link_ip.network]
 
 
 def _broadcast_addresses(link: NetworkInterface, address: str) -> list[str]:
@@ -184,9 +195,9 @@ def _broadcast_addresses(link: NetworkInterface, address: str) -> list[str]:
 
     An interface without an IPv4 subnet that supports broadcasts uses 255.255.255.255.
     """
-    in_subnet = [own for own in _addresses_in_subnet(link, address) if isinstance(own, IPv4Interface)]
-    candidates = in_subnet or [own for own in link.addresses if isinstance(own, IPv4Interface)]
-    networks = [own.network for own in candidates if own.network.prefixlen < _POINT_TO_POINT_PREFIX]
+    in_subnet = [link_ip for link_ip in _addresses_in_subnet(link, address) if isinstance(link_ip, IPv4Interface)]
+    candidates = in_subnet or [link_ip for link_ip in link.addresses if isinstance(link_ip, IPv4Interface)]
+    networks = [link_ip.network for link_ip in candidates if link_ip.network.prefixlen < _POINT_TO_POINT_PREFIX]
     if not networks:
         return [_LIMITED_BROADCAST]
     return sorted({str(network.broadcast_address) for network in networks})

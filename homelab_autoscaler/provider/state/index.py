@@ -1,8 +1,11 @@
-"""An index of the pool's objects and the relations between them.
+"""The provider's in-memory index of all pools' objects and the relations between them.
 
-It is updated by watch events, and also by the responses to the provider's own writes and uncached reads. A call
+It is updated by watch events, and also by the responses to the provider's own writes and uncached reads. A gRPC call
 therefore sees the writes of all earlier calls without a request to the API server. Writes by other clients appear when
 their watch event arrives. See `store` for how the two sources are merged.
+
+A group's *view* is the cached `GroupView` with everything that the provider reports about that pool. The index keeps a
+*revision* number per group, and a view is rebuilt when that number has changed.
 """
 
 from __future__ import annotations
@@ -36,7 +39,7 @@ if TYPE_CHECKING:
 T = TypeVar("T", bound=KubeObject)
 
 
-# Index functions. Each returns the values under which an object can be looked up.
+# Index functions. Each returns the values under which an object can be looked up, for example a claim's slot.
 
 
 def _slot_group(slot: Node) -> list[ObjectKey]:
@@ -102,7 +105,10 @@ class PoolIndex:
         return self._revisions.get(group, 0)
 
     def set_watch_position_source(self, kind: type[KubeObject], source: Callable[[], WatchPosition]) -> None:
-        """Set the source of a kind's watch position. The default is the highest resourceVersion in its events."""
+        """Set the function that reports how far the kind's watch has advanced.
+
+        Without one, the index uses the highest resourceVersion in the kind's events.
+        """
         self._stores[kind].position_source = source
 
     def put(self, obj: KubeObject, *, from_watch: bool = True) -> None:
@@ -110,9 +116,9 @@ class PoolIndex:
         with self.lock:
             store = self._stores[type(obj)]
             if from_watch:
-                self._apply_changes(store.apply_event(obj))
+                self._invalidate_views(store.apply_event(obj))
             else:
-                self._apply_changes([*store.prune_overlay(), store.apply_response(obj)])
+                self._invalidate_views([*store.prune_overlay(), store.apply_response(obj)])
 
     def remove(self, obj: KubeObject, *, from_watch: bool = True) -> None:
         """Remove the object with this UID. `from_watch` is False if a read or write showed that it is gone."""
@@ -126,18 +132,18 @@ class PoolIndex:
                 changes = [*store.prune_overlay(), store.apply_delete_response(obj)]
             if any(change.before is not change.after for change in changes):
                 self._bump_revisions(groups)
-            self._apply_changes(changes)
+            self._invalidate_views(changes)
 
     def replace(self, kind: type[T], namespace: str | None, items: Iterable[T], resource_version: str) -> None:
         """Apply an uncached list. Objects that it does not contain are removed, unless they are newer than the list."""
         with self.lock:
             store = self._stores[kind]
             items = list(items)
-            listed = {item.uid for item in items}
+            listed_uids = {item.uid for item in items}
             for indexed in list(store.objects.values()):
                 in_namespace = namespace is None or indexed.namespace == namespace
-                newer = is_older(resource_version, indexed.metadata.resource_version)
-                if in_namespace and indexed.uid not in listed and not newer:
+                newer_than_list = is_older(resource_version, indexed.metadata.resource_version)
+                if in_namespace and indexed.uid not in listed_uids and not newer_than_list:
                     self.remove(indexed, from_watch=False)
             for item in items:
                 self.put(item, from_watch=False)
@@ -146,7 +152,7 @@ class PoolIndex:
         """Drop the results of reads and writes (the overlay, see `store`) that the watches have caught up with."""
         with self.lock:
             for store in self._stores.values():
-                self._apply_changes(store.prune_overlay())
+                self._invalidate_views(store.prune_overlay())
 
     def prune_deleted_groups(self) -> None:
         """Drop the revisions of deleted groups."""
@@ -160,7 +166,10 @@ class PoolIndex:
             return [obj for store in self._stores.values() for obj in store.unconfirmed.values()]
 
     def get_if_unchanged(self, kind: type[T], metadata: JsonObject) -> T | None:
-        """Return the indexed object with exactly this UID and resourceVersion, or None."""
+        """Return the indexed object with the UID and resourceVersion in `metadata`, or None.
+
+        An uncached list uses this to avoid parsing objects that have not changed.
+        """
         with self.lock:
             indexed: T | None = self._stores[kind].objects.get(
                 ObjectKey(metadata.get("namespace") or "", metadata["name"])
@@ -178,21 +187,21 @@ class PoolIndex:
         return list(self.claims.by_index("slot", slot))
 
     def is_reclaimed(self, slot: ObjectKey) -> bool:
-        """Return whether the slot has a NodeReclaim, or its node has a reclaim request."""
+        """Return whether the slot has a NodeReclaim, or its node has a reclaim request that is not handled yet."""
         if any(True for _ in self.reclaims.by_index("slot", slot)):
             return True
-        found = self.slots.objects.get(slot)
-        if found is None:
+        slot_object = self.slots.objects.get(slot)
+        if slot_object is None:
             return False
-        node = self.node(found.spec.kubernetes_node_name)
-        return pending_reclaim_request(node, found, self.schedules.by_index("slot", slot)) is not None
+        node = self.node(slot_object.spec.kubernetes_node_name)
+        return pending_reclaim_request(node, slot_object, self.schedules.by_index("slot", slot)) is not None
 
     def schedules_of(self, slot: ObjectKey) -> list[ScheduledMachine]:
         """Return the ScheduledMachines that refer to the slot."""
         return list(self.schedules.by_index("slot", slot))
 
     def jobs_of(self, slot: ObjectKey) -> list[Job]:
-        """Return the slot's startup and shutdown Jobs."""
+        """Return the slot's lifecycle Jobs."""
         return list(self.jobs.by_index("slot", slot))
 
     def node(self, name: str) -> CoreNode | None:
@@ -209,14 +218,15 @@ class PoolIndex:
         return claim.status.node_name or (slot.spec.kubernetes_node_name if slot else "")
 
     def slots_of_node(self, node_name: str) -> list[Node]:
-        """Return the slots of a node: first those whose active claim recorded it, then those configured with it."""
+        """Return the slots of a node: first those whose active claim names it, then those whose spec names it."""
         recorded = (self.slot_of_claim(claim) for claim in self.claims.by_index("node", node_name))
         found = {key_of(slot): slot for slot in recorded if slot is not None}
         for slot in self.slots.by_index("node", node_name):
             found.setdefault(key_of(slot), slot)
         return list(found.values())
 
-    def _apply_changes(self, changes: Iterable[StoreChange[Any]]) -> None:
+    def _invalidate_views(self, changes: Iterable[StoreChange[Any]]) -> None:
+        """Give a new revision to every group that these changes affect. The stores already contain the changes."""
         for before, after in changes:
             if before is after:
                 continue
@@ -240,16 +250,16 @@ class PoolIndex:
             return {group for slot in (obj, *same_node) for group in _slot_group(slot)}
         if isinstance(obj, CoreNode):
             return {group for slot in self.slots_of_node(obj.name) for group in _slot_group(slot)}
-        related: list[ObjectKey] = []
+        slot_keys: list[ObjectKey] = []
         if isinstance(obj, NodeClaim):
-            related = _claim_slot(obj)
+            slot_keys = _claim_slot(obj)
         elif isinstance(obj, NodeReclaim):
-            related = _reclaim_slot(obj)
+            slot_keys = _reclaim_slot(obj)
         elif isinstance(obj, Job):
-            related = _job_slot(obj)
+            slot_keys = _job_slot(obj)
         elif isinstance(obj, ScheduledMachine):
-            related = _schedule_slot(obj)
-        slots = (self.slots.objects.get(key) for key in related)
+            slot_keys = _schedule_slot(obj)
+        slots = (self.slots.objects.get(key) for key in slot_keys)
         return {group for slot in slots if slot is not None for group in _slot_group(slot)}
 
 
@@ -267,13 +277,13 @@ class IndexUpdater:
         pool_kinds: tuple[type[KubeObject], ...] = (Group, Node, NodeClaim, NodeReclaim, Job)
         informers = [cache.informer(kind, namespace=namespace) for kind in pool_kinds]
         informers.append(cache.informer(CoreNode))
-        # With Cluster API enabled, this kind is already watched in more namespaces. Reuse that informer.
+        # With Cluster API enabled, ScheduledMachines may already be watched in all namespaces. Reuse that informer.
         schedule_informer = cache.covering(ScheduledMachine, namespace or "")
         informers.append(schedule_informer or cache.informer(ScheduledMachine, namespace=namespace))
         self._registrations = []
         for informer in informers:
             index.set_watch_position_source(informer.kind, partial(_watch_position, informer))
-            # Run in the watch thread, so that the index is never behind the informer's resourceVersion.
+            # `direct` runs the handler in the watch thread, so that the index never lags behind the informer.
             self._registrations.append(informer.add_handler(self._handle_event, name="provider", direct=True))
 
     def wait_for_sync(self, stop: StopSignal, timeout: float, clock: Clock) -> bool:
@@ -286,7 +296,7 @@ class IndexUpdater:
             case CreateEvent():
                 self._index.put(event.object)
             case UpdateEvent():
-                if event.old.uid != event.new.uid:
+                if event.old.uid != event.new.uid:  # The object was deleted and re-created with the same name.
                     self._index.remove(event.old)
                 self._index.put(event.new)
             case DeleteEvent():

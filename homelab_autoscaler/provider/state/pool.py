@@ -1,7 +1,8 @@
-"""Queries on the pool: its groups, the group of a node, and the claim behind a node or instance ID.
+"""The provider's queries: all groups, the group of a node, and the claim behind a node or instance ID.
 
-An instance is one machine as Cluster Autoscaler sees it. Until its node registers, its ID is a placeholder that names
-the slot and the claim. See docs/design/provider.md for the rules on provider IDs and NodeGroupForNode.
+An instance is one machine as Cluster Autoscaler sees it. Its ID is its node's provider ID. Until there is one, the ID
+is a *placeholder* that names the slot and the claim. The operator also writes the placeholder to a node that registers
+without a provider ID. See docs/design/provider.md for the rules on provider IDs and NodeGroupForNode.
 """
 
 from __future__ import annotations
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
 _MAX_REMOVED_INSTANCE_IDS: Final = 4096
 """How many IDs of removed instances are still recognised, so that a late request for one does not fail."""
 CREATE_ERROR: Final = "create-error"
+"""The `NodeRef.fake_reason` of an instance that the provider reported as a failed boot."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +63,8 @@ class DeletionTarget:
     """The claim that a request to delete a node refers to.
 
     Attributes:
-        claim: An active claim to delete, a failed claim to acknowledge, or None if there is nothing to do.
+        claim: An active claim to delete, a failed claim to mark as acknowledged so that it is no longer reported as an
+            instance, or None if there is nothing to do.
         reason: An explanation for the log.
         warning: A message for the user if the machine is unexpectedly kept, otherwise "".
     """
@@ -74,12 +77,15 @@ class DeletionTarget:
 class PoolState:
     """Answers queries from the index and caches one view per group. Makes no API requests.
 
+    Queries first call `prune_overlay`, so that the index drops its copies of API responses that the watches have caught
+    up with.
+
     Args:
-        index: The pool's objects.
-        clock: Evaluates conditions that expire.
-        settings: The timeouts of those conditions.
-        namespace: The pool's namespace; group IDs are then group names. With None, all namespaces are served and IDs
-            are `<namespace>/<name>`.
+        index: The in-memory copy of the groups, slots, claims and nodes.
+        clock: The source of time, for states that expire, such as a freeze or an exhausted slot.
+        settings: The operator's settings.
+        namespace: The only namespace to serve. Group IDs are then group names. With None, all namespaces are served
+            and IDs are `<namespace>/<name>`.
         windows: Decides whether a scheduled slot's window is open.
         dry_run: The operator does not power any machine on or off.
     """
@@ -99,7 +105,7 @@ class PoolState:
         self.namespace = namespace
         self._clock = clock
         self._settings = settings
-        self._windows = windows or SlotSchedules(ScheduleStateCache())
+        self._schedules = windows or SlotSchedules(ScheduleStateCache())
         self._views: dict[ObjectKey, GroupView] = {}
         self._slot_by_instance_id: OrderedDict[str, ObjectKey] = OrderedDict()
 
@@ -196,7 +202,7 @@ class PoolState:
                 self.group_id(key),
                 now=self._clock.now(),
                 settings=self._settings,
-                windows=self._windows,
+                windows=self._schedules,
                 dry_run=self._dry_run,
             )
             self._views[key] = view
@@ -226,7 +232,7 @@ class PoolState:
         if placeholder is not None:
             return self.index.slots.objects.get(ObjectKey(placeholder.namespace, placeholder.slot))
         for node in self.index.nodes.by_index("provider-id", instance_id):
-            return self._slot_of_node(node.name)
+            return self._slot_of_node(node.name)  # If several nodes share the ID, use the first.
         remembered = self._slot_by_instance_id.get(instance_id)
         return self.index.slots.objects.get(remembered) if remembered else None
 
@@ -252,7 +258,7 @@ class PoolState:
             slot_key = ObjectKey(placeholder.namespace, placeholder.slot)
             slot = self.index.slots.objects.get(slot_key)
             if slot is not None:
-                self._check_group(view, slot, ref)
+                self._require_slot_in_group(view, slot, ref)
             claims = self.index.claims_of(slot_key)
             claim = next((claim for claim in claims if claim.uid == placeholder.claim_uid), None)
             if claim is not None:
@@ -261,6 +267,8 @@ class PoolState:
                     return DeletionTarget(None, "the claim's node has another provider ID", warning)
                 if claim.active or is_unacknowledged_boot_failure(claim):
                     return DeletionTarget(claim, "the ID is the claim's placeholder")
+            # The placeholder's claim has finished. A reused Node keeps that provider ID, so the ID may now belong to a
+            # newer claim. A request to delete a failed boot must not delete that newer claim.
             if ref.fake_reason == CREATE_ERROR or instance_id not in view.by_id:
                 return DeletionTarget(None, "the claim has finished")
         if instance_id in view.by_id:
@@ -268,7 +276,7 @@ class PoolState:
         slot = self._slot_of_instance(ref)
         if slot is None:
             raise CallError(ErrorCode.NOT_FOUND, f'group "{view.id}": {ref} is none of this pool')
-        self._check_group(view, slot, ref)
+        self._require_slot_in_group(view, slot, ref)
         return DeletionTarget(None, "no claim has this instance ID any more")
 
     def _describe_id_mismatch(self, claim: NodeClaim, instance_id: str) -> str:
@@ -301,13 +309,14 @@ class PoolState:
         slot = self._slot_of_node(ref.name)
         if slot is None:
             raise CallError(ErrorCode.NOT_FOUND, f'group "{view.id}": {ref} is none of this pool')
-        self._check_group(view, slot, ref)
+        self._require_slot_in_group(view, slot, ref)
         claim = self._owning_claim(slot)
         if self.index.is_reclaimed(key_of(slot)):
             return DeletionTarget(None, "the machine is reclaimed")
         if claim is None or not claim.active:
             return DeletionTarget(None, "the machine has no active claim")
         placeholder = parse_claim_provider_id(ref.provider_id)
+        # An earlier claim's ID does not prove that the node is stale, because a reused Node keeps its provider ID.
         has_id_of_other_claim = placeholder is not None and placeholder.claim_uid != claim.uid
         has_booted = claim.phase is ClaimPhase.READY or has_own_node(claim, self.index.node(ref.name))
         if has_id_of_other_claim and not has_booted:
@@ -317,10 +326,10 @@ class PoolState:
     def _serves_namespace(self, namespace: str) -> bool:
         return self.namespace is None or namespace == self.namespace
 
-    def _check_group(self, view: GroupView, slot: Node, ref: NodeRef) -> None:
-        group = ObjectKey(slot.namespace, slot.group)
-        if group != view.key:
-            where = f'group "{self.group_id(group)}"' if slot.group else "no group"
+    def _require_slot_in_group(self, view: GroupView, slot: Node, ref: NodeRef) -> None:
+        group_key = ObjectKey(slot.namespace, slot.group)
+        if group_key != view.key:
+            where = f'group "{self.group_id(group_key)}"' if slot.group else "no group"
             raise CallError(
                 ErrorCode.INVALID_ARGUMENT, f'group "{view.id}": {ref} is slot "{slot.name}", which belongs to {where}'
             )

@@ -1,6 +1,6 @@
 """The order in which free slots are claimed, and the times at which that order or a slot's availability changes.
 
-See docs/design/provider.md.
+The order depends on the slots' prices, which are also parsed here. See docs/design/provider.md.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.settings import Settings
 
-_NEVER: Final = datetime.min.replace(tzinfo=UTC)
+_NEVER_USED: Final = datetime.min.replace(tzinfo=UTC)
 
 
 class SlotRank(NamedTuple):
@@ -34,13 +34,13 @@ class SlotRank(NamedTuple):
 def slot_rank(slot: Node, node: CoreNode | None, now: datetime, settings: Settings) -> SlotRank:
     """Return the sort key of a free slot: cheapest first, then least recently used.
 
-    Slots that are locked or whose old Node object is being deleted come last. They can be claimed, but their startup
-    has to wait and may miss its deadline.
+    A slot comes last if it is locked, or if its Kubernetes Node (`node`) is being deleted. It can be claimed, but
+    its startup has to wait and may miss its deadline.
     """
     last_claim = slot.status.last_claim
     last_used = (last_claim.finished_at or last_claim.requested_at) if last_claim else None
     must_wait = locked_until(slot, now, settings) is not None or (node is not None and node.deleting)
-    return SlotRank(must_wait, hourly_rate(slot), last_used or _NEVER, slot.name)
+    return SlotRank(must_wait, hourly_rate(slot), last_used or _NEVER_USED, slot.name)
 
 
 def locked_until(slot: Node, now: datetime, settings: Settings) -> datetime | None:
@@ -75,9 +75,9 @@ def _parse_rate(text: str) -> Decimal:
 
 
 def available_again_at(slot: Node, now: datetime, settings: Settings) -> datetime | None:
-    """Return when a slot that used up its boot attempts becomes available again.
+    """Return when an exhausted slot becomes available again.
 
-    Return None if it has attempts left, or if only a user can reset it.
+    Return None if the slot is not exhausted, or if it stays exhausted until a user resets it.
     """
-    last = slot.status.last_claim
-    return exhausted_until(last, settings) if is_exhausted(last, now, settings) else None
+    last_claim = slot.status.last_claim
+    return exhausted_until(last_claim, settings) if is_exhausted(last_claim, now, settings) else None

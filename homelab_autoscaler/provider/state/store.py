@@ -2,11 +2,12 @@
 
 A response can arrive after the watch has already reported the object, later updates or its deletion. Responses are
 therefore kept in a separate overlay. An overlay entry applies only until the watch reaches its resourceVersion. From
-then on, the watch is authoritative and the entry is dropped.
+then on, the watch is authoritative and the entry is dropped. A *tombstone* is an overlay entry for a deleted object.
+The *visible* object of a key is the one that readers get, from either the overlay or the watch.
 
 A response is visible immediately. A late response never restores an object that the watch reported as deleted, and a
 late event never restores an object that a response showed to be deleted. If resourceVersions are not numeric they
-cannot be compared, and the latest update wins.
+cannot be compared, and the update that arrives last wins.
 """
 
 from __future__ import annotations
@@ -95,8 +96,8 @@ class OverlayStore(Generic[T]):
         # The UIDs of the objects whose deletion the watch reported while it was at `_deleted_uids_position`.
         self._deleted_uids: set[str] = set()
         self._deleted_uids_position = ""
-        self._rewinds = 0
-        self._latest_version = ""
+        self._rewinds = 0  # The last `WatchPosition.rewinds` that `prune_overlay` acted on.
+        self._latest_version = ""  # The watch position if there is no `position_source`.
         self._indexers = indexers
         self._indexes = {name: _SecondaryIndex() for name in indexers}
 
@@ -106,7 +107,7 @@ class OverlayStore(Generic[T]):
         self._watched[key] = obj
         entry = self._overlay.get(key)
         if entry is not None:
-            # A relist delivers objects in any order, so this object may be newer than the watch position.
+            # A relist delivers objects before the watch position advances, so also compare with the object itself.
             event_replaces_entry = not entry.deleted and not _is_newer(entry.obj, obj)
             if event_replaces_entry or self._has_watch_caught_up(key, entry, self._position()):
                 del self._overlay[key]
@@ -143,7 +144,7 @@ class OverlayStore(Generic[T]):
         changes: list[StoreChange[T]] = []
         while self._overlay_heap and position.isdigit() and self._overlay_heap[0].version <= int(position):
             key = heapq.heappop(self._overlay_heap).key
-            entry = self._overlay.get(key)
+            entry = self._overlay.get(key)  # It may have been removed or replaced since the key was pushed.
             if entry is not None and self._has_watch_caught_up(key, entry, position):
                 changes.append(self._remove_from_overlay(key))
         return changes
@@ -206,20 +207,21 @@ class OverlayStore(Generic[T]):
         return self._latest_version if self.position_source is None else self.position_source().version
 
     def _finish_event(self, obj: T, key: ObjectKey) -> list[StoreChange[T]]:
+        """Advance the store's own watch position, if it keeps one, and return all changes that the event causes."""
         version = obj.metadata.resource_version
         if self.position_source is None and version.isdigit() and not is_version_at_most(version, self._latest_version):
             self._latest_version = version
         return [self._update_visible(key), *self.prune_overlay()]
 
     def _add_to_overlay(self, key: ObjectKey, entry: _OverlayEntry[T]) -> None:
-        self._overlay.pop(key, None)  # Move the key to the end of the insertion order.
+        self._overlay.pop(key, None)  # Reinsert it, because tombstones are evicted in insertion order.
         self._overlay[key] = entry
         version = entry.obj.metadata.resource_version
         if version.isdigit():
             heapq.heappush(self._overlay_heap, _VersionedKey(int(version), key))
 
-    def _has_watch_caught_up(self, key: ObjectKey, entry: _OverlayEntry[T], version: str) -> bool:
-        if not is_version_at_most(entry.obj.metadata.resource_version, version):
+    def _has_watch_caught_up(self, key: ObjectKey, entry: _OverlayEntry[T], position: str) -> bool:
+        if not is_version_at_most(entry.obj.metadata.resource_version, position):
             return False
         watched = self._watched.get(key)
         # A tombstone is needed for as long as the watch still has the object with that UID.
@@ -275,7 +277,7 @@ class OverlayStore(Generic[T]):
 class _SecondaryIndex:
     """Maps an index value to object keys.
 
-    Most values have one key. It is stored directly, because a set takes about 200 bytes.
+    Most values have one key. A single key is stored without a set, because a set takes about 200 bytes.
     """
 
     def __init__(self) -> None:

@@ -60,7 +60,7 @@ class Instance:
 
     Attributes:
         id: The provider ID of its node. Until the node registers, a placeholder ID that is derived from the claim.
-        state: RUNNING once the claim is ready, DELETING once the claim is being deleted.
+        state: RUNNING once the claim is ready, DELETING once it is being deleted. A failed boot stays CREATING.
         claim: The claim that this instance represents.
         slot: The claim's slot.
         error: Set if the boot failed.
@@ -80,15 +80,15 @@ class GroupView:
     Attributes:
         group: The Group.
         id: The autoscaler's ID of the group.
-        revision: The index revision that this view was built from.
+        revision: The group's `PoolIndex.revision` when this view was built. If that has changed, the view is stale.
         slots: The group's slots, sorted by name.
         owning_claims: The owning claim of each slot, by slot name.
         target: The number of requested machines. It never exceeds the number of slots.
         instances: Active claims, and failed boots that the autoscaler has not acknowledged by deleting the instance.
         by_id: The instances by ID.
         free: The slots that can be claimed now, in order of preference.
-        unavailable: By slot name, why each remaining unrequested slot cannot be claimed.
-        valid_until: When `free` may change without a watch event, or None.
+        unavailable: Why a slot is not free, by slot name. Slots whose machine is already requested are left out.
+        valid_until: When the passing of time alone may change the view, for example because a freeze ends, or None.
         freeze: The freeze or dry run that currently stops power operations, if any.
     """
 
@@ -117,7 +117,7 @@ class GroupView:
         During a freeze it equals the target size. The autoscaler then requests nothing, drains nothing and does not
         give up on a pending request.
         """
-        if _freeze_message(self.freeze):
+        if _freeze_message(self.freeze):  # Frozen, and not only a dry run.
             return self.target
         reachable = self.target + (0 if self.group.deleting else len(self.free))
         limit = self.group.spec.max_size
@@ -130,7 +130,7 @@ class GroupView:
         During a freeze it equals the target size. In a dry run it is the number of ready machines: they cannot be
         powered off, but pending requests can still be cancelled.
         """
-        if _freeze_message(self.freeze):
+        if _freeze_message(self.freeze):  # Frozen, and not only a dry run.
             return self.target
         if self.freeze is not None:  # A dry run.
             claims = (instance.claim for instance in self.instances)
@@ -165,7 +165,10 @@ def build_view(
     windows: SlotSchedules,
     dry_run: bool = False,
 ) -> GroupView:
-    """Build the view of one group, in time proportional to its own slots. The caller must hold the index lock."""
+    """Build the view of one group, in time proportional to its own slots. The caller must hold `index.lock`.
+
+    `windows` evaluates the slots' schedules, because a slot is not free while its schedule's window is closed.
+    """
     freeze = find_active_freeze(group, now, dry_run=dry_run)
     slots = index.slots_of(key_of(group))
     owning_claims: dict[str, NodeClaim] = {}
@@ -174,15 +177,15 @@ def build_view(
     free: list[Node] = []
     # The times at which the view changes without a watch event.
     change_times: list[datetime | None] = [None if freeze is None else freeze.until]
-    active: list[tuple[Node, NodeClaim]] = []
-    failed: list[tuple[Node, NodeClaim]] = []
+    active_claims: list[tuple[Node, NodeClaim]] = []
+    failed_boots: list[tuple[Node, NodeClaim]] = []
     for slot in slots:
         claims = index.claims_of(key_of(slot))
         owning_claim = find_owning_claim(claims)
         if owning_claim is not None:
             owning_claims[slot.name] = owning_claim
-        active.extend((slot, claim) for claim in claims if claim.active)
-        failed.extend((slot, claim) for claim in claims if is_unacknowledged_boot_failure(claim))
+        active_claims.extend((slot, claim) for claim in claims if claim.active)
+        failed_boots.extend((slot, claim) for claim in claims if is_unacknowledged_boot_failure(claim))
         availability = availability_input(index, slot, claims)
         schedules = index.schedules_of(key_of(slot))
         reason = _unavailable_reason(availability, schedules, now, settings, windows) or _freeze_message(freeze)
@@ -193,8 +196,8 @@ def build_view(
         elif not any(claim.wants_machine for claim in claims):
             unavailable[slot.name] = reason
             change_times.append(available_again_at(slot, now, settings))
-    change_times.extend(lock_expiry_times(free, now, settings))
-    instances = _instances_by_id(index, active, failed)
+    change_times.extend(lock_expiry_times(free, now, settings))  # A slot lock affects the order of `free`.
+    instances = _instances_by_id(index, active_claims, failed_boots)
     return GroupView(
         group=group,
         id=group_id,
@@ -202,7 +205,7 @@ def build_view(
         slots=slots,
         owning_claims=owning_claims,
         # Count slots, not claims. If a slot has two claims, the claim controller is about to end one of them.
-        target=len({claim.slot_name for _, claim in active if claim.wants_machine}),
+        target=len({claim.slot_name for _, claim in active_claims if claim.wants_machine}),
         instances=list(instances.values()),
         by_id=instances,
         free=sorted(free, key=lambda slot: ranks[slot.name]),
@@ -213,16 +216,16 @@ def build_view(
 
 
 def _instances_by_id(
-    index: PoolIndex, active: Sequence[tuple[Node, NodeClaim]], failed: Sequence[tuple[Node, NodeClaim]]
+    index: PoolIndex, active_claims: Sequence[tuple[Node, NodeClaim]], failed_boots: Sequence[tuple[Node, NodeClaim]]
 ) -> dict[str, Instance]:
     """Return one instance for each active claim and for each failed boot."""
     instances: dict[str, Instance] = {}
-    for slot, claim in active:
+    for slot, claim in active_claims:
         instance_id = _instance_id(index, slot, claim)
         if instance_id in instances:  # Two slots name the same node, or one slot has two claims.
             instance_id = claim_provider_id(claim)
         instances[instance_id] = Instance(instance_id, _instance_state(claim), claim, slot)
-    for slot, claim in failed:
+    for slot, claim in failed_boots:
         instance_id = claim_provider_id(claim)
         if instance_id not in instances:
             error = BootError(code=str(claim.status.reason), message=_failure_text(slot, claim))
@@ -253,9 +256,14 @@ def availability_input(index: PoolIndex, slot: Node, claims: Sequence[NodeClaim]
     """Collect the inputs of the slot's availability check."""
     key = key_of(slot)
     node_name = slot.spec.kubernetes_node_name
-    same_node = [other.name for other in index.slots.by_index("node", node_name) if key_of(other) != key]
+    conflicting_slots = [other.name for other in index.slots.by_index("node", node_name) if key_of(other) != key]
     return AvailabilityInput(
-        slot, claims, index.jobs_of(key), index.node(node_name), index.is_reclaimed(key), same_node
+        slot,
+        claims,
+        jobs=index.jobs_of(key),
+        node=index.node(node_name),
+        reclaimed=index.is_reclaimed(key),
+        conflicting_slots=conflicting_slots,
     )
 
 
@@ -287,19 +295,19 @@ def _instance_id(index: PoolIndex, slot: Node, claim: NodeClaim) -> str:
 
 
 def is_node_of_current_boot(claim: NodeClaim, node: CoreNode | None) -> bool:
-    """Return whether the node belongs to this claim: the claim is ready, or its boot registered the node.
+    """Return whether the node belongs to this claim, and is not left over from an earlier boot.
 
-    Before the boot starts, an older node does not count even if it is Ready. A node stays Ready for a while after its
-    machine powers off.
+    This is stricter than `has_own_node` while the claim waits for its power-on. A node that is older than the claim
+    then does not count even if it is Ready, because a node stays Ready for a while after its machine powers off.
     """
     if claim.phase is ClaimPhase.READY:
         return True
-    is_waiting = claim.phase in {None, ClaimPhase.PENDING} and not source_of(claim).machine_already_running
-    return is_registered_since_claim(claim, node) if is_waiting else has_own_node(claim, node)
+    awaits_power_on = claim.phase in {None, ClaimPhase.PENDING} and not source_of(claim).machine_already_running
+    return is_registered_since_claim(claim, node) if awaits_power_on else has_own_node(claim, node)
 
 
 def has_own_node(claim: NodeClaim, node: CoreNode | None) -> bool:
-    """Return whether the node registered after the claim was created, or is running."""
+    """Return whether the node counts as the claim's own: it is Ready, or at least as new as the claim."""
     return is_registered_since_claim(claim, node) or observed_power(node) is PowerState.ON
 
 

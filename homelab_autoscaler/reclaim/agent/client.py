@@ -77,12 +77,12 @@ def load_server_config(
 
 
 def _load_in_cluster(host: str, port: int, service_account_dir: Path) -> ServerConfig:
-    token = service_account_dir / "token"
+    token_file = service_account_dir / "token"
     return ServerConfig(
         host=host,
         port=port,
         tls=_tls_context(cafile=str(service_account_dir / "ca.crt")),
-        token=lambda: token.read_text(encoding="ascii").strip(),
+        token=lambda: token_file.read_text(encoding="ascii").strip(),
         namespace=(service_account_dir / "namespace").read_text(encoding="ascii").strip(),
     )
 
@@ -97,8 +97,8 @@ def _load_kubeconfig(path: Path, context_name: str | None) -> ServerConfig:
     context = _find_entry(content, "context", context_name or content.get("current-context"), path)
     cluster = _find_entry(content, "cluster", context.get("cluster"), path)
     user = _find_entry(content, "user", context.get("user"), path) if context.get("user") else {}
-    for entry, keys in ((user, ("exec", "auth-provider", "username")), (cluster, ("proxy-url",))):
-        for key in keys:
+    for entry, unsupported_keys in ((user, ("exec", "auth-provider", "username")), (cluster, ("proxy-url",))):
+        for key in unsupported_keys:
             if entry.get(key):
                 raise ServerConfigError(f"{path} uses {key}, which the agent does not know: give it one with a token")
     url = urlsplit(str(cluster.get("server")))
@@ -125,36 +125,36 @@ def _find_entry(content: dict[str, Any], section: str, name: str | None, path: P
     raise ServerConfigError(f"{path} has no {section} {name}")
 
 
-def _token_source(user: dict[str, Any], folder: Path) -> Callable[[], str | None]:
+def _token_source(user: dict[str, Any], kubeconfig_dir: Path) -> Callable[[], str | None]:
     if user.get("tokenFile"):
-        file = folder / user["tokenFile"]
+        file = kubeconfig_dir / user["tokenFile"]
         return lambda: file.read_text(encoding="ascii").strip()
     return lambda: user.get("token")
 
 
-def _kubeconfig_tls(cluster: dict[str, Any], user: dict[str, Any], folder: Path) -> ssl.SSLContext:
-    ca_data = _data_or_file(cluster, "certificate-authority", folder)
+def _kubeconfig_tls(cluster: dict[str, Any], user: dict[str, Any], kubeconfig_dir: Path) -> ssl.SSLContext:
+    ca_data = _data_or_file(cluster, "certificate-authority", kubeconfig_dir)
     tls = _tls_context(cadata=ca_data.decode()) if ca_data else _tls_context()
     if cluster.get("insecure-skip-tls-verify"):
         tls.check_hostname = False
         tls.verify_mode = ssl.CERT_NONE
-    certificate, key = (_data_or_file(user, name, folder) for name in ("client-certificate", "client-key"))
+    certificate, key = (_data_or_file(user, name, kubeconfig_dir) for name in ("client-certificate", "client-key"))
     if certificate and key:
         # The ssl module only loads client certificates from files. An in-memory file keeps the key off the disk.
-        file = os.memfd_create("client", os.MFD_CLOEXEC)
+        descriptor = os.memfd_create("client", os.MFD_CLOEXEC)
         try:
-            os.write(file, certificate + b"\n" + key)
-            tls.load_cert_chain(f"/proc/self/fd/{file}")
+            os.write(descriptor, certificate + b"\n" + key)
+            tls.load_cert_chain(f"/proc/self/fd/{descriptor}")
         finally:
-            os.close(file)
+            os.close(descriptor)
     return tls
 
 
-def _data_or_file(entry: dict[str, Any], key: str, folder: Path) -> bytes | None:
+def _data_or_file(entry: dict[str, Any], key: str, kubeconfig_dir: Path) -> bytes | None:
     """Return the value of `<key>-data` or the content of the file that `<key>` names, or None."""
     if entry.get(f"{key}-data"):
         return base64.b64decode(entry[f"{key}-data"])
-    return (folder / entry[key]).read_bytes() if entry.get(key) else None
+    return (kubeconfig_dir / entry[key]).read_bytes() if entry.get(key) else None
 
 
 def _tls_context(cafile: str | None = None, cadata: str | None = None) -> ssl.SSLContext:
@@ -225,10 +225,13 @@ class AgentClient:
         try:
             connection = self._connect(_WATCH_TIMEOUT + _REQUEST_TIMEOUT)
         except OSError as error:
-            raise AgentApiError(0, f"{self._server.host}:{self._server.port} does not answer: {error}") from error
+            raise AgentApiError(
+                status=0, message=f"{self._server.host}:{self._server.port} does not answer: {error}"
+            ) from error
         response = None
         self._watch_socket = connection.sock
         try:
+            # Checked only after `_watch_socket` is set, so that a concurrent `stop_watch` cannot be missed.
             if self._watch_stopped:
                 return
             target = f"{path}?watch=true&allowWatchBookmarks=true&timeoutSeconds={_WATCH_TIMEOUT}&{query}"
@@ -238,7 +241,7 @@ class AgentClient:
             for line in response:
                 yield json.loads(line)
         except (OSError, http.client.HTTPException, ValueError) as error:
-            raise AgentApiError(0, f"the watch broke: {error!r}") from error
+            raise AgentApiError(status=0, message=f"the watch broke: {error!r}") from error
         finally:
             self._watch_socket = None
             if response is not None:
@@ -251,7 +254,7 @@ class AgentClient:
         watch_socket = self._watch_socket
         if watch_socket is not None:
             with suppress(OSError):
-                # Bypass the TLS layer, which the other thread is reading from.
+                # Call the base class, because `SSLSocket.shutdown` discards TLS state that the other thread is using.
                 socket.socket.shutdown(watch_socket, socket.SHUT_RDWR)
 
     def close(self) -> None:
@@ -265,7 +268,8 @@ class AgentClient:
         try:
             return self._request_once(method, path, body, content_type)
         except AgentApiError as error:
-            if error.status or not reused_connection:
+            server_responded = bool(error.status)
+            if server_responded or not reused_connection:
                 raise
         # Retry once, because the server may have closed the idle connection.
         return self._request_once(method, path, body, content_type)
@@ -280,7 +284,8 @@ class AgentClient:
         except (OSError, http.client.HTTPException, ValueError) as error:
             self.close()
             raise AgentApiError(
-                0, f"{self._server.host}:{self._server.port} does not answer: {str(error) or repr(error)}"
+                status=0,
+                message=f"{self._server.host}:{self._server.port} does not answer: {str(error) or repr(error)}",
             ) from error
 
     def _connect(self, timeout: float) -> http.client.HTTPConnection:

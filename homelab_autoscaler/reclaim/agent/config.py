@@ -1,6 +1,6 @@
 """The agent's configuration: parsing `reclaim.toml` and watching the ConfigMap that contains it.
 
-The manager writes one ConfigMap per node. The file format is the same as in finos/5-spot.
+The manager writes one ConfigMap per node. The file format is that of https://github.com/finos/5-spot.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class AgentConfig:
     Attributes:
         commands: Exact process names.
         arguments: Substrings of command lines.
-        poll_interval: Seconds between scans when kernel events are not available.
+        poll_interval: Seconds between scans of the process list, if the kernel does not report process starts.
     """
 
     commands: tuple[bytes, ...] = ()
@@ -99,6 +99,7 @@ class ConfigStore:
 
     Args:
         namespace: The namespace of the agents.
+        node: The name of the agent's node.
         on_update: Called after every update, even if the configuration did not change.
     """
 
@@ -120,7 +121,7 @@ class ConfigStore:
             self._last_valid = parse_config(text)
             self._last_invalid_text = ""
         except AgentConfigError as error:
-            if text != self._last_invalid_text:
+            if text != self._last_invalid_text:  # Log each invalid text only once.
                 self._last_invalid_text = text
                 _LOG.error(
                     "%s in ConfigMap %s is invalid, keeping the previous configuration: %s",
@@ -191,4 +192,4 @@ class ConfigWatcher:
                 case "DELETED":
                     self._store.update(None)
                 case "ERROR":
-                    return
+                    return  # For example, the resourceVersion has expired. `run` then lists again.

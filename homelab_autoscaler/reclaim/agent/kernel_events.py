@@ -1,8 +1,8 @@
 """Subscribes to the exec and process name change events of the Linux process connector over netlink.
 
-The connector only works in the host's namespaces. In other namespaces the kernel may silently ignore a subscription,
-and events may still arrive while another process is subscribed. Only the kernel's acknowledgement proves that the
-subscription works.
+The connector only works in the host's Linux namespaces. Elsewhere the kernel may silently ignore a subscription.
+Receiving events proves nothing, because they also arrive for as long as any other process is subscribed. Only the
+kernel's acknowledgement proves that the subscription works.
 
 Source: Linux, include/uapi/linux/cn_proc.h and connector.h.
 """
@@ -21,25 +21,27 @@ from typing import Final
 
 _NETLINK_CONNECTOR: Final = 11
 _CN_IDX_PROC: Final = 1
-"""CN_IDX_PROC. CN_VAL_PROC has the same value."""
+"""The ID of the process connector. It serves as `idx`, as `val` (CN_VAL_PROC) and as the multicast group."""
 _NLMSG_DONE: Final = 3
 """The netlink message type of all connector messages."""
 _LISTEN: Final = 1
+"""PROC_CN_MCAST_LISTEN: the request that starts a subscription."""
 _IGNORE: Final = 2
-"""The requests that start and end a subscription: PROC_CN_MCAST_LISTEN and PROC_CN_MCAST_IGNORE."""
-_ACK: Final = 0x0
-_EXEC: Final = 0x2
-_COMM: Final = 0x200
-"""The event types of an acknowledgement, an exec and a change of the process name."""
+"""PROC_CN_MCAST_IGNORE: the request that ends a subscription."""
+_EVENT_ACK: Final = 0x0
+_EVENT_EXEC: Final = 0x2
+_EVENT_COMM: Final = 0x200
+"""PROC_EVENT_COMM: a process changed its name, which Linux calls `comm`."""
 _HEADERS: Final = struct.Struct("=IHHII IIIIHH")
 """nlmsghdr (len, type, flags, seq, pid), followed by cn_msg (idx, val, seq, ack, len, flags)."""
 _ACK_FIELD: Final = 8
 """The position of `ack` in `_HEADERS`."""
 _EVENT: Final = struct.Struct("=IIQII")
-"""proc_event: what, cpu, timestamp, then thread ID and process ID. An acknowledgement has its errno in fourth place."""
+"""proc_event: type, cpu, timestamp, thread ID, process ID. In an acknowledgement, an errno replaces the thread ID."""
 _BUFFER_SIZE: Final = 1 << 20
 _MAX_MESSAGE_SIZE: Final = 4096
 _DISCARD_STDOUT: Final = ((os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0),)
+"""The `posix_spawn` file action that redirects file descriptor 1 to /dev/null."""
 _ACK_TIMEOUT: Final = 0.2
 """Seconds to wait for the acknowledgement. Only very old kernels send it asynchronously."""
 
@@ -116,9 +118,9 @@ class KernelEvents:
             if len(data) < _HEADERS.size + _EVENT.size:
                 continue
             event_type, _, _, thread_id, pid = _EVENT.unpack_from(data, _HEADERS.size)
-            if event_type in {_EXEC, _COMM}:
+            if event_type in {_EVENT_EXEC, _EVENT_COMM}:
                 count += 1
-                if thread_id == pid:  # Only the main thread counts.
+                if thread_id == pid:  # Ignore events of threads other than the main thread.
                     pids.add(pid)
 
     def probe_rename(self) -> EventBatch | None:
@@ -133,6 +135,7 @@ class KernelEvents:
         except OSError:
             return None
         batch = self.read()  # The kernel queues the event before the write returns.
+        # An overflow may have dropped the expected event, but also shows that events arrive.
         return batch if batch.lost or os.getpid() in batch.pids else None
 
     def probe_exec(self) -> EventBatch | None:
@@ -161,13 +164,13 @@ class KernelEvents:
 
     def _subscribe(self, buffer: int) -> bool:
         self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, buffer)
-        self._socket.bind((0, _CN_IDX_PROC))
+        self._socket.bind((0, _CN_IDX_PROC))  # With port ID 0, the kernel assigns one.
         self._socket.setblocking(False)
         if not self._send_and_wait_for_ack(struct.pack("=I", _LISTEN)):
             return False
-        # Set an event filter. Do not wait for an acknowledgement, because newer kernels filter that out too.
-        # Older kernels ignore the filter.
-        self._send(struct.pack("=II", _LISTEN, _EXEC | _COMM))
+        # Repeat the request with a filter for the two event types. Do not wait for an acknowledgement: newer kernels
+        # filter that out too, and older kernels ignore this request.
+        self._send(struct.pack("=II", _LISTEN, _EVENT_EXEC | _EVENT_COMM))
         return True
 
     def _send_and_wait_for_ack(self, request: bytes) -> bool:
@@ -176,8 +179,8 @@ class KernelEvents:
         Raises:
             OSError: Sending failed, or the kernel returned an error.
         """
-        number = int.from_bytes(os.urandom(4), "little") >> 1  # 31 bits, so that number + 1 cannot overflow.
-        self._send(request, number)
+        request_id = int.from_bytes(os.urandom(4), "little") >> 1  # 31 bits, so that adding 1 cannot overflow.
+        self._send(request, request_id)
         poll = select.poll()
         poll.register(self._socket, select.POLLIN)
         while poll.poll(_ACK_TIMEOUT * 1000):
@@ -191,16 +194,17 @@ class KernelEvents:
                 continue
             ack_number = _HEADERS.unpack_from(data)[_ACK_FIELD]
             event_type, _, _, error_code, _ = _EVENT.unpack_from(data, _HEADERS.size)
-            # Acknowledgements go to all listeners. The one for this request has its number plus one.
-            if event_type == _ACK and ack_number == number + 1:
+            # Acknowledgements go to all listeners. The one for this request has the request's ID plus one.
+            if event_type == _EVENT_ACK and ack_number == request_id + 1:
                 if error_code:
                     raise OSError(error_code, os.strerror(error_code))
                 return True
         return False
 
-    def _send(self, request: bytes, number: int = 0) -> None:
+    def _send(self, request: bytes, request_id: int = 0) -> None:
         size = _HEADERS.size + len(request)
+        # The request's ID goes into `ack`. The flags and sequence numbers are all 0.
         header = _HEADERS.pack(
-            size, _NLMSG_DONE, 0, 0, os.getpid(), _CN_IDX_PROC, _CN_IDX_PROC, 0, number, len(request), 0
+            size, _NLMSG_DONE, 0, 0, os.getpid(), _CN_IDX_PROC, _CN_IDX_PROC, 0, request_id, len(request), 0
         )
         self._socket.send(header + request)

@@ -1,8 +1,10 @@
 """Requests a reclaim by annotating the agent's node, then waits until the manager has handled the request.
 
-A pending request survives an API outage of any length, even if the matching process exits in the meantime. Its
-timestamp is the time of the match, so a patch that is retried after a lost response is still the same request to the
-manager.
+A request starts when a process on the machine matches one of the configured patterns. The request is *pending* until it
+is written to the node, and then *open* until the manager clears the annotation.
+
+A pending request survives an API outage of any length, even if the process exits in the meantime. Its timestamp is the
+time of the match, so the manager sees a patch that is retried after a lost response as the same request.
 
 All intervals use the monotonic clock. The wall clock may be wrong and is only used for timestamps.
 """
@@ -32,7 +34,7 @@ _LOG: Final = logging.getLogger("agent")
 REQUEST_INTERVAL: Final = 10.0
 """Minimum seconds between two requests. Also the poll interval while a request is on the node."""
 _IDLE_POLL_INTERVAL: Final = 60.0
-"""Seconds between reads of the node while there is no request. They keep the connection open for the next one."""
+"""Seconds between reads of the node while there is no request. The reads keep the connection open for a request."""
 _MIN_BACKOFF: Final = 0.25
 _MAX_BACKOFF: Final = 10.0
 _MAX_QUEUED_EVENTS: Final = 20
@@ -55,14 +57,14 @@ class NodeEventQueue:
         self._reported: set[tuple[str, str]] = set()
 
     def add(self, reason: str, message: str) -> None:
-        """Log a warning and queue it as an event. Each distinct warning is reported once per process."""
+        """Log a warning and queue it as an event. Each distinct warning is reported once per run of the agent."""
         if (reason, message) not in self._reported:
             self._reported.add((reason, message))
             self._queue.append((reason, message))
             _LOG.warning(message)
 
     def flush(self, api: AgentClient, node: dict[str, Any], timestamp: str) -> None:
-        """Send the queued events. A denied event is dropped, but events stay queued if the server is unreachable."""
+        """Send the queued events. A rejected event is dropped, but events stay queued if the server is unreachable."""
         while self._queue:
             reason, message = self._queue[0]
             metadata = node["metadata"]
@@ -86,7 +88,8 @@ class NodeEventQueue:
             try:
                 api.create("/api/v1/namespaces/default/events", event)
             except AgentApiError as error:
-                if not error.status:
+                server_unreachable = not error.status
+                if server_unreachable:
                     return
                 _LOG.info("cannot create the event: %s", error)
             self._queue.popleft()
@@ -175,6 +178,7 @@ class NodeAnnotator:
         return delay
 
     def _sync(self) -> float:
+        """Follow the open request or write the pending one, and send events. Return the seconds until the next read."""
         node = self._api.get(self._path)
         uid = node["metadata"]["uid"]
         annotations = node["metadata"].get("annotations") or {}
@@ -204,7 +208,7 @@ class NodeAnnotator:
                 f"the agent runs on machine {self._machine_id}, but node {self._node} is machine {reported_id or '?'}"
             )
             self._node_events.add("ReclaimAgentElsewhere", f"{text}: nothing is asked for")
-            return False
+            return False  # The request stays pending, so the next read checks the ID again.
         pattern = self._config_store.refresh(self._api).match(pending.process)
         if pattern is None:
             _LOG.info("%s no longer matches any pattern", _describe(pending.process))
@@ -224,7 +228,8 @@ class NodeAnnotator:
         return True
 
     def _back_off(self, error: AgentApiError) -> float:
-        if self._backoff == _MIN_BACKOFF:
+        is_first_failure = self._backoff == _MIN_BACKOFF
+        if is_first_failure:
             suffix = "; the request is kept" if self._pending else ""
             _LOG.warning("cannot read or update node %s%s: %s", self._node, suffix, error)
         delay = self._backoff

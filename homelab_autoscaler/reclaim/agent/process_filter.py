@@ -1,8 +1,9 @@
 """Separates the owner's processes from those of the cluster, which must never trigger a reclaim.
 
-A tenant can choose the names of its processes, and its volume paths appear in the command lines of the kubelet's
-helpers. Processes of pods, the kubelet and the container runtime are therefore ignored. A container that the owner
-starts runs below a runtime shim and does count.
+The agent matches process names and command lines, and the author of a pod can influence both: the pod's processes can
+have any name, and its volume paths appear in the command lines of the kubelet's helpers. Processes of pods, the kubelet
+and the container runtime are therefore ignored. A container that the owner starts, for example with `docker run`, does
+count as the owner's.
 """
 
 from __future__ import annotations
@@ -16,7 +17,10 @@ from homelab_autoscaler.reclaim.agent.procfs import read_cgroup, read_process, r
 _POD_CGROUP: Final = re.compile(
     rb"kubepods|/cri-containerd-|/crio-|/k8s\.io/|[/-]pod[0-9a-f]{8}[-_]?[0-9a-f]{4}[-_]?[0-9a-f]{4}"
 )
-"""Matches pod cgroups with any cgroup driver. Seen from the agent's pod, a path can start at the other pod's name."""
+"""Matches the cgroup path of a pod, with any cgroup driver.
+
+Inside the agent's cgroup namespace, paths are relative and can lack `kubepods`. `pod<UID>` matches those.
+"""
 _DAEMONS: Final = re.compile(rb"kubelet|kubelite|k0s|k3s(-.*)?|rke2(-.*)?|containerd|dockerd|cri-dockerd|crio")
 """Matches the process name of a kubelet, a distribution that embeds one, or a container runtime."""
 _SHIMS: Final = re.compile(rb"containerd-shim.*|docker-containe.*|conmon(rs)?|runc(:.*)?|crun")
@@ -39,7 +43,8 @@ class ProcessFilter:
     Args:
         proc: Mount point of procfs.
         match_pods: Treat processes in pods as the owner's.
-        own_args: The agent's own arguments. Parent processes that repeat them, such as `sudo`, are ignored.
+        own_args: The agent's own arguments. Parent processes that repeat them, such as `sudo`, are ignored, because
+            the arguments can contain the very patterns that the agent looks for.
     """
 
     def __init__(self, proc: str = "/proc", *, match_pods: bool = False, own_args: bytes = b"") -> None:
@@ -82,7 +87,7 @@ class ProcessFilter:
             return "it runs in a pod"
         if is_cluster_daemon(stat.comm) or _SHIMS.fullmatch(stat.comm) or _POD_VOLUME_PATH in process.cmdline:
             return "it belongs to the cluster"
-        return self._check_ancestors(stat.parent)
+        return self._ancestor_ignore_reason(stat.parent)
 
     def visibility_problem(self) -> str | None:
         """Return why the agent cannot see the host's processes, or None if it can."""
@@ -96,8 +101,12 @@ class ProcessFilter:
             return "it sees a pod's processes only (a pod needs hostPID: true)"
         return None
 
-    def _check_ancestors(self, pid: int) -> str | None:
-        """Walk up the process tree from `pid`. Return the reason if the cluster started the process."""
+    def _ancestor_ignore_reason(self, pid: int) -> str | None:
+        """Return why the descendants of `pid` belong to the cluster, or None if they are the owner's.
+
+        The nearest daemon or shim decides. The walk stops at a shim, because the container runtime above it also runs
+        the owner's containers.
+        """
         for _ in range(_MAX_ANCESTORS):
             stat = read_stat(self._proc, pid) if pid > 1 else None
             if stat is None:
@@ -106,7 +115,7 @@ class ProcessFilter:
                 return f"{stat.comm.decode(errors='replace')} started it"
             if _SHIMS.fullmatch(stat.comm):
                 shim = read_process(self._proc, pid)
-                started_by_owner = self._match_pods or shim is None or not _POD_SHIM_ARGS.search(shim.cmdline)
-                return None if started_by_owner else "the container runtime started it for a pod"
+                counts_as_owners = self._match_pods or shim is None or not _POD_SHIM_ARGS.search(shim.cmdline)
+                return None if counts_as_owners else "the container runtime started it for a pod"
             pid = stat.parent
         return None

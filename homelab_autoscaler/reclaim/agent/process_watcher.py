@@ -1,8 +1,8 @@
 """Watches for processes of the machine's owner that match the configured patterns.
 
 The watcher prefers kernel process events. It polls /proc if events are not available, or if so many arrive that
-handling them would slow down the machine. It is idle while there are no patterns, and from a match until `resume`,
-because the owner needs the CPU then.
+handling them would slow down the machine. The watcher is idle while there are no patterns. After a match it is also
+idle until `resume` is called, because the owner needs the CPU.
 """
 
 from __future__ import annotations
@@ -57,11 +57,13 @@ class ProcessWatcher:
         process_filter: Decides whether a process belongs to the owner.
         on_match: Called with a matching process of the owner and the pattern.
         on_ignored: Called with a matching process that is not the owner's, the pattern and the reason.
-        on_pattern_dropped: Called with a pattern and a cluster daemon's name if the pattern is dropped because it
-            matches that daemon's command line.
+        on_pattern_dropped: Called with a pattern and the name of a cluster daemon, such as the kubelet, if the pattern
+            is dropped because it matches that daemon's command line.
         on_healthy: Called after each health check in which the host's processes are visible.
         events: Use kernel events if they are available.
         pause_on_match: Stop watching after a match until `resume` is called.
+        tuning: When to switch between kernel events and polling.
+        proc: The mount point of procfs.
     """
 
     def __init__(
@@ -95,11 +97,11 @@ class ProcessWatcher:
         self._needs_full_scan = True
         self._paused = False
         self._stopped = False
-        self._exec_verified = False
+        self._exec_events_verified = False
         self._visibility_problem: str | None = None
-        self._polling_reason = ""
+        self._polling_reason = ""  # The reason that was last logged, so that it is not logged again.
         self._poll_until = 0.0
-        self._next_check = 0.0
+        self._next_health_check = 0.0
         self._sample_start = 0.0
         self._sample_count = 0
         self._overloaded_since: float | None = None
@@ -136,7 +138,7 @@ class ProcessWatcher:
                 if self._idle:
                     self._unsubscribe()
                     self._table.close()
-                    self._wait(self._next_check - time.monotonic())
+                    self._wait(self._next_health_check - time.monotonic())
                 elif self._events is not None or self._try_subscribe():
                     self._process_events()
                 else:
@@ -158,10 +160,10 @@ class ProcessWatcher:
         except EventsUnavailableError as error:
             self._fall_back_to_polling(self._tuning.check_interval, str(error))
             return False
-        if not self._exec_verified and self._events.probe_exec() is None:
+        if not self._exec_events_verified and self._events.probe_exec() is None:
             self._fall_back_to_polling(self._tuning.check_interval, "the kernel does not send exec events")
             return False
-        self._exec_verified = True
+        self._exec_events_verified = True
         _LOG.info("watching kernel process events")
         self._polling_reason = ""
         self._start_rate_sample(time.monotonic())
@@ -175,12 +177,12 @@ class ProcessWatcher:
             self._full_scan()
             self._table.close()  # Only polling needs the open /proc files.
             return
-        if self._wait(self._next_check - time.monotonic(), self._events):
+        if self._wait(self._next_health_check - time.monotonic(), self._events):
             self._handle_batch(self._events.read())
 
     def _handle_batch(self, batch: EventBatch) -> None:
         """Check the processes in a batch of events, and switch to polling if the event rate stays too high."""
-        if batch.lost:
+        if batch.lost:  # The kernel dropped events, so a new process may have been missed.
             self._needs_full_scan = True
         for pid in batch.pids:
             process = read_process(self._proc, pid)
@@ -235,14 +237,14 @@ class ProcessWatcher:
         Argument patterns that match a cluster daemon's own command line are dropped.
         """
         self._needs_full_scan = False
-        self._table.close()
+        self._table.close()  # After `close`, the scan reports every process and not only the changed ones.
         processes = list(self._table.scan())
         config = self._requested_config
-        for daemon in processes:
-            if is_cluster_daemon(daemon.comm):
-                reduced = config.without_matching(daemon.cmdline)
+        for process in processes:
+            if is_cluster_daemon(process.comm):
+                reduced = config.without_matching(process.cmdline)
                 for pattern in set(config.arguments) - set(reduced.arguments):
-                    self._on_pattern_dropped(pattern.decode(), daemon.comm.decode(errors="replace"))
+                    self._on_pattern_dropped(pattern.decode(), process.comm.decode(errors="replace"))
                 config = reduced
         self._config = config
         for process in processes:
@@ -263,11 +265,11 @@ class ProcessWatcher:
 
     def _check_health(self) -> None:
         """Periodically check that detection still works, because a failure would otherwise go unnoticed."""
-        if time.monotonic() < self._next_check:
+        if time.monotonic() < self._next_health_check:
             return
-        self._next_check = time.monotonic() + self._tuning.check_interval
+        self._next_health_check = time.monotonic() + self._tuning.check_interval
         if self._events is not None:
-            batch = self._events.probe_rename()
+            batch = self._events.probe_rename()  # Causes an event by renaming this process. None if it did not arrive.
             if batch is None:
                 self._fall_back_to_polling(self._tuning.check_interval, "the kernel stopped sending process events")
                 self._needs_full_scan = True

@@ -123,7 +123,7 @@ def _read_file(path: str) -> bytes:
 _RESERVED_FDS: Final = 64
 """File descriptors to leave free for the rest of the agent."""
 _FDS_PER_PROCESS: Final = 2
-_MAX_OPEN_WITHOUT_LIMIT: Final = 1 << 20
+_MAX_OPEN_IF_RLIMIT_INFINITE: Final = 1 << 20
 
 
 class _OpenProcess:
@@ -234,5 +234,5 @@ def _raise_fd_limit() -> int:
             resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
             soft = hard
     if soft == resource.RLIM_INFINITY:
-        return _MAX_OPEN_WITHOUT_LIMIT
+        return _MAX_OPEN_IF_RLIMIT_INFINITE
     return max(0, (soft - _RESERVED_FDS) // _FDS_PER_PROCESS)

@@ -1,7 +1,8 @@
 """Assembles and runs the agent.
 
-The main thread watches processes, a second thread writes reclaim requests, and a third watches the ConfigMap. The two
-background threads have separate API connections, so that neither blocks the other.
+The main thread watches the host's processes. A second thread requests reclaims by annotating the node. A third watches
+the ConfigMap that lists the process patterns. The two background threads have separate API connections, so that neither
+blocks the other.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ class AgentOptions:
         namespace: Namespace of the agent's ConfigMap.
         machine_id: The host's machine ID, from /etc/machine-id.
         match_pods: Also match processes in pods.
-        events: Use kernel process events if they are available.
+        events: Detect new processes through kernel events if they are available, instead of by polling.
         alive_file: File that is touched every minute while the agent can see the host's processes.
         tuning: Thresholds for switching between kernel events and polling.
     """
@@ -56,6 +57,8 @@ class Agent:
     """The reclaim agent for one machine.
 
     Args:
+        server: How to connect to the API server.
+        options: The startup options.
         now: Returns the machine's wall-clock time.
     """
 
@@ -67,7 +70,8 @@ class Agent:
         self._thread_error: Exception | None = None
         self.watcher = ProcessWatcher(
             ProcessFilter(match_pods=options.match_pods),
-            self._on_match,
+            on_match=self._on_match,
+            # A pattern is dropped if it matches the command line of a cluster daemon, such as the kubelet.
             on_pattern_dropped=lambda pattern, daemon: node_events.add(
                 "ReclaimPatternLeftOut", f"{pattern!r} is not looked for in command lines: that of {daemon} has it"
             ),
@@ -118,6 +122,7 @@ class Agent:
 
     def metric_values(self) -> dict[str, float]:
         """Return the current metric values, keyed by series name with labels."""
+        # One series per way of detecting processes. Only the one in use is 1.
         sources = {f'homelab_agent_source{{source="{source}"}}': source == self.watcher.source for source in SOURCES}
         return {
             **sources,

@@ -14,7 +14,14 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class BackoffOptions:
-    """Backoff settings in seconds. A `jitter` of 1.0 extends each delay by a random 0 to 100%."""
+    """Backoff settings.
+
+    Attributes:
+        base: The first delay in seconds. Each failure doubles it.
+        cap: The longest delay in seconds, before jitter is added.
+        jitter: The largest random fraction that is added to a delay. 1.0 adds 0 to 100%.
+        reset_after: Seconds without a failure after which the delay returns to `base`.
+    """
 
     base: float = 0.8
     cap: float = 30.0
@@ -42,9 +49,9 @@ class Backoff:
         if self._last_failure_at is not None and now - self._last_failure_at > self._options.reset_after:
             self._next_delay = self._options.base
         self._last_failure_at = now
-        base_delay = self._next_delay
-        self._next_delay = min(self._options.cap, base_delay * 2)
-        return base_delay * (1 + self._options.jitter * self._rng.random())
+        delay_without_jitter = self._next_delay
+        self._next_delay = min(self._options.cap, delay_without_jitter * 2)
+        return delay_without_jitter * (1 + self._options.jitter * self._rng.random())
 
     def wait(self, stop: StopSignal) -> None:
         """Sleep for the next delay, or until `stop` is set."""

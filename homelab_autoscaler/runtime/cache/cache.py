@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 T = TypeVar("T", bound=KubeObject)
 _log = structlog.get_logger("homelab_autoscaler.runtime.cache")
 _RESYNC_CHECK_INTERVAL = 30.0
+"""The longest sleep of the resync loop in seconds, so that it notices informers and handlers that are added later."""
 RESYNC_JITTER = 0.1
 """The jitter of each informer's resync period, as a fraction of the requested period."""
 
@@ -68,7 +69,7 @@ class Cache:
         # By kind and namespace. The namespace None stands for all namespaces.
         self._informers: dict[tuple[type[KubeObject], str | None], Informer[Any]] = {}
         self._threads: list[threading.Thread] = []
-        self._stop: StopSignal | None = None
+        self._stop: StopSignal | None = None  # None until `run` is called.
 
     def informer(
         self,
@@ -78,7 +79,7 @@ class Cache:
         indexers: Mapping[str, Indexer[T]] | None = None,
         transform: Transform | None = None,
     ) -> Informer[T]:
-        """Return the informer of a kind, creating it if necessary. If the cache is running, it starts at once.
+        """Return the informer of a kind, creating it if necessary. In a running cache, a new one starts at once.
 
         Args:
             kind: The kind to watch.
@@ -87,7 +88,8 @@ class Cache:
             transform: Applied to each object before it is stored. Any caller can set it before the informer starts.
 
         Raises:
-            ValueError: An index name or the transform conflicts with an earlier call, or the transform is too late.
+            ValueError: An index name or the transform conflicts with an earlier call, or a new transform is given
+                after the informer has started.
         """
         with self._lock:
             key = (kind, namespace)
@@ -139,6 +141,7 @@ class Cache:
         with self._lock:
             if (kind, namespace) in self._informers:
                 return self._informers[(kind, namespace)]
+            # Without a namespace, the kind's only informer is used, whichever namespace it watches.
             found = [
                 informer
                 for informer in self._informers.values()
@@ -152,7 +155,7 @@ class Cache:
         return found[0]
 
     def covering(self, kind: type[KubeObject], namespace: str) -> Informer[Any] | None:
-        """Return the informer that watches this kind in this namespace, or None."""
+        """Return the informer that watches this kind in all namespaces or else in this one, or None."""
         with self._lock:
             return self._informers.get((kind, None)) or self._informers.get((kind, namespace))
 
@@ -194,8 +197,9 @@ class Cache:
 
     def _run_resync_loop(self, stop: StopSignal) -> None:
         while not stop.is_set():
-            delays = [_RESYNC_CHECK_INTERVAL, *(informer.resync_due() for informer in self.informers())]
-            if self._clock.sleep(min(delay for delay in delays if delay is not None), stop):
+            delays = [_RESYNC_CHECK_INTERVAL, *(informer.seconds_until_resync() for informer in self.informers())]
+            stopped = self._clock.sleep(min(delay for delay in delays if delay is not None), stop)
+            if stopped:
                 return
             for informer in self.informers():
                 informer.resync()

@@ -12,10 +12,10 @@ T = TypeVar("T", bound=KubeObject)
 
 @dataclass(frozen=True, slots=True)
 class CreateEvent(Generic[T]):
-    """An object was added to the store.
+    """An object was added to the informer's cache.
 
     Attributes:
-        initial: The object is part of the handler's initial list, so it is probably not new.
+        initial: The event belongs to the initial list of existing objects, so the object is probably not new.
     """
 
     object: T
@@ -24,7 +24,7 @@ class CreateEvent(Generic[T]):
 
 @dataclass(frozen=True, slots=True)
 class UpdateEvent(Generic[T]):
-    """A stored object was updated or resynced.
+    """A cached object was updated or resynced.
 
     The UIDs differ if the watch missed that the object was deleted and created again.
     """

@@ -15,6 +15,7 @@ Indexer: TypeAlias = Callable[[T], Iterable[str]]
 _OrderedKeys: TypeAlias = dict[str, None]
 """A set of object keys. Unlike a `set`, a dict keeps the insertion order."""
 NAMESPACE_INDEX = "namespace"
+"""A reserved index name. The store maintains this index itself."""
 _log = structlog.get_logger("homelab_autoscaler.runtime.index")
 
 
@@ -31,7 +32,7 @@ class _Index(Generic[T]):
         self._set_values(key, self._compute_values(obj))
 
     def drop(self, key: str) -> None:
-        self._set_values(key, ())
+        self._set_values(key, new_values=())
 
     def _compute_values(self, obj: T) -> tuple[str, ...]:
         """Return the object's values, without duplicates and empty strings."""

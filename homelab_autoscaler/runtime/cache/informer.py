@@ -85,7 +85,7 @@ class Informer(Generic[T]):
         self._reflector = Reflector(source, self, kind.resource, clock, options=options, on_error=on_error, rng=rng)
         # Serializes store updates and handler registration, so that a new handler gets each event exactly once.
         self._lock = threading.RLock()
-        self._synced = threading.Condition()
+        self._state_changed = threading.Condition()
         self._has_synced = False
         self._started = threading.Event()
         self._registrations: list[Registration[T]] = []
@@ -93,7 +93,7 @@ class Informer(Generic[T]):
         self._stop: StopSignal | None = None
         self._stopped = False
         self.unreadable = 0
-        """The number of objects that failed validation. The store keeps their last valid state."""
+        """How often an object failed validation. The store keeps such an object's last valid state."""
 
     def run(self, stop: StopSignal) -> None:
         """List, watch and deliver events until `stop` is set, then wait for the handler threads.
@@ -137,12 +137,12 @@ class Informer(Generic[T]):
 
     def _wait_for(self, condition: Callable[[], bool], timeout: float) -> bool:
         deadline = self._clock.monotonic() + timeout
-        with self._synced:
+        with self._state_changed:
             while not condition():
                 remaining = deadline - self._clock.monotonic()
                 if remaining <= 0:
                     return False
-                self._clock.wait(self._synced, remaining)
+                self._clock.wait(self._state_changed, remaining)
             return True
 
     @property
@@ -152,9 +152,9 @@ class Informer(Generic[T]):
 
     @property
     def position(self) -> tuple[str, int]:
-        """The store's resourceVersion, and how often that version has gone backwards (`Store.rewinds`).
+        """How far the cache has come: its resourceVersion, and how often an etcd restore has set that version back.
 
-        The version advances only after the direct handlers have received all events up to it.
+        The version advances only after the direct handlers (see `add_handler`) have received all events up to it.
         """
         return self.store.version, self.store.rewinds
 
@@ -227,7 +227,7 @@ class Informer(Generic[T]):
                 self._registrations.remove(registration)
         registration.remove()
 
-    def resync_due(self) -> float | None:
+    def seconds_until_resync(self) -> float | None:
         """Return the seconds until the next resync, or None if no handler has a resync period."""
         now = self._clock.monotonic()
         with self._lock:
@@ -259,13 +259,13 @@ class Informer(Generic[T]):
         thread.start()
 
     def _wake(self) -> None:
-        with self._synced:
-            self._synced.notify_all()
+        with self._state_changed:
+            self._state_changed.notify_all()
 
     # The reflector's thread calls the following methods, which implement `Sink`.
 
     def trimmed(self, obj: JsonObject) -> JsonObject:
-        """Remove `managedFields` and apply the transform."""
+        """Remove `managedFields` and apply the transform. Listed objects pass through here twice."""
         body = strip_managed_fields(obj)
         return body if self._transform is None else self._transform(body)
 
@@ -284,9 +284,9 @@ class Informer(Generic[T]):
             if initial:
                 for registration in self._registrations:
                     registration.end_initial_list()
-                with self._synced:
+                with self._state_changed:
                     self._has_synced = True
-                    self._synced.notify_all()
+                    self._state_changed.notify_all()
 
     def upsert(self, obj: JsonObject) -> None:
         """Add or update an object."""
@@ -320,7 +320,7 @@ class Informer(Generic[T]):
         if version and stored_version == version:
             current = self.store.get(key)
             if current is not None and current.uid == obj["metadata"].get("uid", ""):
-                # The object is unchanged, so do not decode it again. Only handlers that want resyncs get an event.
+                # The object is unchanged, so do not decode it again. Handlers without resyncs drop this event.
                 if any(registration.resync_period is not None for registration in self._registrations):
                     self._notify_handlers(UpdateEvent(current, current))
                 return

@@ -39,7 +39,7 @@ class WatchEvent(NamedTuple):
     object: JsonObject
 
 
-_MALFORMED_EVENT = WatchEvent("", {})
+_MALFORMED_EVENT = WatchEvent(type="", object={})
 
 
 class Watch(Protocol):
@@ -94,7 +94,7 @@ class ApiListWatch(ListWatch):
         self._clock = clock
         self._path = collection_path(resource, namespace)
         self._selectors = {"labelSelector": label_selector, "fieldSelector": field_selector}
-        self._inactivity = inactivity
+        self._inactivity_timeout = inactivity
         self._list_timeout = list_timeout
 
     def list(self, *, resource_version: str, limit: int, continue_token: str) -> ListPage:
@@ -124,8 +124,8 @@ class ApiListWatch(ListWatch):
         }
         if initial_events:
             query |= {"sendInitialEvents": True, "resourceVersionMatch": "NotOlderThan"}
-        response = self._transport.stream(with_query(self._path, query), inactivity=self._inactivity)
-        if isinstance(response, Reply):
+        response = self._transport.stream(with_query(self._path, query), inactivity=self._inactivity_timeout)
+        if isinstance(response, Reply):  # The transport returns a `Reply` instead of a stream for an error status.
             raise from_reply(response.status, response.body, response.headers, self._clock.now())
         return _JsonLinesWatch(response)
 

@@ -1,5 +1,8 @@
 """The reflector, which keeps a store in sync with the API server by listing and watching.
 
+"Version" always means a resourceVersion. A streaming list is a watch that first sends all existing objects and then a
+bookmark with the `INITIAL_EVENTS_END` annotation.
+
 | Situation | Reaction |
 |---|---|
 | The server ends the watch, or the connection breaks | Resume the watch. Pause first if it lasted under 1 s |
@@ -49,13 +52,13 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.stop import StopSignal
 
 PAGE_SIZE = 100
-"""Objects per list page. A page is decoded as a whole, and the process rarely returns memory to the system."""
+"""Objects per list page. Small, because a page is decoded as a whole and the heap rarely shrinks afterwards."""
 INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 # The two special values of `resourceVersion` in a list or watch request.
-_MOST_RECENT = ""
-_ANY_VERSION = "0"
-_SHORT_WATCH = 1.0
-_PAUSE_AFTER_CHANGE = 0.2
+_MOST_RECENT = ""  # A consistent read.
+_ANY_VERSION = "0"  # May be stale.
+_SHORT_WATCH_SECONDS = 1.0
+_PAUSE_AFTER_CHANGE_SECONDS = 0.2
 _RETRIABLE_WATCH_ERRORS = (TransportError, TooManyRequestsError, UnavailableError, ServerTimeoutError)
 _log = structlog.get_logger("homelab_autoscaler.runtime.reflector")
 
@@ -143,7 +146,7 @@ class Reflector:
         self._version = ""
         self._version_unusable = False  # If True, the next list must be a consistent read.
         self._has_watch_cache = True  # Assumed of the API server until a list shows otherwise.
-        self._streaming_list = self._options.streaming_list
+        self._use_streaming_list = self._options.streaming_list
         self._last_contact = clock.monotonic()
         self.skipped = 0
         """The number of events and list items that were not objects of the expected kind."""
@@ -208,7 +211,7 @@ class Reflector:
             self._on_error(error)
 
     def _list_and_watch(self, stop: StopSignal) -> None:
-        has_listed = self._streaming_list and self._try_streaming_list(stop)
+        has_listed = self._use_streaming_list and self._try_streaming_list(stop)
         if stop.is_set():
             return
         if not has_listed:
@@ -220,8 +223,8 @@ class Reflector:
         try:
             self._watch_once(stop, initial_events=True)
         except (BadRequestError, InvalidError, ForbiddenError) as error:
-            # An older server or a proxy does not support streaming lists, so do not try again.
-            self._streaming_list = False
+            # This is how older servers and some proxies reject a streaming list, so do not try again.
+            self._use_streaming_list = False
             _log.info(
                 "streaming list not supported, using a normal list",
                 resource=self.resource.group_resource,
@@ -230,7 +233,7 @@ class Reflector:
             return False
         except _StreamingListFailed as failure:
             if isinstance(failure.cause, StallError):
-                self._streaming_list = False  # The next stream would probably stall as well.
+                self._use_streaming_list = False  # The next stream would probably stall as well.
             return False
         return True
 
@@ -246,18 +249,23 @@ class Reflector:
         except ApiError as error:
             if not (isinstance(error, GoneError) or is_too_large_resource_version(error)):
                 raise
+            # The requested version has expired, or the server has not reached it.
             self._version_unusable = True
             items, version = self._list_pages(_MOST_RECENT)
         self._last_contact = self._clock.monotonic()
         self.apply_list(items, version)
 
     def apply_list(self, collected: dict[str, bytes], version: str) -> None:
-        """Pass a complete list to the sink. `collected` is emptied meanwhile, to avoid holding each object twice."""
+        """Pass a complete list to the sink.
+
+        `collected` holds the serialized objects by store key. It is emptied, to avoid holding each object twice.
+        """
         keys = list(collected)
         self.sink.replace(keys, (orjson.loads(collected.pop(key)) for key in keys), version)
         self.reset_version(version)
 
     def _list_pages(self, version: str) -> tuple[dict[str, bytes], str]:
+        """Return the serialized objects of all pages by store key, and the version of the list."""
         # The API server can serve a list at a specific version from its watch cache only if the list is not paginated.
         is_specific_version = version not in {_MOST_RECENT, _ANY_VERSION}
         limit = 0 if is_specific_version and self._has_watch_cache else self._options.page_size  # 0 means no limit.
@@ -285,12 +293,12 @@ class Reflector:
         return {key_of(item): self.serialize(item) for item in valid_items}
 
     def serialize(self, obj: JsonObject) -> bytes:
-        """Serialize an object until its list is complete. As bytes, it takes a tenth of the memory."""
+        """Return an object as bytes, which take a tenth of the memory, to hold it until its list is complete."""
         # Copy the bytes, because the buffer that orjson returns is several times larger than its content.
         return memoryview(orjson.dumps(self.sink.trimmed(obj))).tobytes()
 
     def _watch_loop(self, stop: StopSignal) -> None:
-        """Watch repeatedly, and return when a relist is needed."""
+        """Watch repeatedly. Unless `stop` is set, both returning and raising make `run` back off and relist."""
         failing_since: float | None = None
         while not stop.is_set():
             try:
@@ -332,10 +340,10 @@ class Reflector:
             raise _StreamingListFailed(error) from error
 
     def _run_session(self, session: _WatchSession, version: str, stop: StopSignal) -> None:
-        seconds = int(self._options.watch_timeout * (1 + self._rng.random()))
-        watch = self._source.watch(resource_version=version, timeout_seconds=seconds, initial_events=session.is_listing)
-        opened = self._clock.monotonic()
-        self._last_contact = opened
+        timeout = int(self._options.watch_timeout * (1 + self._rng.random()))
+        watch = self._source.watch(resource_version=version, timeout_seconds=timeout, initial_events=session.is_listing)
+        opened_at = self._clock.monotonic()
+        self._last_contact = opened_at
         unsubscribe = stop.on_set(watch.close)
         try:
             for event in watch:
@@ -355,7 +363,7 @@ class Reflector:
             return
         if session.is_listing:
             raise TransportError("the stream ended before the list was complete")
-        if self._clock.monotonic() - opened >= _SHORT_WATCH:
+        if self._clock.monotonic() - opened_at >= _SHORT_WATCH_SECONDS:
             return
         if session.event_count == 0:
             raise _ShortWatchError("the server ended the watch in under a second without an event")
@@ -363,7 +371,7 @@ class Reflector:
         # change, because the number of such watches is limited by the number of changes.
         if session.saw_change:
             self._backoff.reset()
-            self._clock.sleep(_PAUSE_AFTER_CHANGE, stop)
+            self._clock.sleep(_PAUSE_AFTER_CHANGE_SECONDS, stop)
         else:
             self._backoff.wait(stop)
 
@@ -396,15 +404,17 @@ class _WatchSession:
         reflector: The reflector that opened the watch.
         streaming_list: The watch begins with a streaming list. Its objects are collected until its final bookmark.
         replaying: The watch has no start version, so the server first replays the existing objects as ADDED events.
-            They are unordered, so they do not advance the version.
+            These events are not ordered by version, so they do not advance the reflector's version.
     """
 
     def __init__(self, reflector: Reflector, *, streaming_list: bool, replaying: bool) -> None:
         self._reflector = reflector
+        # The serialized objects of the streaming list so far. None if there is no such list or it is complete.
         self._collected: dict[str, bytes] | None = {} if streaming_list else None
         self._replaying = replaying
         self.event_count = 0
         self.saw_change = False
+        """Whether a live event was newer than the last applied version."""
 
     @property
     def is_listing(self) -> bool:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T", bound=KubeObject)
 Handler = Callable[[Event[T]], None]
-_PAUSE_AFTER_ERROR = 1.0
+_PAUSE_AFTER_ERROR_SECONDS = 1.0
 _log = structlog.get_logger("homelab_autoscaler.runtime.informer")
 
 
@@ -37,6 +37,7 @@ class Registration(Generic[T]):
         name: Used in logs and as the thread name.
         resync_period: Seconds between resyncs for this handler, or None for no resyncs.
         direct: Whether the handler is called in the informer's thread, without a buffer.
+        next_resync: The monotonic time of the next resync, or None for no resyncs. The informer sets it.
     """
 
     def __init__(
@@ -51,7 +52,7 @@ class Registration(Generic[T]):
         self._buffer: deque[Event[T]] = deque()
         self._pushed = 0
         self._delivered = 0
-        self._initial_count: int | None = None
+        self._initial_count: int | None = None  # The number of events in the initial list, once it has ended.
         self._removed = False
         self.next_resync: float | None = None
 
@@ -79,12 +80,12 @@ class Registration(Generic[T]):
             unsubscribe()
 
     def push(self, event: Event[T]) -> None:
-        """Add an event to the buffer, or call a direct handler. Resyncs are dropped unless they were requested."""
+        """Add an event to the buffer, or call a direct handler. Without a `resync_period`, resyncs are dropped."""
         if self.resync_period is None and isinstance(event, UpdateEvent) and event.unchanged:
             return
         if self.direct:
             if not self._removed:
-                self._call(event)
+                self._try_handler(event)
             return
         with self._condition:
             if self._removed:
@@ -96,9 +97,9 @@ class Registration(Generic[T]):
     def replay(self, objects: Iterable[T]) -> None:
         """Send a resync event for each object, unless the buffer already has a newer event for it."""
         with self._condition:
-            waiting = {_key(event) for event in self._buffer}
+            buffered_keys = {_key(event) for event in self._buffer}
         for obj in objects:
-            if (obj.namespace, obj.name) not in waiting:
+            if (obj.namespace, obj.name) not in buffered_keys:
                 self.push(UpdateEvent(obj, obj))
 
     def end_initial_list(self) -> None:
@@ -146,14 +147,15 @@ class Registration(Generic[T]):
             unsubscribe()
 
     def _deliver(self, event: Event[T], stop: StopSignal) -> None:
-        if not self._call(event):
-            self._clock.sleep(_PAUSE_AFTER_ERROR, stop)
+        if not self._try_handler(event):
+            self._clock.sleep(_PAUSE_AFTER_ERROR_SECONDS, stop)
         with self._condition:
             self._delivered += 1
             if self._initial_count == self._delivered:
                 self._condition.notify_all()
 
-    def _call(self, event: Event[T]) -> bool:
+    def _try_handler(self, event: Event[T]) -> bool:
+        """Call the handler. Return False if it raised an exception."""
         try:
             self._handler(event)
         except Exception:  # noqa: BLE001 - a bug in one handler must not end the delivery

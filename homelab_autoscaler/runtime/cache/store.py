@@ -10,10 +10,11 @@ from homelab_api.meta import JsonObject, KubeObject
 from homelab_autoscaler.runtime.cache.indexers import NAMESPACE_INDEX, Indexer, Indices
 
 if TYPE_CHECKING:
-    import builtins
+    import builtins  # Inside a class with a `list` method, annotations need `builtins.list` for the type.
 
 T = TypeVar("T", bound=KubeObject)
 Transform = Callable[[JsonObject], JsonObject]
+"""A function that an informer applies to each object before it decodes and stores the object."""
 
 
 def object_key(namespace: str | None, name: str) -> str:
@@ -22,7 +23,7 @@ def object_key(namespace: str | None, name: str) -> str:
 
 
 def strip_managed_fields(obj: JsonObject) -> JsonObject:
-    """Return the object without `managedFields`, which the operator never reads and which is half its size."""
+    """Return the object without `managedFields`, which the operator never reads. This halves the object's size."""
     metadata = obj.get("metadata")
     if isinstance(metadata, dict) and "managedFields" in metadata:
         return {**obj, "metadata": {key: value for key, value in metadata.items() if key != "managedFields"}}
@@ -56,7 +57,7 @@ class Store(Generic[T]):
             return [self._objects[key] for key in keys]
 
     def by_index(self, name: str, value: str) -> builtins.list[T]:
-        """Return the objects that have a value in an index. The empty string matches nothing.
+        """Return the objects that are indexed under `value`. An empty `value` matches nothing.
 
         Raises:
             KeyError: There is no such index.
@@ -104,7 +105,7 @@ class Store(Generic[T]):
 
     @property
     def rewinds(self) -> int:
-        """How often a list had an older version than the store, which means that etcd was restored from a backup."""
+        """The number of lists that returned an older version than the store's, as happens after an etcd restore."""
         return self._rewinds
 
     # Only the informer calls the following methods.
@@ -132,7 +133,7 @@ class Store(Generic[T]):
             return old
 
     def set_version(self, version: str, *, authoritative: bool = False) -> None:
-        """Set the version of the store. It can decrease only after a list (`authoritative`)."""
+        """Set the store's resourceVersion. An older one is ignored unless it comes from a list (`authoritative`)."""
         if not version:
             return
         with self._lock:
@@ -167,6 +168,10 @@ class Lister(Generic[T]):
 
     Until the informer has synced, results can be incomplete, so controllers wait for the sync. A read before the
     informer has started waits a few seconds and then raises `CacheNotStartedError`.
+
+    Args:
+        store: The store to read from.
+        started: Returns whether the informer has started. The informer's function does the waiting.
     """
 
     def __init__(self, store: Store[T], started: Callable[[], bool] = lambda: True) -> None:
@@ -189,7 +194,7 @@ class Lister(Generic[T]):
         return self._store.list(namespace)
 
     def by_index(self, index: str, value: str) -> builtins.list[T]:
-        """Return the objects that have a value in an index. The empty string matches nothing.
+        """Return the objects that are indexed under `value`. An empty `value` matches nothing.
 
         Raises:
             KeyError: There is no such index.
@@ -208,7 +213,8 @@ class Lister(Generic[T]):
 def is_older(version: str, than: str) -> bool:
     """Return whether one resourceVersion is older than another. False if they are not comparable.
 
-    The versions of one kind are increasing integers. Kubernetes guarantees this since 1.35, and it held before.
+    The versions of one kind are increasing integers. Kubernetes guarantees this since 1.35, and earlier releases
+    behave the same way.
     """
     if not (version.isdigit() and than.isdigit()):
         return False

@@ -92,13 +92,14 @@ class MutualTlsFiles:
 class MutualTlsSecrets:
     """Certificates from the operator's own CA, in the Secrets `<service>-ca`, `-server` and `-client`.
 
-    Each Secret has `tls.crt`, `tls.key` and `ca.crt`. The client reads its Secret only at startup. Its certificate
-    therefore lives as long as the CA, and the CA is never replaced automatically. A deleted Secret is created again by
-    the next `load`. Deleting the CA's Secret replaces all three.
+    Each Secret has `tls.crt`, `tls.key` and `ca.crt`. The TLS client, Cluster Autoscaler, reads its Secret only at
+    startup. The client certificate therefore lives as long as the CA, and the CA is never replaced automatically.
+
+    The next `load` creates a deleted Secret again. If that is the CA's Secret, all three certificates are replaced.
 
     Args:
-        client: Reads and writes the Secrets.
-        clock: Decides when to renew.
+        client: The Kubernetes API client that reads and writes the Secrets.
+        clock: Provides the time for issuing and renewing certificates.
         namespace: Namespace of the Service and the Secrets.
         service: Name of the Service.
         hosts: Additional DNS names and IP addresses for the server certificate.
@@ -137,16 +138,16 @@ class MutualTlsSecrets:
         server = self._ensure_leaf(
             "server",
             ca,
-            lambda pair: renewal_reason(pair, ca, now, hosts=self._hosts),
-            lambda: issue_server_certificate(ca, self._hosts, now, SERVER_LIFETIME),
+            reason_to_renew=lambda pair: renewal_reason(pair, ca, now, hosts=self._hosts),
+            issue=lambda: issue_server_certificate(ca, self._hosts, now, SERVER_LIFETIME),
         )
         client = self._ensure_leaf(
             "client",
             ca,
-            lambda pair: renewal_reason(
+            reason_to_renew=lambda pair: renewal_reason(
                 pair, ca, now, common_name=self._client_name, renew_before=_CLIENT_RENEW_BEFORE
             ),
-            lambda: issue_client_certificate(ca, self._client_name, now, CA_LIFETIME),
+            issue=lambda: issue_client_certificate(ca, self._client_name, now, CA_LIFETIME),
         )
         expiry = {"ca": ca.not_after, "server": server.not_after, "client": client.not_after}
         return MutualTlsBundle(server, ca.certificate, expiry)
@@ -156,7 +157,7 @@ class MutualTlsSecrets:
         secret = self._secrets.read(name)
         if secret is None:
             ca = create_ca(f"{self._service} authority", now, CA_LIFETIME)
-            secret = self._secrets.write(name, _entries(ca, ca), previous=None)
+            secret = self._secrets.write(name, _entries(pair=ca, ca=ca), previous=None)
         ca = _validated_pair(secret)
         if ca.not_after <= now:
             raise CertificateError(
@@ -168,11 +169,12 @@ class MutualTlsSecrets:
     def _ensure_leaf(
         self, role: str, ca: KeyPair, reason_to_renew: Callable[[KeyPair], str | None], issue: Callable[[], KeyPair]
     ) -> KeyPair:
+        """Return the server or client certificate. Issue a new one if it is missing or there is a reason to renew."""
         name = f"{self._service}-{role}"
         secret = self._secrets.read(name)
         reason = reason_to_renew(_pair(secret)) if secret else "the Secret does not exist"
         if secret is None or reason:
-            secret = self._secrets.write(name, _entries(issue(), ca), secret)
+            secret = self._secrets.write(name, _entries(issue(), ca), previous=secret)
             log.info("issued certificate", secret=name, reason=reason)
         return _validated_pair(secret)
 

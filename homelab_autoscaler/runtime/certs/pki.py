@@ -22,7 +22,7 @@ CA_LIFETIME: Final = timedelta(days=3650)
 _BACKDATE: Final = timedelta(hours=1)
 """Certificates are valid from this long before their creation, because the peer's clock may be behind."""
 _MAX_COMMON_NAME: Final = 64
-"""RFC 5280, ub-common-name."""
+"""The maximum length of a common name (`ub-common-name` in RFC 5280)."""
 
 
 class CertificateError(ValueError):
@@ -114,12 +114,12 @@ def issue_server_certificate(ca: KeyPair, hosts: Sequence[str], now: datetime, l
     """Issue a certificate for one or more DNS names or IP addresses. It expires no later than the CA."""
     if not hosts:
         raise ValueError("a server certificate needs at least one host name")
-    return _issue(ca, hosts[0], hosts, ExtendedKeyUsageOID.SERVER_AUTH, now=now, lifetime=lifetime)
+    return _issue(ca, name=hosts[0], hosts=hosts, purpose=ExtendedKeyUsageOID.SERVER_AUTH, now=now, lifetime=lifetime)
 
 
 def issue_client_certificate(ca: KeyPair, name: str, now: datetime, lifetime: timedelta) -> KeyPair:
     """Issue a certificate with the client's identity as common name. It expires no later than the CA."""
-    return _issue(ca, name, (), ExtendedKeyUsageOID.CLIENT_AUTH, now=now, lifetime=lifetime)
+    return _issue(ca, name, hosts=(), purpose=ExtendedKeyUsageOID.CLIENT_AUTH, now=now, lifetime=lifetime)
 
 
 def renewal_reason(
@@ -155,7 +155,7 @@ def renewal_reason(
     if ca.not_before <= now < pair.not_before:
         return f"it is not valid before {format_time(pair.not_before)}"
     renew_at = pair.renew_at if renew_before is None else pair.not_after - renew_before
-    # A certificate that expires with its CA cannot be extended, and would be replaced at every check.
+    # Do not renew a certificate that expires with its CA. The new one would expire at the same time and be due again.
     is_due = now >= renew_at and pair.not_after < ca.not_after
     return f"it expires on {format_time(pair.not_after)}" if is_due else None
 

@@ -80,6 +80,7 @@ class _ServingCertificate:
     """Holds the certificate that a server presents to new connections."""
 
     name = "certificates"
+    """The name under which the manager runs a subclass."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -92,7 +93,7 @@ class _ServingCertificate:
         return self._current.pair if self._current else None
 
     def use(self, pair: KeyPair) -> None:
-        """Present this certificate from now on. Raises CertificateError and keeps the old one if it is unusable."""
+        """Present `pair` from now on. If `pair` is unusable, raise CertificateError and keep the old certificate."""
         if pair != self.pair:
             self._current = _LoadedCertificate(pair, _server_context(pair))
 
@@ -148,7 +149,8 @@ class MountedCertificates(_ServingCertificate):
                 self.load()
             except CertificateError as error:
                 log.warning("failed to load certificate", error=str(error))
-            if self._clock.sleep(self._interval, stop):
+            was_stopped = self._clock.sleep(self._interval, stop)
+            if was_stopped:
                 return
 
 
@@ -162,8 +164,8 @@ class ManagedCertificatesOptions:
         names: DNS names and IP addresses of the server.
         validating: ValidatingWebhookConfigurations whose `caBundle` is kept up to date.
         mutating: MutatingWebhookConfigurations whose `caBundle` is kept up to date.
-        authority_life: Lifetime of the CA. It is replaced after two thirds.
-        certificate_life: Lifetime of the certificate. It is renewed after two thirds.
+        authority_life: Lifetime of the CA. It is replaced after two thirds of that time.
+        certificate_life: Lifetime of the certificate. It is renewed after two thirds of that time.
         interval: Seconds between checks.
     """
 
@@ -204,7 +206,8 @@ class ManagedCertificates(_ServingCertificate):
                 if self._metrics is not None:
                     self._metrics.certificate_errors.inc()
                 log.warning("failed to ensure certificates", error=str(error))
-            if self._clock.sleep(self._options.interval, stop):
+            was_stopped = self._clock.sleep(self._options.interval, stop)
+            if was_stopped:
                 return
 
     def ensure(self) -> None:
@@ -220,8 +223,8 @@ class ManagedCertificates(_ServingCertificate):
         secret = self._secrets.read(options.secret)
         for _ in range(_WRITE_ATTEMPTS):
             entries = self._renewed_entries(secret)
-            if entries is None:
-                # Inject first: the API server must trust the CA before it sees a certificate from it.
+            if entries is None:  # The Secret is up to date.
+                # Inject first: the API server must trust the CA before it sees a certificate that the CA signed.
                 self._inject(read_entry(secret, "ca.crt") + read_entry(secret, "ca-old.crt"))
                 self.use(KeyPair(read_entry(secret, "tls.crt"), read_entry(secret, "tls.key")))
                 return
@@ -237,12 +240,13 @@ class ManagedCertificates(_ServingCertificate):
         stored = {key: read_entry(secret, key) for key in ("ca.crt", "ca.key", "ca-old.crt", "tls.crt", "tls.key")}
         ca = KeyPair(stored["ca.crt"], stored["ca.key"])
         old_ca = stored["ca-old.crt"]
-        is_usable = _is_usable(ca)
-        if not is_usable or now >= ca.renew_at:
-            old_ca = ca.certificate if is_usable else b""
+        is_ca_usable = _is_usable(ca)
+        if not is_ca_usable or now >= ca.renew_at:
+            old_ca = ca.certificate if is_ca_usable else b""
             ca = create_ca(f"{options.secret}.{options.namespace}", now, options.authority_life)
         server = KeyPair(stored["tls.crt"], stored["tls.key"])
-        if renewal_reason(server, ca, now, hosts=options.names):
+        needs_renewal = bool(renewal_reason(server, ca, now, hosts=options.names))
+        if needs_renewal:
             server = issue_server_certificate(ca, options.names, now, options.certificate_life)
         entries = {
             "ca.crt": ca.certificate,
@@ -254,13 +258,13 @@ class ManagedCertificates(_ServingCertificate):
         return None if entries == stored else entries
 
     def _inject(self, bundle: bytes) -> None:
-        encoded = base64.b64encode(bundle).decode()
+        encoded_bundle = base64.b64encode(bundle).decode()
         for name in self._options.validating:
-            self._inject_into(ValidatingWebhookConfiguration, name, encoded)
+            self._inject_into(ValidatingWebhookConfiguration, name, encoded_bundle)
         for name in self._options.mutating:
-            self._inject_into(MutatingWebhookConfiguration, name, encoded)
+            self._inject_into(MutatingWebhookConfiguration, name, encoded_bundle)
 
-    def _inject_into(self, kind: _ConfigurationKind, name: str, encoded: str) -> None:
+    def _inject_into(self, kind: _ConfigurationKind, name: str, encoded_bundle: str) -> None:
         try:
             configuration: ValidatingWebhookConfiguration | MutatingWebhookConfiguration = self._client.get(kind, name)
         except NotFoundError:
@@ -268,14 +272,14 @@ class ManagedCertificates(_ServingCertificate):
             return
         operations: list[JsonObject] = []
         for index, webhook in enumerate(configuration.webhooks):
-            if (webhook.get("clientConfig") or {}).get("caBundle") != encoded:
+            if (webhook.get("clientConfig") or {}).get("caBundle") != encoded_bundle:
                 # The test operation fails the patch if the list was reordered in the meantime.
                 operations += [
                     {"op": "test", "path": f"/webhooks/{index}/name", "value": webhook.get("name")},
-                    {"op": "add", "path": f"/webhooks/{index}/clientConfig/caBundle", "value": encoded},
+                    {"op": "add", "path": f"/webhooks/{index}/clientConfig/caBundle", "value": encoded_bundle},
                 ]
         if operations:
-            self._client.patch(kind, name, None, JsonPatch(operations))
+            self._client.patch(kind, name, None, JsonPatch(operations))  # Cluster-scoped, so the namespace is None.
 
 
 def _is_usable(pair: KeyPair) -> bool:

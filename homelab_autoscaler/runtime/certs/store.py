@@ -31,24 +31,27 @@ class SecretStore:
     def write(self, name: str, entries: dict[str, bytes], previous: Secret | None) -> Secret:
         """Create or update the Secret, unless another replica has changed it since `previous` was read.
 
+        `previous` is the result of `read`, so None means that the Secret is to be created.
+
         Returns:
-            The stored Secret. Callers must use its entries, because the first writer wins.
+            The stored Secret. If another replica wrote first, its entries differ from `entries`, and callers must use
+            the stored ones.
 
         Raises:
             ApiError: The write failed and the Secret is unchanged.
         """
         data = Secret.encode(entries)
-        version = previous.metadata.resource_version if previous else None
+        previous_version = previous.metadata.resource_version if previous else None
         try:
             if previous is None:
                 metadata = ObjectMeta(name=name, namespace=self._namespace)
                 return self._client.create(Secret(metadata=metadata, type=self._type, data=data))
-            patch = MergePatch({"metadata": {"resourceVersion": version}, "data": data})
+            patch = MergePatch({"metadata": {"resourceVersion": previous_version}, "data": data})
             return self._client.patch(Secret, name, self._namespace, patch)
         except (AlreadyExistsError, ConflictError, TransportError):
-            # Another replica was first, or the write succeeded and its reply was lost.
+            # If the Secret has changed, another replica wrote first, or this write succeeded and its response was lost.
             current = self.read(name)
-            if current is None or current.metadata.resource_version == version:
+            if current is None or current.metadata.resource_version == previous_version:
                 raise
             return current
 

@@ -91,7 +91,7 @@ class Client:
         self.config = config
         self._clock = clock
         self._field_manager = field_manager
-        self._field_manager_query = with_query("", {"fieldManager": field_manager})
+        self._field_manager_query = with_query("", {"fieldManager": field_manager})  # A suffix for request paths.
         self._retry = retry or RetryPolicy()
         self._timeout = timeout
         self._guard = guard
@@ -135,8 +135,8 @@ class Client:
         """
 
         def decode(item: JsonObject) -> T:
-            found = None if known is None else known(item["metadata"])
-            return kind.from_json(item) if found is None else found
+            already_decoded = None if known is None else known(item["metadata"])
+            return kind.from_json(item) if already_decoded is None else already_decoded
 
         selectors = {"labelSelector": label_selector, "fieldSelector": field_selector}
         request_info = RequestInfo("list", kind, namespace or "")
@@ -148,7 +148,7 @@ class Client:
                 items.extend(map(decode, page.get("items") or []))
                 version = page["metadata"].get("resourceVersion", "")
             return ObjectList(items, version)
-        except GoneError:
+        except GoneError:  # The continue token has expired.
             page = self._request_json(request_info, "GET", with_query(path, selectors))
             entries = list(map(decode, page.get("items") or []))
             return ObjectList(entries, page["metadata"].get("resourceVersion", ""))
@@ -249,8 +249,8 @@ class Client:
         Returns:
             The patched object, or `current` itself if no request was sent.
         """
-        dumped = current.model_dump(mode="json", by_alias=True, exclude_none=True, include={"status"})
-        before = dumped.get("status", {})
+        current_json = current.model_dump(mode="json", by_alias=True, exclude_none=True, include={"status"})
+        before = current_json.get("status", {})
         if merge(before, status) == before:
             return current
         body: JsonObject = {"status": status}
@@ -323,7 +323,7 @@ class Client:
         )
 
     def on_write(self, observer: WriteObserver) -> None:
-        """Register a callback for each successful write. It runs in the writing thread."""
+        """Register a callback for each successful write, except evictions. It runs in the writing thread."""
         self._write_observers.append(observer)
 
     def on_response(self, observer: ResponseObserver) -> None:
@@ -360,6 +360,11 @@ class Client:
         content_type: str = "application/json",
         repeatable: bool = True,
     ) -> JsonObject:
+        """Send a request, run the registered callbacks and return the decoded response.
+
+        `target` is the path with its query. `repeatable` means idempotent: the request may be sent again even if the
+        server may have processed it.
+        """
         for check in self._request_checks:
             check(request_info)
         data = None if body is None else orjson.dumps(body)
@@ -397,16 +402,17 @@ class Client:
                 if reply.status < 400:
                     return reply
                 error = from_reply(reply.status, reply.body, reply.headers, self._clock.now())
-                # Only a JSON patch has `test` operations. For other requests, the same response is a validation error.
+                # `from_reply` does not know the request. Only a JSON patch has `test` operations that can fail, so for
+                # other requests the same response is a validation error.
                 if isinstance(error, PatchTestError) and content_type != JsonPatch.content_type:
                     error = InvalidError(error.message, status=error.status, details=error.details)
             delay = self._retry.delay(error, attempt, repeatable=repeatable, rng=self._rng)
             elapsed = self._clock.monotonic() - started
             time_left = deadline.remaining(self._clock)
-            budget = self._retry.total - elapsed
+            max_delay = self._retry.total - elapsed
             if time_left is not None:
-                budget = min(budget, time_left)
-            if not self._wait_before_retry(delay, budget):
+                max_delay = min(max_delay, time_left)
+            if not self._wait_before_retry(delay, max_delay):
                 try:
                     raise error
                 finally:
@@ -414,9 +420,9 @@ class Client:
                     # would keep all objects of the callers alive until the next garbage collection.
                     del error
 
-    def _wait_before_retry(self, delay: float | None, budget: float) -> bool:
-        """Sleep for `delay` seconds. Return False if there is no retry, it would be too late, or the client closes."""
-        if delay is None or delay > budget:
+    def _wait_before_retry(self, delay: float | None, max_delay: float) -> bool:
+        """Sleep for `delay` seconds. Return False if `delay` is None or too long, or if the client is closed."""
+        if delay is None or delay > max_delay:
             return False
         was_closed = self._clock.sleep(delay, self._closing)
         return not was_closed

@@ -1,4 +1,7 @@
-"""The four patch types of the Kubernetes API."""
+"""The four patch types of the Kubernetes API, and `merge`, which applies a merge patch locally.
+
+A patch type is `repeatable` if it is idempotent, so that the client may send it again after a lost response.
+"""
 
 from __future__ import annotations
 
@@ -42,10 +45,10 @@ class StrategicMergePatch:
 
 @dataclass(frozen=True, slots=True)
 class ApplyPatch:
-    """A server-side apply. Fields that this manager applied earlier and now omits are removed.
+    """A server-side apply. Fields that the field manager applied earlier and now omits are removed.
 
     Attributes:
-        body: The apiVersion, the kind and only the fields that this manager owns.
+        body: The apiVersion, the kind and only the fields that the field manager owns.
         field_manager: The owner of the fields. Defaults to the client's field manager.
         force: Take ownership of conflicting fields instead of failing with 409.
     """

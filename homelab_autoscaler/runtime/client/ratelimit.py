@@ -12,7 +12,8 @@ if TYPE_CHECKING:
 class TokenBucket:
     """A bucket that gains `rate` tokens per second and holds at most `burst` tokens. No method blocks.
 
-    A reservation cannot be cancelled and delays later callers, so callers are served in order.
+    `reserve` can make the number of tokens negative. Each later caller then waits longer, so callers are served in
+    order. A reservation cannot be cancelled.
     """
 
     def __init__(self, rate: float, burst: int, clock: Clock) -> None:
@@ -23,7 +24,7 @@ class TokenBucket:
         self._clock = clock
         self._lock = threading.Lock()
         self._tokens = float(burst)
-        self._last = clock.monotonic()
+        self._refilled_at = clock.monotonic()
 
     def reserve(self) -> float:
         """Reserve a token and return the seconds to wait until it is available."""
@@ -43,5 +44,5 @@ class TokenBucket:
 
     def _refill(self) -> None:
         now = self._clock.monotonic()
-        self._tokens = min(self._burst, self._tokens + max(0.0, now - self._last) * self._rate)
-        self._last = now
+        self._tokens = min(self._burst, self._tokens + max(0.0, now - self._refilled_at) * self._rate)
+        self._refilled_at = now

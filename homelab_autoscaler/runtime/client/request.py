@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import KubeObject, ResourceInfo
     from homelab_autoscaler.runtime.errors import ApiError
 
-_IS_URL_SAFE: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9.:-]*").fullmatch
+_is_url_safe: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9.:-]*").fullmatch
 """Matches names that need no percent-encoding."""
 
 
@@ -100,7 +100,7 @@ def with_query(path: str, query: Mapping[str, str | int | bool | None]) -> str:
 
 
 def _quote_segment(name: str) -> str:
-    if _IS_URL_SAFE(name):
+    if _is_url_safe(name):
         return name
     if name in {".", ".."}:
         raise ValueError(f'"{name}" is no name of an object: in a path it means another place')

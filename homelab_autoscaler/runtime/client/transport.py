@@ -46,6 +46,7 @@ _CONNECT_ERRORS: Final = (
     exceptions.NewConnectionError,
     exceptions.ProxyError,
 )
+"""Errors that occur before the request reaches the API server."""
 
 RequestObserver = Callable[[str, int], None]
 """Called with the method and the status code of each request. The code is 0 if there was no response."""
@@ -75,6 +76,7 @@ class Transport:
         user_agent: The User-Agent header.
         observer: Called after each request.
         on_date: Called with the Date header of each response and the monotonic time at which the request started.
+            `ServerClock` uses this to follow the API server's time. Not called for streams.
     """
 
     def __init__(
@@ -164,7 +166,7 @@ class Transport:
         )
 
     def _request_headers(self) -> dict[str, str]:
-        # Getting the credential can read a file or run an exec plugin.
+        # The credential is cached, because getting it can read a file or run an exec plugin.
         now = self._clock.monotonic()
         cached = self._credential
         if cached is None or now - cached.fetched_at >= CREDENTIAL_AGE:
@@ -195,9 +197,9 @@ def _read_reply(response: urllib3.BaseHTTPResponse) -> Reply:
 
 
 def _may_have_been_sent(error: Exception) -> bool:
-    """Return False only if the server cannot have received the request, so that even a create can be retried."""
-    is_untrusted = any(isinstance(cause, ssl.SSLCertVerificationError) for cause in error.args)
-    return not (is_untrusted or isinstance(error, _CONNECT_ERRORS))
+    """Return whether the server may have received the request. If it cannot have, even a POST is safe to retry."""
+    is_server_certificate_invalid = any(isinstance(cause, ssl.SSLCertVerificationError) for cause in error.args)
+    return not (is_server_certificate_invalid or isinstance(error, _CONNECT_ERRORS))
 
 
 def _describe(error: Exception) -> str:
@@ -224,15 +226,15 @@ class Stream:
             StallError: No data arrived within the inactivity limit.
             TransportError: The connection broke.
         """
-        partial = b""
+        incomplete_line = b""
         self._reading = True
         try:
             while not self._closed.is_set():
                 data = self._response.read1(_READ_SIZE)
                 if not data or self._closed.is_set():
                     return
-                *complete, partial = (partial + data).split(b"\n")
-                yield from filter(None, complete)
+                *complete_lines, incomplete_line = (incomplete_line + data).split(b"\n")
+                yield from filter(None, complete_lines)
         except exceptions.ReadTimeoutError as error:
             if not self._closed.is_set():
                 raise StallError(f"GET {self._target}: nothing was received for too long") from error
@@ -252,7 +254,8 @@ class Stream:
         if not self._reading:
             self._release()
             return
-        # Only the reader may close the socket. Otherwise it could read from a file descriptor that has been reused.
+        # Shutting the socket down wakes the reading thread, which then closes it. If this thread closed the socket, the
+        # reading thread could read from a file descriptor that has been reused.
         with contextlib.suppress(OSError, RuntimeError, ValueError):  # The response has already ended.
             self._response.shutdown()
 
@@ -276,9 +279,9 @@ class RetryPolicy:
 
     Attributes:
         attempts: The maximum number of attempts.
-        total: Seconds after which no further attempt starts.
+        total: Seconds from the first attempt after which no further attempt starts.
         base: Seconds before the first retry if the server sends no Retry-After. It doubles for each retry.
-        cap: The maximum of that delay, before jitter.
+        cap: The maximum of that backoff in seconds, before jitter.
     """
 
     attempts: int = 5

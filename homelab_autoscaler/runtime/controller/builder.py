@@ -91,7 +91,7 @@ class ControllerBuilder:
             predicate: Filters the events.
             namespace: Watch only this namespace.
             in_informer_thread: Call `map_object` and `predicate` in the informer's thread, which saves a thread and an
-                event buffer. They then block cache updates, so they must do no more than an index lookup.
+                event buffer. Both functions then block cache updates, so they may do no more than an index lookup.
         """
         self._spec.watches.append(WatchSpec(kind, enqueue_mapped(map_object), predicate, namespace, in_informer_thread))
         return self
@@ -110,11 +110,12 @@ class ControllerBuilder:
 
         Args:
             workers: The maximum number of concurrent reconciles, each for a different object.
-            reconcile_timeout: After this time, a reconcile can send no more requests. None disables the limit.
+            reconcile_timeout: After this time, a reconcile can send no more API requests. None disables the limit.
             rate_limiter: The backoff after a failed reconcile. The default doubles from 5 ms to 1000 s.
             needs_leader: Run the controller only on the leader.
             resync_period: How often to enqueue all objects at low priority, with 10% jitter. None disables it.
-            read_your_writes: Whether to use a `ConsistencyGate`. None uses the manager's option.
+            read_your_writes: Delay an object's reconcile until the cache contains the writes of its previous
+                reconcile. None uses the manager's option.
         """
         self._spec.workers = workers
         self._spec.reconcile_timeout = reconcile_timeout

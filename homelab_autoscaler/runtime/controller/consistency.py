@@ -1,6 +1,6 @@
 """Read-your-writes consistency: delays a reconcile until the cache contains the previous one's writes.
 
-With a stale cache, a reconcile could create an object twice or undo its own change. The gate records the
+With a stale cache, a reconcile could create an object twice or undo its own change. `ConsistencyGate` records the
 resourceVersion of each write, and the next reconcile of the same object waits until the informer has reached it.
 """
 
@@ -27,7 +27,7 @@ class _ActiveReconcile(NamedTuple):
     request: Request
 
 
-_current: ContextVar[_ActiveReconcile | None] = ContextVar("reconciling", default=None)
+_active_reconcile: ContextVar[_ActiveReconcile | None] = ContextVar("reconciling", default=None)
 
 
 class Recording:
@@ -39,15 +39,21 @@ class Recording:
         self._active = active
 
     def __enter__(self) -> Self:
-        self._token: Token[_ActiveReconcile | None] = _current.set(self._active)
+        self._token: Token[_ActiveReconcile | None] = _active_reconcile.set(self._active)
         return self
 
     def __exit__(self, *_: object) -> None:
-        _current.reset(self._token)
+        _active_reconcile.reset(self._token)
 
 
 class _AwaitedVersion(NamedTuple):
-    """The resourceVersion of a write, and the store's `rewinds` count at that time, which an etcd restore changes."""
+    """A resourceVersion that an informer must reach.
+
+    Attributes:
+        version: The resourceVersion of the write.
+        rewinds: How often the informer's version had gone backwards before the write. If this count changes, for
+            example after an etcd restore, `version` may never be reached and the wait ends.
+    """
 
     version: str
     rewinds: int
@@ -60,7 +66,8 @@ class _PendingWrites:
     Attributes:
         uid: The UID of the reconciled object.
         versions: The latest write, by kind and namespace.
-        deleted: The UIDs of deleted objects, by kind and object key.
+        deleted: The UIDs of objects that the reconcile deleted, by kind and object key. These deletes returned no
+            resourceVersion, so the cache has observed one when it drops the object or shows it as being deleted.
     """
 
     uid: str
@@ -71,11 +78,16 @@ class _PendingWrites:
 class ConsistencyGate:
     """Tracks the writes of one controller that the cache has not observed yet.
 
-    The gate is closed for an object while an informer is behind a write from that object's reconcile. Any later
-    event or bookmark opens it. Writes by other processes, by other objects' reconciles or to uncached kinds do not
-    close it, and neither does a resourceVersion that is not a number.
+    The gate is closed for an object while an informer is behind a write from that object's reconcile. It opens when
+    the informer receives a watch event or bookmark with that resourceVersion or a later one. Writes by other processes,
+    by other objects' reconciles or to uncached kinds do not close it, and neither does a resourceVersion that is not a
+    number.
 
     Pending writes are dropped when the reconciled object is deleted or re-created, or when etcd is restored.
+
+    Args:
+        cache: The cache that the controller reads.
+        kind: The kind that the controller reconciles. With None, deletion and re-creation are not detected.
     """
 
     def __init__(self, cache: Cache, kind: type[KubeObject] | None = None) -> None:
@@ -96,7 +108,7 @@ class ConsistencyGate:
             pending = self._pending.get(request)
             if pending is None:
                 return True
-            if pending.uid != self._uid(request):
+            if pending.uid != self._cached_uid(request):  # The object was deleted or re-created.
                 del self._pending[request]
                 return True
             self._drop_observed(pending)
@@ -118,15 +130,15 @@ class ConsistencyGate:
     def record_write(self, request: Request, write: Write) -> None:
         """Record a write from a reconcile of this object.
 
-        A write that the cache already contains is ignored. So is a write for a deleted object, because no later
-        reconcile would remove the record.
+        A write that the cache already contains is ignored. So is any write after the reconciled object was deleted,
+        because no later reconcile would remove the record.
         """
         informer = self._cache.covering(write.kind, write.namespace)
         if informer is None or _has_reached(informer, write.resource_version):
             return
         with self._lock:
             pending = self._pending.get(request)
-            uid = self._uid(request)
+            uid = self._cached_uid(request)
             if self._kind is not None and not uid:
                 self._pending.pop(request, None)
                 return
@@ -153,7 +165,8 @@ class ConsistencyGate:
             if cached is None or cached.uid != uid or cached.deleting:
                 del pending.deleted[(kind, key)]
 
-    def _uid(self, request: Request) -> str:
+    def _cached_uid(self, request: Request) -> str:
+        """Return the UID of the reconciled object, or "" if the cache does not have the object."""
         if self._kind is None:
             return ""
         informer = self._cache.covering(self._kind, request.namespace)
@@ -171,7 +184,7 @@ def record_writes(client: Client) -> None:
     """Report each write of a client to the gate of the reconcile that makes it."""
 
     def observe(write: Write) -> None:
-        active = _current.get()
+        active = _active_reconcile.get()
         if active is not None:
             active.gate.record_write(active.request, write)
 

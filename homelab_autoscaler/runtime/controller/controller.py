@@ -1,4 +1,4 @@
-"""The interface of a controller, and the spec that describes what it watches. `runner` has the implementation."""
+"""The interface of a controller, and the spec that describes what it watches. The implementation is in `runner.py`."""
 
 from __future__ import annotations
 
@@ -46,8 +46,9 @@ class WatchSpec:
 class ControllerSpec:
     """What a controller watches, and its options. `ControllerBuilder.with_options` describes the options.
 
-    `ControllerBuilder` fills it in and passes it to `Manager.add_controller`. Tests pass their own manager, with
-    their own `add_controller`, to run the same controllers without threads.
+    `ControllerBuilder` fills it in and passes it to `Manager.add_controller`. Tests use a manager with a different
+    `add_controller` to run the same controllers without threads. `kind` is the reconciled kind, which
+    `ControllerBuilder.for_` sets.
     """
 
     name: str

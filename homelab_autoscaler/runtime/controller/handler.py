@@ -1,4 +1,4 @@
-"""Functions that map an informer event to the requests to enqueue."""
+"""Functions that map an informer event to the reconcile requests to enqueue."""
 
 from __future__ import annotations
 
@@ -55,7 +55,8 @@ def _api_group(api_version: str) -> str:
 def enqueue_mapped(map_object: Callable[[Any], Iterable[Request]]) -> EventMapper:
     """Return a mapper that calls `map_object` and removes duplicate requests.
 
-    For an update, the function is called with the old and the new object. It must be fast, so it should use an index.
+    For an update, `map_object` is called for both the old and the new object. It must be fast, so it should look up
+    related objects through a cache index.
     """
 
     def requests(event: Event[Any]) -> Iterable[Request]:

@@ -32,7 +32,8 @@ def objects(test: Callable[[Any], bool]) -> Predicate:
 def changed(*parts: Callable[[Any], object]) -> Predicate:
     """Return a predicate that drops an update unless one of these parts of the object changed.
 
-    Creates, deletes and updates that change the UID always pass.
+    Each part is a function that extracts a value from the object. Creates and deletes always pass. So does an update
+    that changes the UID, which means that the object was deleted and recreated.
     """
 
     def predicate(event: Event[Any]) -> bool:

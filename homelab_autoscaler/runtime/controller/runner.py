@@ -8,7 +8,8 @@
 | `ConflictError` | Requeue with backoff, and log at debug level because conflicts are normal | error |
 | Any other exception | Requeue with backoff at the same priority | error |
 
-An exception that indicates a bug, such as AssertionError or TypeError, is also counted as a panic.
+The `result` label is that of the reconcile counter. An exception that indicates a bug, such as AssertionError or
+TypeError, also increments the panic counter, which is the equivalent of a Go panic in controller-runtime.
 """
 
 from __future__ import annotations
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.stop import StopSignal
 
 STALE_CACHE_DELAY = 0.1
+"""Seconds by which a reconcile is postponed while the cache lacks the previous reconcile's writes."""
 DEFAULT_SYNC_TIMEOUT = 120.0
 # No reconcile has the result "requeue". It is exported as 0 because controller-runtime dashboards add it to the others.
 _RESULTS = ("success", "error", "requeue", "requeue_after")
@@ -97,7 +99,7 @@ class ControllerRunner:
         self._lock = threading.Lock()
         self._started = False
         self._registrations: list[Registration[Any]] = []
-        self._watches: list[Callable[[], Registration[Any]]] = []
+        self._pending_registrations: list[Callable[[], Registration[Any]]] = []
         self._warm = False
         self.queue: PriorityQueue[Request] = PriorityQueue(clock, rate_limiter, QueueMetrics(metrics.workqueue, name))
         self._result_total = {result: metrics.reconcile_total.labels(name, result) for result in _RESULTS}
@@ -107,7 +109,7 @@ class ControllerRunner:
         self._terminal_total = metrics.terminal_errors.labels(name)
         self._panic_total = metrics.reconcile_panics.labels(name)
         self._timeout_total = metrics.reconcile_timeouts.labels(name)
-        self._stale_total = metrics.stale_skips.labels(name)
+        self._stale_cache_total = metrics.stale_skips.labels(name)
         metrics.max_concurrent.labels(name).set(workers)
 
     def watch(
@@ -119,10 +121,10 @@ class ControllerRunner:
         *,
         in_informer_thread: bool = False,
     ) -> None:
-        """Enqueue requests for the events of an informer, starting at `warm_up` or now if that has happened.
+        """Enqueue requests for the events of an informer.
 
-        A custom mapper or predicate gets its own thread, so that it cannot block the informer. `in_informer_thread`
-        turns that off.
+        The event handler is registered by `warm_up`, or immediately if `warm_up` has already run. A custom mapper or
+        predicate gets its own thread, so that it cannot block the informer, unless `in_informer_thread` is set.
         """
         direct = in_informer_thread or (predicate is None and mapper is enqueue_self)
         handler = self._handler(mapper, predicate)
@@ -132,7 +134,7 @@ class ControllerRunner:
 
         with self._lock:
             if not self._warm:
-                self._watches.append(register)
+                self._pending_registrations.append(register)
                 return
         self._registrations.append(register())
 
@@ -159,7 +161,7 @@ class ControllerRunner:
         with self._lock:
             if not self._warm:
                 self._warm = True
-                self._registrations = [register() for register in self._watches]
+                self._registrations = [register() for register in self._pending_registrations]
         deadline_at = self._clock.monotonic() + self._sync_timeout
         ready = all(
             registration.wait_for_sync(stop, deadline_at - self._clock.monotonic())
@@ -213,17 +215,17 @@ class ControllerRunner:
     def process(self, request: Request, priority: int = 0) -> None:
         """Reconcile one request, record metrics and requeue it if necessary. Reconciler errors are not raised."""
         if self._gate is not None and not self._gate.is_open_for(request):
-            self._stale_total.inc()
+            self._stale_cache_total.inc()
             self.queue.add(request, after=STALE_CACHE_DELAY, priority=priority)
             return
         self._active_workers.inc()
         started = self._clock.monotonic()
-        context = structlog.contextvars.bind_contextvars(object=str(request), reconcile_id=_reconcile_id())
+        log_context_tokens = structlog.contextvars.bind_contextvars(object=str(request), reconcile_id=_reconcile_id())
         outcome = "error"
         try:
             outcome = self._reconcile(request, priority, started)
         finally:
-            structlog.contextvars.reset_contextvars(**context)
+            structlog.contextvars.reset_contextvars(**log_context_tokens)
             self._duration.observe(max(0.0, self._clock.monotonic() - started))
             self._active_workers.dec()
             self._result_total[outcome].inc()
@@ -238,10 +240,10 @@ class ControllerRunner:
                     with self._gate.recording(request):
                         result = self._reconciler.reconcile(request)
         except Exception as error:  # noqa: BLE001 - a failed reconcile must not end the worker
-            self._count_timeout(started, error)
+            self._report_if_timed_out(started, error)
             self._handle_error(request, priority, error)
             return "error"
-        self._count_timeout(started, error=None)
+        self._report_if_timed_out(started, error=None)
         return self._handle_result(request, priority, result)
 
     def _handle_result(self, request: Request, priority: int, result: Result | None) -> str:
@@ -270,7 +272,7 @@ class ControllerRunner:
             _log.error("reconcile failed with an unexpected error", error=str(error), kind=self._kind, exc_info=error)
         self.queue.add_rate_limited(request, priority=priority)
 
-    def _count_timeout(self, started: float, error: Exception | None) -> None:
+    def _report_if_timed_out(self, started: float, error: Exception | None) -> None:
         if self._timeout is None:
             return
         timed_out = self._clock.monotonic() - started >= self._timeout

@@ -19,8 +19,9 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.health import HealthChecks
 
 _MAX_SCRAPERS: Final = 16
-"""Each client that does not read its response keeps a whole scrape in memory."""
+"""The connection limit of a metrics-only server. A client that does not read its response keeps a scrape in memory."""
 _MAX_INLINE_COMPRESSION: Final = 64 * 1024
+"""Bytes. A larger response is compressed in a thread, so that it does not block the event loop."""
 
 
 def monitoring_server(
@@ -61,6 +62,8 @@ def _encode_metrics(registry: CollectorRegistry) -> bytes:
 
 @dataclass(frozen=True, slots=True)
 class _SingleFamily:
+    """Presents one metric family as a registry, which is what `generate_latest` accepts."""
+
     family: Metric
 
     def collect(self) -> list[Metric]:

@@ -30,14 +30,14 @@ def parse_address(address: str) -> tuple[str, int]:
         ValueError: The address is invalid.
     """
     host, separator, port = address.rpartition(":")
-    name = host[1:-1] if host.startswith("[") and host.endswith("]") else host
+    bare_host = host[1:-1] if host.startswith("[") and host.endswith("]") else host
     is_valid_port = port.isascii() and port.isdigit() and int(port) <= 65535
-    has_brackets = name != host
-    is_ipv6 = ":" in name
-    is_valid_host = has_brackets == is_ipv6 and "[" not in name and "]" not in name
+    has_brackets = bare_host != host
+    is_ipv6 = ":" in bare_host
+    is_valid_host = (has_brackets == is_ipv6) and "[" not in bare_host and "]" not in bare_host
     if not (separator and is_valid_host and is_valid_port):
         raise ValueError(f'"{address}" is no address: write host:port or :port, like 127.0.0.1:8080 or [::1]:8080')
-    return name, int(port)
+    return bare_host, int(port)
 
 
 def format_address(host: str, port: int) -> str:
@@ -78,7 +78,7 @@ def _listen_on_loopback(port: int, backlog: int) -> list[socket.socket]:
         except OSError:
             for listener in opened:
                 listener.close()
-            if port or not tries_left:
+            if port or not tries_left:  # Only port 0 can get a different port on the next try.
                 raise
             continue
         if not opened:
@@ -88,6 +88,7 @@ def _listen_on_loopback(port: int, backlog: int) -> list[socket.socket]:
 
 
 def _listen_if_available(family: socket.AddressFamily, host: str, port: int, backlog: int) -> list[socket.socket]:
+    """Return a list with one listening socket, or an empty list if this host lacks the IP family."""
     try:
         return [_listener(family, (host, port), backlog)]
     except OSError as error:

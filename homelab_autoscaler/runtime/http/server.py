@@ -36,7 +36,7 @@ _GZIP: Final = re.compile(r"gzip(;q=(1|0\.0*[1-9])[.\d]*)?")
 """Matches an Accept-Encoding entry that allows gzip: one without a quality value, or with one above 0."""
 
 _log = structlog.get_logger("homelab_autoscaler.runtime.http")
-# aiohttp logs each malformed request with a traceback and the offending header, which may contain a token.
+# This logger is disabled because aiohttp logs the offending header of a malformed request, which may contain a token.
 _protocol_log = logging.getLogger("homelab_autoscaler.runtime.http.protocol")
 _protocol_log.disabled = True
 
@@ -52,7 +52,7 @@ class HttpServer:
         app: The application to serve.
         tls: Returns the TLS context for a new connection, so that certificates can change without a restart.
         workers: Number of threads for blocking work.
-        max_connections: A connection beyond this limit closes the oldest one of the address that has the most.
+        max_connections: At this limit, the client IP with the most connections loses its oldest one to make room.
     """
 
     def __init__(
@@ -71,7 +71,7 @@ class HttpServer:
         self._tls = tls
         self._executor = ThreadPoolExecutor(workers, f"{name}/worker")
         self._max_connections = max_connections
-        self._peers: dict[socket.socket, str] = {}
+        self._client_ips: dict[socket.socket, str] = {}
         self._handshakes: set[asyncio.Task[None]] = set()
         self._listeners = listen(*parse_address(address), backlog=_BACKLOG)
         self.port: int = self._listeners[0].getsockname()[1]
@@ -105,7 +105,7 @@ class HttpServer:
             with suppress(RuntimeError):  # The loop has already ended with an error.
                 loop.call_soon_threadsafe(stopped.set)
 
-        # aiohttp's sites have no connection limit and keep one TLS context, so connections are accepted here.
+        # Accept connections here, because aiohttp's `TCPSite` has no connection limit and keeps one TLS context.
         for listener in self._listeners:
             listener.setblocking(False)
             loop.add_reader(listener, self._accept, listener, runner.server)
@@ -121,26 +121,29 @@ class HttpServer:
 
     def _accept(self, listener: socket.socket, server: web.Server) -> None:
         try:
-            connection, (peer, *_) = listener.accept()
+            connection, (client_ip, *_) = listener.accept()
         except OSError:  # For example, the client has already disconnected.
             return
         self._make_room()
-        self._peers[connection] = peer
+        self._client_ips[connection] = client_ip
         handshake = asyncio.create_task(self._connect(connection, server))
         self._handshakes.add(handshake)
         handshake.add_done_callback(self._handshakes.discard)
 
     def _make_room(self) -> None:
-        """At the connection limit, close the oldest connection of the address that has the most.
+        """At the connection limit, close the oldest connection of the client IP that has the most connections.
 
         Rejecting the new connection instead would let one client block the kubelet's probes.
         """
         # Forget closed connections, whose file descriptor is -1.
-        self._peers = {connection: peer for connection, peer in self._peers.items() if connection.fileno() != -1}
-        if len(self._peers) >= self._max_connections:
-            counts = Counter(self._peers.values())
-            oldest = max(self._peers, key=lambda connection: counts[self._peers[connection]])
-            del self._peers[oldest]
+        self._client_ips = {
+            connection: client_ip for connection, client_ip in self._client_ips.items() if connection.fileno() != -1
+        }
+        if len(self._client_ips) >= self._max_connections:
+            counts = Counter(self._client_ips.values())
+            # The dict is ordered oldest first, and `max` returns the first of several equal entries.
+            oldest = max(self._client_ips, key=lambda connection: counts[self._client_ips[connection]])
+            del self._client_ips[oldest]
             _disconnect(oldest)
 
     async def _connect(self, connection: socket.socket, server: web.Server) -> None:
@@ -158,7 +161,7 @@ class HttpServer:
             )
 
     async def _close_connections(self, server: web.Server) -> None:
-        for connection in self._peers:
+        for connection in self._client_ips:
             _disconnect(connection)
         if self._handshakes:
             await asyncio.wait(self._handshakes, timeout=_SHUTDOWN_TIMEOUT)
@@ -180,7 +183,8 @@ async def _log_failures(request: web.Request, handler: Handler) -> web.StreamRes
     except web.HTTPException:
         raise
     except Exception as error:
-        if request.transport is not None and not request.transport.is_closing():
+        client_is_connected = request.transport is not None and not request.transport.is_closing()
+        if client_is_connected:
             _log.exception("request handler failed", path=request.path)
         raise web.HTTPInternalServerError(text="the request failed: see the log for the reason\n") from error
 

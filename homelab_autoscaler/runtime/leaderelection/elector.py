@@ -94,7 +94,7 @@ class LeaderElector:
         clock: The source of time.
         options: The name of the Lease and the timing.
         namespace: The namespace of the Lease.
-        on_slow_path: Called when a renewal has to read the Lease first.
+        on_slow_path: Called when the leader cannot renew with a single patch and has to read the Lease first.
         rng: The source of jitter.
     """
 
@@ -143,6 +143,7 @@ class LeaderElector:
         """
         while not self._clock.sleep(self._options.retry_period, stop):
             renewed = self._try_acquire_or_renew()
+            # A failed renewal is retried, unless another process has the Lease or the renew deadline has passed.
             if not renewed and (self._is_held_by_other() or not self.leadership.is_leader()):
                 self.leadership.resign()
                 holder = self._holder() or "nobody known"
@@ -167,6 +168,7 @@ class LeaderElector:
                 lease = self._client.get(Lease, self._options.name, self._namespace)
                 if lease.spec.holder_identity != self._options.identity:
                     return False
+                # The same values as client-go writes. An empty holder lets another replica take over at once.
                 self._patch(
                     lease,
                     {
@@ -183,8 +185,8 @@ class LeaderElector:
                 return True
             except ApiError as error:
                 _log.warning("failed to release the lease", error=str(error))
-                if isinstance(error, ForbiddenError | UnauthorizedError):  # An uninstall removes the RBAC rules first.
-                    break
+                if isinstance(error, ForbiddenError | UnauthorizedError):
+                    break  # Retrying is useless. An uninstall can remove the RBAC rules before this process stops.
                 self._clock.sleep(min(1.0, self._options.retry_period))
                 continue
             return True
@@ -246,6 +248,7 @@ class LeaderElector:
 
     def _create(self, started: float) -> bool:
         now = self._clock.now()
+        # `transitions` is 0 at first. A leader that re-creates a deleted Lease keeps its count.
         lease = Lease(
             metadata=ObjectMeta(name=self._options.name, namespace=self._namespace),
             spec=LeaseSpec(
@@ -273,11 +276,12 @@ class LeaderElector:
         self.leadership.renewed(started, lease.spec.lease_transitions or 0, lease.uid)
 
     def _observe(self, lease: Lease) -> None:
+        """Remember the Lease, and restart its expiry timer if its spec has changed."""
         version = lease.metadata.resource_version
         known = version if self._observed is None else self._observed.metadata.resource_version
         if is_older(version, known):
-            # This detects a restore from a backup. A watch from a future version can stay silent without an error, but
-            # every replica regularly reads the Lease without a cache.
+            # etcd was restored from a backup. The informers may not notice, because a watch from a resourceVersion that
+            # the server has not reached can stay silent. The check is here because every replica polls the Lease.
             self.leadership.resign()
             raise LeadershipLost(
                 f"the lease {self._namespace}/{self._options.name} went back from version {known} to {version}: the "

@@ -26,11 +26,12 @@ class Leadership:
     token, but it is comparable only for the same `lease_uid`, because a re-created Lease may count differently.
 
     Attributes:
-        since: When this process became leader, or before that, when it started. Only for reporting.
+        since: When this process became leader. Until then, the time at which it started. Only for reporting.
         vacant_since: The previous leader's last renewTime, or None if there was none. Only for reporting.
     """
 
     def __init__(self, clock: Clock, identity: str, renew_deadline: float | None) -> None:
+        """`renew_deadline` is the number of seconds for which a renewal is valid, or None for no limit."""
         self.identity = identity
         self.since = clock.now()
         self.vacant_since: datetime | None = None
@@ -92,6 +93,6 @@ class Leadership:
 
 def always_leading(clock: Clock, identity: str) -> Leadership:
     """Return a `Leadership` that is always the leader, for a process without leader election."""
-    leadership = Leadership(clock, identity, None)
-    leadership.renewed(clock.monotonic(), 0)
+    leadership = Leadership(clock, identity, renew_deadline=None)
+    leadership.renewed(clock.monotonic(), transitions=0)
     return leadership

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 _log = structlog.get_logger("homelab_autoscaler.runtime.manager")
 _ELECTION_TOLERANCE = 5.0
-"""Seconds after the Lease has expired at which the liveness check of a leader that still runs fails."""
+"""The liveness check fails if a leader is still running this many seconds after its Lease has expired."""
 
 
 class GracePeriodExceeded(Exception):  # noqa: N818 - named like an event
@@ -45,7 +45,7 @@ class Manager:
     """Owns the client, cache, controllers, leader election, probes, metrics and event recorder of a process.
 
     Startup order: probe and metrics servers, webhooks, caches (until synced), runnables that need no leadership,
-    controller event sources, leader election, and runnables that need leadership.
+    the event handlers of the controllers, leader election, and runnables that need leadership.
 
     Shutdown order, within `graceful_timeout`: runnables that need no leadership, those that need it, caches, webhooks
     and servers. Then the Lease is released and queued events are written. Losing the Lease skips the shutdown.
@@ -88,7 +88,7 @@ class Manager:
             field_manager=field_manager,
             guard=self.leadership.check,
         )
-        record_writes(self.client)
+        record_writes(self.client)  # Lets a `ConsistencyGate` wait until the cache contains these writes.
         # The cache has its own connections, because each watch occupies one for minutes.
         watch_transport = Transport(
             options.config, self.clock, pool_size=options.pool_size, user_agent=options.name, observer=observer
@@ -96,6 +96,7 @@ class Manager:
         self.cache = Cache(watch_transport, self.clock, options=options.reflector)
         self.cache.on_failure(self.metrics.observe_watch)
         self.metrics.watch_cache(self.cache)
+        # This client has no leadership guard, because queued events are written after the Lease is released.
         events_client = Client(
             options.config,
             self.clock,
@@ -113,11 +114,12 @@ class Manager:
         self._watch_transport = watch_transport
         self._lock = threading.Condition()
         self._failure: Exception | None = None
-        self._lost: LeadershipLost | None = None
+        self._leadership_error: LeadershipLost | None = None
         self._ran = False
         self._stopping = False
         self._controllers: dict[str, ControllerRunner] = {}
-        # Each group of runnables is one stage of the startup and the shutdown.
+        # Each group of runnables is one stage of the startup and the shutdown. `_leaders` holds the runnables that need
+        # leadership, and `_non_leaders` those that run on every replica.
         self._servers = self._group("server")
         self._webhooks = self._group("webhook")
         self._caches = self._group("cache")
@@ -195,7 +197,7 @@ class Manager:
                 raise
             except Exception as error:  # noqa: BLE001 - raised below, after the stop
                 self._fail("start", error)
-            self._raise_if_lost()
+            self._raise_if_leadership_lost()
             self._shut_down()
         finally:
             unsubscribe()
@@ -236,7 +238,7 @@ class Manager:
 
     def _wait(self, stop: StopSignal) -> None:
         with self._lock:
-            while not stop.is_set() and self._failure is None and self._lost is None:
+            while not stop.is_set() and self._failure is None and self._leadership_error is None:
                 self.clock.wait(self._lock, None)
 
     def _shut_down(self) -> None:
@@ -247,12 +249,13 @@ class Manager:
         _log.info("stopping", grace=timeout)
         hung: list[str] = []  # The names of the runnables that did not stop in time.
         stop_order = (self._non_leaders, self._leaders, self._caches, self._webhooks, self._servers)
+        is_graceful = timeout != 0  # A timeout of 0 means not to wait, so runnables that still run are no error.
         for group in stop_order:
             group.signal()
             hung += group.join(_time_left(deadline, self.clock))
-            if hung and timeout != 0:
+            if hung and is_graceful:
                 break
-        self._raise_if_lost()
+        self._raise_if_leadership_lost()
         self.client.close()  # Ends the retries of runnables that are still running.
         self._elections.signal()
         self._elections.join(_time_left(deadline, self.clock))
@@ -260,14 +263,14 @@ class Manager:
         if self._elector is not None and not hung:
             self._elector.release()
         self.leadership.resign()
-        # This includes the groups that were skipped above because a runnable hung.
+        # Signal the event recorder, and any group that the loop above skipped because a runnable hung.
         for group in (*stop_order, self._recorders):
             group.signal()
         hung += self._recorders.join(_time_left(deadline, self.clock))
         self.client.close()
         self._events_client.close()
         self._watch_transport.close()
-        if hung and timeout != 0 and self._failure is None:
+        if hung and is_graceful and self._failure is None:
             self._failure = GracePeriodExceeded(
                 f"not stopped within the grace period of {timeout:g} s: {', '.join(sorted(set(hung)))}"
             )
@@ -279,7 +282,7 @@ class Manager:
         if self.options.on_leadership_lost is not None:
             self.options.on_leadership_lost(error)
         with self._lock:
-            self._lost = error
+            self._leadership_error = error
             self._lock.notify_all()
 
     def acquired_leadership(self) -> None:
@@ -300,9 +303,9 @@ class Manager:
                 self._failure = error
             self._lock.notify_all()
 
-    def _raise_if_lost(self) -> None:
-        if self._lost is not None:
-            raise self._lost
+    def _raise_if_leadership_lost(self) -> None:
+        if self._leadership_error is not None:
+            raise self._leadership_error
 
     def _wake(self) -> None:
         with self._lock:
@@ -328,7 +331,7 @@ class Manager:
                 pool_size=1,
                 user_agent=f"{self.options.name}/leader-election",
                 observer=self.metrics.observe_request(self.options.config.host),
-                # An idle manager sends few other requests, so renewals keep the clock in sync.
+                # The clock follows the Date header of responses. An idle manager sends little but Lease renewals.
                 on_date=self.clock.observe_date if isinstance(self.clock, ServerClock) else None,
             ),
             field_manager=self.options.field_manager or self.options.name,

@@ -42,12 +42,13 @@ class ManagerOptions:
         graceful_timeout: How long to wait for shutdown. 0 does not wait, and a negative value waits forever.
         cache_sync_timeout: How long to wait for the informers to sync.
         cache_max_silence: Readiness fails if an informer receives nothing for this long.
-        pool_size: The maximum number of idle connections. It should exceed the number of workers and of watches.
-        reflector: The options of all reflectors.
-        read_your_writes: Delay a reconcile until the cache contains the previous one's writes.
+        pool_size: The maximum number of idle API server connections. Requests and watches each have a connection pool
+            of this size, so it should exceed both the number of workers and the number of watches.
+        reflector: The options of the reflectors, which list and watch for the informers.
+        read_your_writes: Delay a reconcile until the cache contains the previous reconcile's writes.
         before_leading: Called on the leader before its runnables start. If it raises, the manager stops.
-        on_leadership_lost: Called from the election thread to exit the process. By default, `run` raises
-            `LeadershipLost` without a graceful shutdown.
+        on_leadership_lost: Called from the leader election thread. It must exit the process. If None, `Manager.run`
+            raises `LeadershipLost` without a graceful shutdown.
     """
 
     config: ClientConfig

@@ -20,7 +20,7 @@ EXIT_FAILED = 1
 
 
 def exit_now(code: int = EXIT_FAILED) -> NoReturn:
-    """Exit immediately, without running exit handlers, waiting for threads or releasing the Lease."""
+    """Exit immediately, without running exit handlers, waiting for threads or releasing the leader election Lease."""
     for stream in (sys.stdout, sys.stderr):
         stream.flush()
     os._exit(code)

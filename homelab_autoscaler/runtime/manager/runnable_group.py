@@ -1,4 +1,7 @@
-"""A group of runnables that start and stop together."""
+"""A group of runnables that start and stop together.
+
+As in controller-runtime, a runnable is a long-running part of the manager, such as a controller or a server.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ class RunnableGroup:
     """Runs each runnable in its own thread.
 
     A runnable that is added after `start` starts immediately. Each group has its own stop signal, so the manager can
-    stop groups in order.
+    stop groups in order. If a runnable raises, `on_failure` is called with its name and the exception.
     """
 
     def __init__(self, name: str, clock: Clock, on_failure: Callable[[str, Exception], None]) -> None:
@@ -31,7 +34,7 @@ class RunnableGroup:
         self._on_failure = on_failure
         self._stop = StopSignal()
         self._condition = threading.Condition()
-        self._waiting: list[Runnable] = []
+        self._not_started: list[Runnable] = []
         self._running: dict[threading.Thread, str] = {}
         self._started = False
 
@@ -45,7 +48,7 @@ class RunnableGroup:
             if self._stop.is_set():
                 raise GroupStopped(f"{_name(runnable)} comes too late: the manager is stopping")
             if not self._started:
-                self._waiting.append(runnable)
+                self._not_started.append(runnable)
                 return
             self._start_thread(runnable)
 
@@ -55,14 +58,14 @@ class RunnableGroup:
             if self._started or self._stop.is_set():
                 return
             self._started = True
-            for runnable in self._waiting:
+            for runnable in self._not_started:
                 self._start_thread(runnable)
-            self._waiting.clear()
+            self._not_started.clear()
 
     def signal(self) -> None:
         """Ask all runnables to stop, without waiting for them."""
         with self._condition:
-            self._waiting.clear()
+            self._not_started.clear()
         self._stop.set()
 
     def join(self, timeout: float | None) -> list[str]:

@@ -45,16 +45,19 @@ class QueueMetrics:
 
     def __init__(self, metrics: WorkqueueMetrics, name: str) -> None:
         self._metrics = metrics
-        self._labels = (name, name)
+        self._labels = (name, name)  # The `name` and `controller` labels both hold the queue's name.
         self._depths: dict[int, Gauge] = {}
         self.adds = metrics.adds.labels(*self._labels)
         self.retries = metrics.retries.labels(*self._labels)
         self.queue_duration = metrics.queue_duration.labels(*self._labels)
         self.work_duration = metrics.work_duration.labels(*self._labels)
-        self.depth(0)  # Export the default priority from the start.
+        self.depth(priority=0)  # Export the default priority from the start.
 
     def depth(self, priority: int) -> Gauge:
-        """Return the depth gauge of a priority. To bound the number of series, all after the first 25 share one."""
+        """Return the depth gauge of a priority.
+
+        To limit the number of series, only the first 25 priorities seen get their own. The rest share "other".
+        """
         if priority not in self._depths:
             if len(self._depths) >= _MAX_PRIORITY_LABELS:
                 return self._metrics.depth.labels(*self._labels, "other")
@@ -62,6 +65,6 @@ class QueueMetrics:
         return self._depths[priority]
 
     def track_running(self, durations: Callable[[], Iterable[float]]) -> None:
-        """Set the function that each scrape calls to get the seconds for which each key has been in progress."""
+        """Export the work in progress. On each scrape, `durations` returns the seconds spent so far on each key."""
         self._metrics.unfinished_work.labels(*self._labels).set_function(lambda: sum(durations()))
         self._metrics.longest_running.labels(*self._labels).set_function(lambda: max(durations(), default=0.0))

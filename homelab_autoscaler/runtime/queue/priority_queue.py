@@ -54,7 +54,13 @@ class ExponentialLimiter(Generic[K]):
 
 
 class _Entry(Generic[K]):
-    """A queued key. It is ready if `ready_at` is None, and `parked` if it is ready but still being processed."""
+    """A queued key.
+
+    Attributes:
+        ready_at: When the key's delay ends, or None if the key is ready.
+        sequence: Orders ready keys of equal priority, lowest first.
+        parked: The key is ready, but a worker is still processing it. It enters the ready heap in `done`.
+    """
 
     __slots__ = ("added_at", "key", "parked", "priority", "ready_at", "sequence")
 
@@ -85,16 +91,16 @@ class PriorityQueue(Generic[K]):
         self._limiter: ExponentialLimiter[K] = limiter or ExponentialLimiter()
         self._metrics = metrics or QueueMetrics(WorkqueueMetrics(), "")
         self._lock = threading.Lock()
-        # One idle worker, the timekeeper, waits for the next delay to expire. The others each wait on their own
-        # condition, and the most recent one is woken first.
-        self._idle: list[threading.Condition] = []
-        self._timer = threading.Condition(self._lock)
+        # One idle worker, the timekeeper, waits for the next delay to expire. Each other idle worker waits on its own
+        # condition. The worker that became idle last is woken first.
+        self._idle_workers: list[threading.Condition] = []
+        self._timekeeper_wakeup = threading.Condition(self._lock)
         self._has_timekeeper = False
         self._entries: dict[K, _Entry[K]] = {}
         # Two heaps, of (-priority, sequence, entry) and of (ready_at, sequence, entry). A changed entry gets a
         # new heap item. The old item becomes stale and is skipped when it reaches the top.
         self._ready: list[tuple[int, int, _Entry[K]]] = []
-        self._waiting: list[tuple[float, int, _Entry[K]]] = []
+        self._delayed: list[tuple[float, int, _Entry[K]]] = []
         self._ready_count = 0
         self._processing: dict[K, float] = {}  # When the processing of each key started.
         self._sequence = itertools.count()
@@ -169,10 +175,10 @@ class PriorityQueue(Generic[K]):
         """Ignore further adds and make every `get` raise. Safe to call more than once."""
         with self._lock:
             self._shutting_down = True
-            for idle in self._idle:
+            for idle in self._idle_workers:
                 idle.notify()
-            self._idle.clear()
-            self._timer.notify_all()
+            self._idle_workers.clear()
+            self._timekeeper_wakeup.notify_all()
 
     def __len__(self) -> int:
         """Return the number of ready keys, including parked ones."""
@@ -199,7 +205,7 @@ class PriorityQueue(Generic[K]):
         self._promote_due()
         now = self._clock.monotonic()
         ready_at = now + delay if delay > 0 else None
-        if ready_at is not None:
+        if ready_at is not None:  # As in client-go, every delayed add counts as a retry.
             self._metrics.retries.inc()
         entry = self._entries.get(key)
         if entry is None:
@@ -211,10 +217,11 @@ class PriorityQueue(Generic[K]):
             else:
                 self._make_delayed(entry)
             return
-        if entry.ready_at is None:
+        if entry.ready_at is None:  # The key is already ready, so only its priority can change.
             if priority > entry.priority:
                 self._raise_ready_priority(entry, priority)
             return
+        # The key is delayed. The new add can end or shorten the delay.
         entry.priority = max(entry.priority, priority)
         if ready_at is None:
             entry.ready_at = None
@@ -244,39 +251,39 @@ class PriorityQueue(Generic[K]):
 
     def _make_delayed(self, entry: _Entry[K]) -> None:
         assert entry.ready_at is not None
-        if len(self._waiting) > _STALE_ITEMS_ALLOWED + 2 * len(self._entries):
+        if len(self._delayed) > _STALE_ITEMS_ALLOWED + 2 * len(self._entries):
             self._compact_delayed()
         item = (entry.ready_at, next(self._sequence), entry)
-        heapq.heappush(self._waiting, item)
-        if self._waiting[0] is item:
+        heapq.heappush(self._delayed, item)
+        if self._delayed[0] is item:  # This delay ends first, so a worker must start to wait for it.
             if self._has_timekeeper:
-                self._timer.notify()
+                self._timekeeper_wakeup.notify()
             else:
                 self._wake_one()
 
     def _compact_delayed(self) -> None:
         """Remove stale heap items. A key that becomes ready early leaves its old item in the heap."""
-        self._waiting = [
+        self._delayed = [
             (ready_at, sequence, entry)
-            for ready_at, sequence, entry in self._waiting
-            if self._is_current(ready_at, entry)
+            for ready_at, sequence, entry in self._delayed
+            if self._is_current_delay(ready_at, entry)
         ]
-        heapq.heapify(self._waiting)
+        heapq.heapify(self._delayed)
 
-    def _is_current(self, ready_at: float, entry: _Entry[K]) -> bool:
+    def _is_current_delay(self, ready_at: float, entry: _Entry[K]) -> bool:
         return self._entries.get(entry.key) is entry and entry.ready_at == ready_at
 
     def _promote_due(self) -> None:
-        """Make the keys ready whose delay has passed."""
-        if not self._waiting:
+        """Mark each key as ready if its delay has passed."""
+        if not self._delayed:
             return
         now = self._clock.monotonic()
-        while self._waiting:
-            ready_at, _, entry = self._waiting[0]
-            current = self._is_current(ready_at, entry)
+        while self._delayed:
+            ready_at, _, entry = self._delayed[0]
+            current = self._is_current_delay(ready_at, entry)
             if current and ready_at > now:
                 return
-            heapq.heappop(self._waiting)
+            heapq.heappop(self._delayed)
             if current:
                 entry.ready_at = None
                 entry.sequence = next(self._sequence)
@@ -298,28 +305,29 @@ class PriorityQueue(Generic[K]):
         self._metrics.depth(entry.priority).dec()
         self._metrics.queue_duration.observe(max(0.0, now - entry.added_at))
         self._processing[entry.key] = now
-        if self._ready or (self._waiting and not self._has_timekeeper):
+        # This worker is now busy. Wake another one to take the next ready key or to become the timekeeper.
+        if self._ready or (self._delayed and not self._has_timekeeper):
             self._wake_one()
         return entry.key, entry.priority
 
     def _wait(self) -> None:
-        if self._waiting and not self._has_timekeeper:
+        if self._delayed and not self._has_timekeeper:
             self._has_timekeeper = True
             try:
-                next_ready_at, _, _ = self._waiting[0]
-                self._clock.wait(self._timer, max(0.0, next_ready_at - self._clock.monotonic()))
+                next_ready_at, _, _ = self._delayed[0]
+                self._clock.wait(self._timekeeper_wakeup, max(0.0, next_ready_at - self._clock.monotonic()))
             finally:
                 self._has_timekeeper = False
         else:
             idle = threading.Condition(self._lock)
-            self._idle.append(idle)
+            self._idle_workers.append(idle)
             self._clock.wait(idle, None)
-            if idle in self._idle:  # Spurious wake-up.
-                self._idle.remove(idle)
+            if idle in self._idle_workers:  # Spurious wake-up.
+                self._idle_workers.remove(idle)
 
     def _wake_one(self) -> None:
         # Remove the worker from the idle list, so that the next call wakes a different one.
-        if self._idle:
-            self._idle.pop().notify()
+        if self._idle_workers:
+            self._idle_workers.pop().notify()
         else:
-            self._timer.notify()
+            self._timekeeper_wakeup.notify()

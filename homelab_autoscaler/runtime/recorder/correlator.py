@@ -174,11 +174,11 @@ class Correlator:
             similar = _SimilarEvents((), now)
             self._similar.put(aggregate_key, similar)
         similar.last_seen_at = now
-        key = hash((aggregate_key, message))
+        message_key = hash((aggregate_key, message))
         limit = self._options.similar_limit
-        if key not in similar.message_hashes:
-            similar.message_hashes = (*similar.message_hashes, key)[-limit:]
+        if message_key not in similar.message_hashes:
+            similar.message_hashes = (*similar.message_hashes, message_key)[-limit:]
         if len(similar.message_hashes) < limit:
-            return message, key
+            return message, message_key
         # One Event represents all similar ones and shows the latest message.
         return COMBINED_PREFIX + message, aggregate_key

@@ -31,6 +31,7 @@ EventType = Literal["Normal", "Warning"]
 QUEUE_SIZE = 1000
 MAX_ATTEMPTS = 12
 RETRY_AFTER = 10.0
+"""Seconds between attempts to write an event."""
 MESSAGE_LIMIT = 1024
 DEDUPE_WINDOW = 120.0
 _DEDUPE_TABLE_SIZE = 4096
@@ -42,16 +43,19 @@ class EventSink(Protocol):
     """The destination of recorded events. `CoreSink` writes them to the API server."""
 
     def write(self, event: RecordedEvent) -> bool:
-        """Write an event. Return False if it was dropped as spam. May be called again after an ApiError."""
+        """Write an event. Return False if it was dropped as spam, because its object exceeded the rate limit.
+
+        After an ApiError, this may be called again with the same event.
+        """
         ...
 
 
 class EventRecorder:
     """Puts events on a bounded queue, from which one thread writes them to the API server.
 
-    `event` never blocks and never raises API errors. After a temporary error, a write is tried up to 12 times, about
-    10 s apart. Events are best effort: they are dropped if the queue is full, the object exceeds its rate limit, the
-    server denies them or the process exits. Never base a decision on them.
+    `event()` never blocks and never raises API errors. After a temporary error, a write is tried up to 12 times,
+    about 10 s apart. Events are best effort: they are dropped if the queue is full, the object exceeds its rate limit,
+    the server denies them or the process exits. Never base a decision on them.
 
     Args:
         sink: Writes the events.
@@ -77,13 +81,16 @@ class EventRecorder:
         self._rng = rng or random.Random()  # noqa: S311 - only used for jitter
         self._condition = threading.Condition()
         self._queue: deque[RecordedEvent] = deque()
-        self._recent: LruTable[float] = LruTable(_DEDUPE_TABLE_SIZE)
-        self._busy = False
+        self._last_recorded_at: LruTable[float] = LruTable(_DEDUPE_TABLE_SIZE)
+        self._busy = False  # True while an event has left the queue and is still being written.
         self._closed = False
         self._listeners: list[Callable[[KubeObject, RecordedEvent], None]] = []
 
     def on_event(self, listener: Callable[[KubeObject, RecordedEvent], None]) -> None:
-        """Register a fast callback for each event, even one that is not written. It runs in the caller's thread."""
+        """Register a callback for each event that passes deduplication, even if the event is dropped later.
+
+        The callback runs in the thread that calls `event()`, so it must be fast.
+        """
         self._listeners.append(listener)
 
     def event(
@@ -103,8 +110,8 @@ class EventRecorder:
             type_: Normal, or Warning if the event needs attention.
             reason: A machine-readable reason in CamelCase.
             message: A human-readable message. It is truncated to 1,024 characters.
-            dedupe: Drop the event if one with the same object, type, reason and these values was recorded within
-                `window`, whatever its message. None disables this.
+            dedupe: Extra values for the deduplication key, besides the object, type and reason. The event is dropped
+                if one with the same key was recorded within `window`. None disables deduplication.
             window: The deduplication window in seconds.
         """
         reference = ObjectReference(
@@ -134,11 +141,12 @@ class EventRecorder:
                 _log.exception("event listener failed", reason=reason)
 
     def _is_duplicate(self, key: int, window: float) -> bool:
+        """Return whether `key` was recorded within `window`. If it was not, record it now."""
         now = self._clock.monotonic()
-        last = self._recent.get(key)
+        last = self._last_recorded_at.get(key)
         if last is not None and now - last < window:
             return True
-        self._recent.put(key, now)
+        self._last_recorded_at.put(key, now)
         return False
 
     def run(self, stop: StopSignal) -> None:
@@ -190,6 +198,7 @@ class EventRecorder:
                 wait = RETRY_AFTER * self._rng.random() if attempt == 1 else RETRY_AFTER
                 self._clock.sleep(wait, stop)
             except ApiError as error:
+                # No warning is needed if the Event already exists, or if its namespace is gone or being deleted.
                 is_expected = error.reason in {"AlreadyExists", "NotFound"} or "being terminated" in error.message
                 log = _log.debug if is_expected else _log.warning
                 log("API server rejected event", reason=event.reason, error=str(error))

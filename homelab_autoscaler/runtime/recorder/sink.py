@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.clock import Clock
 
 DEFAULT_NAMESPACE = "default"
+"""The namespace for Events about cluster-scoped objects."""
 _MAX_NAME_PREFIX = 230
 """Leaves room for the suffix within the 253 characters of an object name."""
 
@@ -35,18 +36,19 @@ class _EventNamer:
     """Generates unique Event names of the form `<object name>.<nanoseconds in hex>`."""
 
     def __init__(self) -> None:
-        self._last = 0
+        self._last_suffix = 0
 
     def next(self, reference: ObjectReference, at: datetime) -> str:
         nanoseconds = int(at.timestamp() * 1_000_000) * 1000
-        self._last = max(self._last + 1, nanoseconds)
-        return f"{reference.name[:_MAX_NAME_PREFIX]}.{self._last:x}"
+        self._last_suffix = max(self._last_suffix + 1, nanoseconds)
+        return f"{reference.name[:_MAX_NAME_PREFIX]}.{self._last_suffix:x}"
 
 
 class CoreSink(EventSink):
     """Writes core/v1 Events, which kubectl and most other tools read.
 
-    A repeat patches the count and the last timestamp of the existing Event, or creates a new one if it has expired.
+    As in client-go, a `Correlator` detects repeated events and drops spam. For a repeat, the sink patches the count and
+    the last timestamp of the existing Event, or creates a new Event if that one has expired.
     """
 
     def __init__(
@@ -68,7 +70,7 @@ class CoreSink(EventSink):
 
     def write(self, event: RecordedEvent) -> bool:
         """Create or patch the Event. Return False if it was dropped as spam."""
-        # Reuse the result for a retry, so that the event is not counted twice.
+        # A retry after a failed write passes the same object. Correlate it only once, so that it is not counted twice.
         if event is not self._last_event:
             self._last_result = self._correlator.correlate(event)
             self._last_event = event
@@ -77,19 +79,19 @@ class CoreSink(EventSink):
             return False
         namespace = _namespace(event.reference)
         if result.stored_name is not None:
-            body: JsonObject = {
+            patch: JsonObject = {
                 "count": result.count,
                 "lastTimestamp": format_time(event.at),
                 "message": result.message,
             }
             try:
-                self._client.patch(CoreEvent, result.stored_name, namespace, MergePatch(body))
+                self._client.patch(CoreEvent, result.stored_name, namespace, MergePatch(patch))
             except NotFoundError:
                 result = self._correlator.restart(result, event)
             else:
                 return True
         name = self._names.next(event.reference, event.at)
-        body = {
+        body: JsonObject = {
             "apiVersion": "v1",
             "kind": "Event",
             "metadata": {"name": name, "namespace": namespace},

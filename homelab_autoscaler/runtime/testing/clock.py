@@ -23,7 +23,8 @@ class _Waiter(NamedTuple):
 class FakeClock(Clock):
     """A `Clock` with virtual time. `step` advances it and wakes the threads whose timeouts have expired.
 
-    The threads under test are real, so call `wait_for_waiters` before `step`.
+    The threads under test are real. Call `wait_for_waiters` before `step`, or a thread may start to wait only after
+    the step and miss it.
     """
 
     def __init__(self, start: datetime = _START) -> None:
@@ -31,7 +32,7 @@ class FakeClock(Clock):
         self._now = start
         self._monotonic = 1000.0
         self._waiters: dict[int, _Waiter] = {}
-        self._next = 0
+        self._next_waiter_key = 0
 
     def now(self) -> datetime:
         """Return the virtual wall-clock time."""
@@ -50,8 +51,8 @@ class FakeClock(Clock):
         if timeout <= 0:
             return False
         with self._lock:
-            key = self._next
-            self._next += 1
+            key = self._next_waiter_key
+            self._next_waiter_key += 1
             deadline = self._monotonic + timeout
             self._waiters[key] = _Waiter(deadline, condition)
             self._lock.notify_all()
@@ -75,7 +76,7 @@ class FakeClock(Clock):
         return False
 
     def step(self, amount: float | timedelta) -> None:
-        """Advance both clocks and wake the threads whose timeouts have expired."""
+        """Advance the wall-clock and monotonic time, and wake the threads whose timeouts have expired."""
         seconds = amount.total_seconds() if isinstance(amount, timedelta) else amount
         with self._lock:
             self._now += timedelta(seconds=seconds)
@@ -126,8 +127,8 @@ def eventually(condition: object, real_timeout: float = 10.0, *, what: str = "th
     """
     assert callable(condition)
     end = time.monotonic() + real_timeout
-    waiter = threading.Event()
+    never_set = threading.Event()
     while not condition():
         if time.monotonic() >= end:
             raise TimeoutError(f"{what} did not come true within {real_timeout:g} s")
-        waiter.wait(0.002)
+        never_set.wait(0.002)

@@ -45,7 +45,7 @@ class _Snapshots:
     def __init__(self, informer: Informer[Any]) -> None:
         self._informer = informer
         self._originals: dict[tuple[str, str], JsonObject] = {}
-        # A direct handler takes the snapshot before handlers in other threads receive the object.
+        # `direct` takes the snapshot at once, in the informer's thread. A late snapshot could include a modification.
         informer.add_handler(self._on_event, name="mutations", direct=True)
 
     def _on_event(self, event: Event[KubeObject]) -> None:
@@ -58,7 +58,7 @@ class _Snapshots:
                 pass
 
     def _snapshot(self, obj: KubeObject) -> None:
-        # Keep the first snapshot, because the object may have been modified before a resync.
+        # Keep the first snapshot. If the same version is delivered again, it may have been modified by then.
         self._originals.setdefault((obj.uid, obj.metadata.resource_version), obj.to_json())
 
     def check(self) -> None:

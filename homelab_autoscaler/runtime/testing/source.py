@@ -19,13 +19,20 @@ if TYPE_CHECKING:
 class FakeSource(ListWatch):
     """Serves objects of one kind and their change history, like an API server.
 
-    Exceptions in `list_errors` and `watch_errors` are raised by the next calls, in order. `lists` and `watches` record
-    the requested versions, `pages` the limits and `timeouts` the watch timeouts. If `end_at_once` is set, each watch
-    ends after its backlog and the optional `repeat` event.
-
     Args:
         resource: The kind.
         streaming_list: Whether to support streaming lists. If False, they are rejected, as by an older server.
+
+    Attributes:
+        list_errors: Exceptions for the next `list` calls to raise, one per call.
+        watch_errors: Exceptions for the next `watch` calls to raise, one per call.
+        lists: The resourceVersion of each `list` call, or `continue:<token>` for a later page.
+        watches: The resourceVersion of each `watch` call.
+        pages: The limit of each `list` call.
+        timeouts: The timeout of each `watch` call.
+        held: Whether events are held back. See `hold`.
+        end_at_once: End each new watch as soon as it has sent the existing objects or history.
+        repeat: With `end_at_once`, an event that every watch sends last.
     """
 
     def __init__(self, resource: ResourceInfo, *, streaming_list: bool = False) -> None:
@@ -35,9 +42,10 @@ class FakeSource(ListWatch):
         self._objects: dict[str, JsonObject] = {}
         self._history: list[tuple[int, WatchEvent]] = []
         self._version = 10
-        self._compacted = 0
+        self._compacted_version = 0
         self._open: list[FakeWatch] = []
-        self._snapshots: dict[str, tuple[list[JsonObject], int]] = {}
+        # For each continue token, the remaining items and the resourceVersion of their list.
+        self._unfinished_lists: dict[str, tuple[list[JsonObject], int]] = {}
         self.list_errors: deque[Exception] = deque()
         self.watch_errors: deque[Exception] = deque()
         self.lists: list[str] = []
@@ -51,7 +59,7 @@ class FakeSource(ListWatch):
     def add(self, obj: JsonObject) -> JsonObject:
         """Add or update an object and notify the watches. Return the object with its new version."""
         with self._lock:
-            stored = self._stamp(obj)
+            stored = self._with_next_version(obj)
             key = key_of(stored)
             event_type = "MODIFIED" if key in self._objects else "ADDED"
             self._objects[key] = stored
@@ -62,7 +70,7 @@ class FakeSource(ListWatch):
         """Delete an object and notify the watches. Return its final state."""
         with self._lock:
             key = f"{namespace}/{name}" if namespace else name
-            last = self._stamp(self._objects.pop(key))
+            last = self._with_next_version(self._objects.pop(key))
             self._publish(WatchEvent("DELETED", last))
             return last
 
@@ -84,7 +92,7 @@ class FakeSource(ListWatch):
     def compact(self) -> None:
         """Discard the history, so that a watch from an older version fails with 410."""
         with self._lock:
-            self._compacted = self._version
+            self._compacted_version = self._version
             self._history.clear()
 
     def cut(self, error: Exception | None = None) -> None:
@@ -117,7 +125,7 @@ class FakeSource(ListWatch):
         with self._lock:
             self._version = version
             self._history.clear()
-            self._compacted = 0
+            self._compacted_version = 0
 
     @property
     def open_watches(self) -> int:
@@ -151,17 +159,20 @@ class FakeSource(ListWatch):
                     details={"causes": [{"reason": "ResourceVersionTooLarge"}]},
                 )
             if continue_token:
-                items, version = self._snapshots[continue_token]
+                items, version = self._unfinished_lists[continue_token]
             else:
                 items, version = list(self._objects.values()), self._version
             if not limit or len(items) <= limit:
                 return ListPage(items, str(version))
             token = f"after-{len(self.lists)}"
-            self._snapshots[token] = (items[limit:], version)
+            self._unfinished_lists[token] = (items[limit:], version)
             return ListPage(items[:limit], str(version), token)
 
     def watch(self, *, resource_version: str, timeout_seconds: int, initial_events: bool) -> Watch:
-        """Open a watch that starts with the history after `resource_version`."""
+        """Open a watch that starts with the history after `resource_version`.
+
+        With `initial_events`, or at version "" or "0", it starts with an ADDED event for each object instead.
+        """
         with self._lock:
             self.watches.append(resource_version)
             self.timeouts.append(timeout_seconds)
@@ -179,19 +190,19 @@ class FakeSource(ListWatch):
                     watch.push(WatchEvent("BOOKMARK", {"kind": self._resource.kind, "metadata": metadata}))
             else:
                 start = int(resource_version)
-                if start < self._compacted:
-                    raise GoneError(f"too old resource version: {start} ({self._compacted})", status=410)
+                if start < self._compacted_version:
+                    raise GoneError(f"too old resource version: {start} ({self._compacted_version})", status=410)
                 for version, event in self._history:
                     if version > start:
                         watch.push(event)
-            self._opened(watch)
+            self._register_or_end(watch)
             return watch
 
-    def _opened(self, watch: FakeWatch) -> None:
+    def _register_or_end(self, watch: FakeWatch) -> None:
         if self.end_at_once:
             if self.repeat is not None:
                 watch.push(self.repeat)
-            watch.end(None)
+            watch.end(error=None)
             return
         self._open.append(watch)
         self._lock.notify_all()
@@ -212,7 +223,7 @@ class FakeSource(ListWatch):
             if watch in self._open:
                 self._open.remove(watch)
 
-    def _stamp(self, obj: JsonObject) -> JsonObject:
+    def _with_next_version(self, obj: JsonObject) -> JsonObject:
         self._version += 1
         metadata = {**obj["metadata"], "resourceVersion": str(self._version)}
         metadata.setdefault("uid", f"uid-{self._version}")

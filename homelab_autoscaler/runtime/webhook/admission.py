@@ -21,9 +21,9 @@ _MAX_CAUSES = 100
 If an object has more invalid fields, only their number is reported. Otherwise a small request with many invalid fields
 could use a lot of memory for error messages.
 """
-_MAX_TEXT = 1024
-"""Characters of one field path, message or warning in a response. Each may repeat a value from the request."""
-_REASONS = {403: "Forbidden", 422: "Invalid", 500: "InternalError"}
+_MAX_TEXT_LENGTH = 1024
+"""The most characters in one field path, message or warning. Each may quote a long value from the request."""
+_REASON_BY_CODE = {403: "Forbidden", 422: "Invalid", 500: "InternalError"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,8 +52,8 @@ class Decision:
         warnings: Short messages that kubectl prints, even if the request is admitted.
         patch: RFC 6902 operations of a mutating handler.
         code: HTTP status of a denial. The default is 422 with causes and 403 without.
-        reason: Machine-readable reason of a denial. The default follows from the code. "" omits it,
-            which makes kubectl print the message unchanged even if there are causes.
+        reason: Machine-readable reason of a denial, such as Forbidden. None derives it from `code`. With "", the
+            response has no reason, so kubectl prints the message unchanged even if there are causes.
     """
 
     allowed: bool
@@ -231,11 +231,11 @@ def write_review(uid: str, decision: Decision) -> bytes:
 def _truncate(decision: Decision) -> Decision:
     """Limit the number and length of causes and warnings."""
     causes = [
-        FieldCause(abbreviate(cause.path, _MAX_TEXT), abbreviate(cause.message, _MAX_TEXT), cause.reason)
+        FieldCause(abbreviate(cause.path, _MAX_TEXT_LENGTH), abbreviate(cause.message, _MAX_TEXT_LENGTH), cause.reason)
         for cause in decision.causes[:_MAX_CAUSES]
     ]
-    warnings = [abbreviate(warning, _MAX_TEXT) for warning in decision.warnings[:_MAX_CAUSES]]
-    return replace(decision, message=abbreviate(decision.message, _MAX_TEXT), causes=causes, warnings=warnings)
+    warnings = [abbreviate(warning, _MAX_TEXT_LENGTH) for warning in decision.warnings[:_MAX_CAUSES]]
+    return replace(decision, message=abbreviate(decision.message, _MAX_TEXT_LENGTH), causes=causes, warnings=warnings)
 
 
 def _status(decision: Decision) -> JsonObject:
@@ -245,7 +245,7 @@ def _status(decision: Decision) -> JsonObject:
         "code": code,
         "message": decision.text,
     }
-    reason = decision.reason if decision.reason is not None else _REASONS.get(code, "BadRequest")
+    reason = decision.reason if decision.reason is not None else _REASON_BY_CODE.get(code, "BadRequest")
     if reason:
         status["reason"] = reason
     if decision.causes:

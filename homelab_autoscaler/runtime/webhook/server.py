@@ -39,9 +39,11 @@ if TYPE_CHECKING:
 BODY_LIMIT: Final = 7 * 1024 * 1024
 """Enough for the old and the new version of the largest object that the API server accepts."""
 SMALL_BODY: Final = 128 * 1024
-"""A body up to this size is read without waiting for other requests."""
+"""A body of up to this many bytes is read immediately. Only `_MAX_LARGE_BODIES` larger ones are handled at a time."""
 TOKEN_LIMIT: Final = 100_000
+"""A review with more JSON tokens is denied without being decoded."""
 SMALL_TOKEN_COUNT: Final = 5_000
+"""A review with more brackets and commas counts as large, even if it has few bytes."""
 
 _JSON_TOKEN: Final = re.compile(rb'"(?:[^"\\]++|\\.)*+"?|[\[{,]')
 """Matches a string, an opening bracket or a comma. The possessive quantifiers (`++`, `*+`) prevent backtracking."""
@@ -85,8 +87,8 @@ class WebhookServer:
         self._metrics = metrics
         self._paths: set[str] = set()
         self._serving = False
-        self._large_bodies = asyncio.Semaphore(_MAX_LARGE_BODIES)
-        self._large_worker = ThreadPoolExecutor(1, f"{self.name}/large")
+        self._large_body_semaphore = asyncio.Semaphore(_MAX_LARGE_BODIES)
+        self._large_worker = ThreadPoolExecutor(max_workers=1, thread_name_prefix=f"{self.name}/large")
         self._app = web.Application()
         tls = None if certificates is None else certificates.context
         self._server = HttpServer(self.name, address, self._app, tls=tls, workers=8)
@@ -106,7 +108,7 @@ class WebhookServer:
             raise ValueError(f'"{path}" cannot be the path of a webhook: no leading slash, or taken')
         self._app.router.add_post(path, partial(self._handle, path, handler))
         self._paths.add(path)
-        self._metrics.webhook_in_flight.labels(path)
+        self._metrics.webhook_in_flight.labels(path)  # Export the series as 0 before the first request.
 
     def check(self) -> None:
         """Readiness check that the server is running with a currently valid certificate.
@@ -135,13 +137,13 @@ class WebhookServer:
             raise web.HTTPLengthRequired(text="Content-Length is needed\n")
         if size > BODY_LIMIT:
             raise web.HTTPRequestEntityTooLarge(BODY_LIMIT, size, text="the review is too large\n")
-        # `request.read()` would keep the body in memory for as long as the connection stays idle afterwards.
+        # Read from the stream. `request.read()` would keep the body in memory while the connection stays idle.
         try:
             async with asyncio.timeout(CLIENT_TIMEOUT):
                 if size <= SMALL_BODY:
                     return await self._respond(path, handler, await request.content.readexactly(size))
                 # Until it is read, a waiting body stays in the client's buffers and takes little of our memory.
-                async with self._large_bodies:
+                async with self._large_body_semaphore:
                     return await self._respond(path, handler, await request.content.readexactly(size))
         except TimeoutError as error:
             raise web.HTTPRequestTimeout from error
@@ -151,7 +153,7 @@ class WebhookServer:
         started = self._clock.monotonic()
         in_flight = metrics.webhook_in_flight.labels(path)
         in_flight.inc()
-        status = 500
+        status = 500  # Recorded in the metrics if an exception is raised.
         try:
             if _is_small(body):
                 status, reply = await asyncio.to_thread(self._decide, path, handler, body)
@@ -168,12 +170,14 @@ class WebhookServer:
     def _decide_large(self, path: str, handler: AdmissionHandler, body: bytes) -> tuple[int, bytes]:
         if _count_tokens(body) <= TOKEN_LIMIT:
             return self._decide(path, handler, body)
-        # Deny instead of returning an error. With failurePolicy Ignore, an error would admit a padded object.
+        # Deny instead of returning an error. With failurePolicy Ignore, an error admits the object, so a user could
+        # skip validation by making the object large.
         message = f"the review has more than {TOKEN_LIMIT} JSON tokens: shorten the object's lists and maps"
         _log.info("denied", webhook=path, message=message)
         return 200, write_review(_leading_uid(body), deny(message))
 
     def _decide(self, path: str, handler: AdmissionHandler, body: bytes) -> tuple[int, bytes]:
+        """Decode the review and run the handler. Return the HTTP status and the response body."""
         try:
             request = read_review(body)
         except MalformedReviewError as error:

@@ -1,5 +1,7 @@
 """The interface between the ScheduledMachine controller and its backends.
 
+A backend provides the machine, either by claiming a slot or by creating Cluster API objects.
+
 Each call is one idempotent step and never waits. A backend does not write the ScheduledMachine's status. It returns the
 values that the controller should store there.
 """
@@ -68,6 +70,7 @@ class MachineRefs:
     """References to the machine's objects, as stored in the ScheduledMachine's status.
 
     An object is recorded before it is created, so that it can still be found and deleted after the spec changes.
+    `machine`, `bootstrap` and `infrastructure` are Cluster API objects. `taints` are those applied to the node.
     """
 
     node: ObjectRef | None = None
@@ -93,7 +96,7 @@ class ObservedMachine:
         reclaim_request: An unhandled reclaim request. Always None for slots, which use a NodeReclaim instead.
         released_at: When a user or the autoscaler deliberately ended the machine's claim, or None.
         refs: The references to store in the status.
-        conditions: Conditions to report regardless of the action, mainly MachineReady.
+        conditions: Conditions to report whichever backend method is called next, mainly MachineReady.
     """
 
     exists: bool = False
@@ -156,7 +159,7 @@ class ScheduleBackend(Protocol):
     def track_reclaim(
         self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_open: bool
     ) -> BackendResult:
-        """Track a reclaimed machine and return it when due. `window_open` is True if the schedule needs it now."""
+        """Track a reclaimed machine and end its reclaim when due. `window_open` means that the schedule needs it."""
         ...
 
     def remove(

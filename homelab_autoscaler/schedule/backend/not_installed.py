@@ -46,7 +46,7 @@ class NotInstalledBackend:
         del machine, observed, now
         return _NOT_INSTALLED
 
-    maintain = create
+    maintain = create  # Fails in the same way.
 
     def reclaim(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Do nothing. This backend never observes a reclaim request."""

@@ -1,8 +1,10 @@
 """The backend for ScheduledMachines with a `slotRef`. It creates and deletes ordinary NodeClaims.
 
 During a window, any active claim satisfies the schedule, and that claim is deleted when the window closes. The slot
-controller does all power operations. A schedule only creates a claim if the slot is free and follows that schedule. See
-docs/design/schedules.md.
+controller does all power operations. This backend also returns a reclaimed machine when an automatic return is due.
+
+If several ScheduledMachines refer to one slot, the slot *follows* the oldest one. A schedule only creates a claim if
+the slot is free and follows that schedule. See docs/design/schedules.md.
 """
 
 from __future__ import annotations
@@ -64,9 +66,9 @@ if TYPE_CHECKING:
 
 _REQUEUE_DELAY: Final = timedelta(seconds=1)
 _USER_RELEASE_REASONS: Final = frozenset({Reason.DELETED_BY_HAND, Reason.ABANDONED})
-"""End reasons that mean a user deliberately released the machine."""
+"""Reasons for a claim's end that mean a user deliberately released the machine."""
 _AUTOSCALER_RELEASE_REASONS: Final = frozenset({Reason.NODE_DELETED, Reason.CANCELLED_BY_DECREASE})
-"""End reasons that mean the autoscaler deliberately released the machine, if it had become ready."""
+"""Reasons for a claim's end that mean the autoscaler deliberately released the machine, if the claim was ready."""
 _OBSTACLE_REASONS: Final = {
     ObstacleKind.DELETING: MachineReason.SLOT_INVALID,
     ObstacleKind.SHARED_NODE: MachineReason.SLOT_INVALID,
@@ -74,12 +76,15 @@ _OBSTACLE_REASONS: Final = {
     ObstacleKind.PAUSED: MachineReason.SLOT_PAUSED,
     ObstacleKind.EXHAUSTED: MachineReason.SLOT_EXHAUSTED,
 }
+"""The condition reason for each obstacle to claiming a slot. All other obstacles are reported as SlotBusy."""
 _IGNORED_WHILE_ON: Final = frozenset({ObstacleKind.ON, ObstacleKind.SHUTDOWN_PENDING})
 """Obstacles that a schedule ignores while the machine is on, because its claim takes over the running machine."""
 
 
 class SlotBackend:
     """Provides machines by claiming slots. Implements `ScheduleBackend`.
+
+    In this module, a variable named `machine` is the ScheduledMachine, that is, the schedule.
 
     Args:
         validate_slot: Returns a condition that describes why a slot is invalid, or None if it is valid.
@@ -153,7 +158,10 @@ class SlotBackend:
         return BackendResult(refs=_status_refs(snapshot, claim), conditions=(_claim_condition(snapshot, claim),))
 
     def maintain(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
-        """In mode Always, stop the autoscaler from removing the node. Also record a manual return."""
+        """In mode Always, stop the autoscaler from removing the node.
+
+        If a user has returned the machine after a reclaim, also reset the count of automatic returns.
+        """
         del observed, now
         self._sync_scale_down_annotation(machine, scheduled=machine.spec.mode is Mode.ALWAYS)
         return BackendResult(reclaim=reset_return_count(machine))
@@ -166,21 +174,23 @@ class SlotBackend:
     def track_reclaim(
         self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_open: bool
     ) -> BackendResult:
-        """Record the reclaim, and delete the NodeReclaim when an automatic return is due.
+        """Record the reclaim in `status.reclaim`, and delete the NodeReclaim when an automatic return is due.
 
-        The return is counted before the deletion, because it cannot be detected once the NodeReclaim is gone. A
-        schedule that the slot does not follow never triggers a return.
+        Repeated returns are delayed more and more, so each return is counted. The count is stored one reconcile before
+        the deletion, because a return cannot be detected once the NodeReclaim is gone. A schedule that the slot does
+        not follow never triggers a return.
         """
         del observed
         snapshot = self._read_slot(machine)
         if snapshot is None:
             return BackendResult()
         reclaim = snapshot.reclaim
-        handled = last_handled_request(snapshot.slot)
-        is_reclaimed = reclaim is not None and snapshot.is_reclaim_complete(reclaim) and not reclaim.deleting
-        if reclaim is None or handled is None or not is_reclaimed:
+        handled_request = last_handled_request(snapshot.slot)
+        is_complete = reclaim is not None and snapshot.is_reclaim_complete(reclaim) and not reclaim.deleting
+        if reclaim is None or handled_request is None or not is_complete:
             return BackendResult()
-        status = with_disabled_generation(machine, slot_reclaim_status(machine, reclaim, handled, now), reclaim.uid)
+        status = slot_reclaim_status(machine, reclaim, handled_request, now)
+        status = with_disabled_generation(machine, status, reclaim.uid)
         return_at = None
         if self._slot_conflict(machine) is None:
             return_at = slot_return_time(machine, reclaim, status, window_open=window_open)
@@ -190,11 +200,11 @@ class SlotBackend:
             return BackendResult(
                 reclaim=status, requeue_at=return_at, conditions=(return_delayed_condition(return_at),)
             )
-        counted_record = count_return(status, now)
-        if counted_record is not None:
-            return BackendResult(reclaim=counted_record, requeue_at=now)
+        counted_status = count_return(status, now)
+        if counted_status is not None:  # None means that an earlier reconcile has stored the count.
+            return BackendResult(reclaim=counted_status, requeue_at=now)
         if reclaim.spec.source is ReclaimSource.POWER_BUTTON:
-            self._manual_power_on.lend_to_schedule(snapshot.slot, handled)
+            self._manual_power_on.lend_to_schedule(snapshot.slot, handled_request)
         with suppress(NotFoundError, ConflictError):
             self._deps.client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
         return BackendResult(reclaim=status)
@@ -237,6 +247,7 @@ class SlotBackend:
         assert machine.spec.slot_ref is not None
         schedules = self._machines.by_index(INDEX_SCHEDULED_SLOT, f"{machine.namespace}/{machine.spec.slot_ref.name}")
         effective = effective_schedule(schedules)
+        # A slot never follows a schedule that is being deleted, but that schedule must still delete its own claims.
         if machine.deleting or effective is None or effective.uid == machine.uid:
             return None
         text = (
@@ -246,7 +257,10 @@ class SlotBackend:
         return _machine_ready(False, MachineReason.SLOT_TAKEN, text)
 
     def _sync_scale_down_annotation(self, machine: ScheduledMachine, *, scheduled: bool) -> None:
-        """Update the node's scale-down-disabled annotation. After a failure, a later reconcile tries again."""
+        """Update the node's scale-down-disabled annotation. After a failure, a later reconcile tries again.
+
+        `scheduled` means that the schedule needs the machine on, regardless of who created the claim.
+        """
         snapshot = self._read_slot(machine)
         if snapshot is None or snapshot.node is None:
             return
@@ -301,7 +315,8 @@ def _should_delete(claim: NodeClaim, machine: ScheduledMachine, cause: RemovalCa
 def _was_powered_on_by_owner(snapshot: SlotSnapshot, machine: ScheduledMachine) -> bool:
     """Return whether the claim that ends with the window took over a machine that its owner had powered on.
 
-    A claim that took over during a shutdown does not count, because it inherited the pending shutdown.
+    That is assumed if the claim sent no power-on command and inherited no pending shutdown (`inherited_debt`). An
+    inherited pending shutdown means that an earlier claim may have powered the machine on.
     """
     owning_claim = snapshot.owning_claim
     if not snapshot.is_reclaimable or not snapshot.is_kubelet_running:
@@ -317,7 +332,7 @@ def _was_created_for(claim: NodeClaim, machine: ScheduledMachine) -> bool:
 
 
 def _ignores_schedule(claim: NodeClaim) -> bool:
-    """Return whether the claim is annotated to ignore the schedule."""
+    """Return whether the claim is annotated to keep its machine on outside the schedule's windows."""
     return claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true"
 
 
@@ -346,12 +361,16 @@ def _claim_condition(snapshot: SlotSnapshot, owning_claim: NodeClaim) -> Conditi
 
 
 def _released_at(machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetime) -> datetime | None:
-    """Return when a user or the autoscaler deliberately ended the claim in the status, or None."""
+    """Return when a user or the autoscaler deliberately ended the claim in `status.claimRef`, or None.
+
+    The schedule then skips the rest of its window instead of claiming the machine again. A claim that ends after the
+    schedule's grace period has started (`shutdown_started_at`) does not count.
+    """
     claim_ref = machine.status.claim_ref
     if claim_ref is None or machine.status.shutdown_started_at is not None:
         return None
     claim = next((claim for claim in snapshot.claims if claim.uid == claim_ref.uid), None)
-    last = snapshot.slot.status.last_claim
+    last = snapshot.slot.status.last_claim  # A summary that outlives the claim.
     if claim is not None:
         if claim.wants_machine:
             return None

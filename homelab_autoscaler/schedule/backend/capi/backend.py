@@ -3,9 +3,12 @@
 This backend sends no power commands. When a window closes, the machine leaves the cluster and may stay on, depending on
 its infrastructure provider.
 
-The backend only modifies Cluster API objects that belong to the ScheduledMachine, and deletes them before the
-ScheduledMachine unless a user abandons them. A node that outlives its Machine stays cordoned until the next window. A
-node in another cluster is not drained or tainted here. Cluster API drains it, using the Machine's drain timeout.
+The backend only modifies Cluster API objects that belong to the ScheduledMachine. The deletion of a ScheduledMachine
+waits until they are gone, unless a user sets the `abandon` annotation. A node that outlives its Machine stays cordoned
+until the next window. A node in another cluster is not drained or tainted here. Cluster API drains it, using the
+Machine's drain timeout.
+
+A parameter named `machine` is the ScheduledMachine, and `objects.machine` is the Cluster API Machine.
 """
 
 from __future__ import annotations
@@ -117,7 +120,7 @@ class CapiBackend:
             objects = self._finder.find(machine)
         except ApiError as error:
             if error.refused and is_abandoned(machine):
-                return ObservedCapiMachine()
+                return ObservedCapiMachine()  # Report no objects, so that the deletion can finish without access.
             raise
         capi_machine = objects.machine
         return ObservedCapiMachine(
@@ -133,9 +136,13 @@ class CapiBackend:
         )
 
     def create(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
-        """Create the machine. After a reclaim, first wait for the return delay and record the return."""
+        """Create the machine. After a reclaim, first wait for the return delay and record the return.
+
+        The delay applies to an automatic return, which is triggered by re-enabling the schedule. It grows with each
+        such return. A manual return skips the delay and resets the count. See `reclaim/auto_return.py`.
+        """
         if ANNOTATION_RETURN_NOW in machine.metadata.annotations:
-            # Without the annotations, the next reconcile treats this as a manual return.
+            # Remove the return-now and reclaim-disabled annotations. The next reconcile then sees a manual return.
             self._disabler.clear_annotations(machine)
             return BackendResult(done=False, requeue_at=now)
         return_at = capi_return_time(machine)
@@ -144,11 +151,11 @@ class CapiBackend:
         if return_at is not None and machine.status.reclaim is not None:
             counted_record = count_return(machine.status.reclaim, now)
             if counted_record is None:
-                # The return is already counted, so the annotation that triggered it can be removed.
+                # An earlier reconcile has stored the count, so the reclaim-disabled annotation can be removed.
                 self._disabler.clear_annotations(machine)
             return BackendResult(done=False, requeue_at=now, reclaim=counted_record)
         reset_record = reset_return_count(machine)
-        # If returned_at is set, the annotation was removed by the automatic return above.
+        # Only a manual return resets the count. An automatic return also removes the annotation, but sets returned_at.
         if reset_record is not None and reset_record.returned_at is None:
             return BackendResult(done=False, requeue_at=now, reclaim=reset_record)
         return self._creator.create(machine, _objects_of(observed), observed.refs, now)
@@ -163,6 +170,7 @@ class CapiBackend:
             # The machine rejoined under another node name. The status tracks only one node, so clean up the old one.
             self._node_patcher.try_apply(objects.leftover_node, schedule_cleanup_patch(objects.leftover_node, machine))
         if objects.node is None:
+            # The node has either not joined yet or is in another cluster.
             interval = _RUNNING_POLL_INTERVAL if objects.in_other_cluster else POLL_INTERVAL
             return BackendResult(requeue_at=now + interval, conditions=no_node_conditions(machine))
         self._reclaimer.clear_handled_request(machine, objects.node)

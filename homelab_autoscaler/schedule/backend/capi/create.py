@@ -1,13 +1,15 @@
 """Creates the Cluster API objects of a machine: bootstrap config, infrastructure object, then the Machine.
 
-The planned objects and their kinds are first stored in the status, so that they can be found even if the spec changes.
-Creation can resume after a crash at any point:
+These three objects are called parts. The plan, which is the kind and name of each part, is first stored in the
+ScheduledMachine's status, so that the parts can be found even if the spec changes. Creation can resume after a crash at
+any point:
 
 - After the plan was stored, no parts exist and all are created.
 - After the bootstrap or infrastructure object was created, the missing parts are created.
 - After the Machine was created, nothing is left to do.
 
 If an unrelated object has the name of a part, it is left unchanged and an error is reported for a user to fix.
+Failed attempts are retried with a backoff. A parameter named `machine` is always the ScheduledMachine.
 """
 
 from __future__ import annotations
@@ -65,7 +67,7 @@ class CreationPlan:
 
     Attributes:
         kinds: The model class of each part.
-        refs: The status reference of each part. Only existing objects have a UID.
+        refs: The reference to each part, for the ScheduledMachine's status. Only existing objects have a UID.
     """
 
     kinds: Mapping[MachinePart, type[Unstructured]]
@@ -107,20 +109,20 @@ def plan_creation(discovery: KindDiscovery, machine: ScheduledMachine, objects: 
         CreationBlockedError: A kind is not allowed or not served, or the Cluster is missing or being deleted.
         ApiError: A request failed.
     """
-    chosen: dict[MachinePart, type[Unstructured]] = {}
+    kinds: dict[MachinePart, type[Unstructured]] = {}
     refs: dict[MachinePart, ObjectRef] = {}
     for part in MachinePart:
         existing = objects.part(part)
         if existing is not None:
-            chosen[part], refs[part] = type(existing), object_ref(existing)
+            kinds[part], refs[part] = type(existing), object_ref(existing)
             continue
         if part is MachinePart.MACHINE:
-            chosen[part] = _machine_kind(discovery, machine)
+            kinds[part] = _machine_kind(discovery, machine)
         else:
-            chosen[part] = _part_kind(discovery, machine, part)
-        resource = chosen[part].resource
+            kinds[part] = _part_kind(discovery, machine, part)
+        resource = kinds[part].resource
         refs[part] = ObjectRef(api_version=resource.api_version, kind=resource.kind, name=machine.name)
-    return CreationPlan(chosen, refs)
+    return CreationPlan(kinds, refs)
 
 
 def _machine_kind(discovery: KindDiscovery, machine: ScheduledMachine) -> type[Unstructured]:
@@ -143,11 +145,11 @@ def _cluster_problem(discovery: KindDiscovery, machine: ScheduledMachine, versio
     name = machine.spec.cluster_name or ""
     kind = discovery.find(CORE_GROUP, "Cluster", version)
     if kind is None:
-        return ""
+        return ""  # The Cluster kind is not served, so the Cluster cannot be checked.
     try:
         cluster = discovery.get_object(kind, name, machine.namespace)
     except ForbiddenError:
-        return ""  # The RBAC roles are from an older version, so the Cluster cannot be checked.
+        return ""  # The RBAC roles of older operator versions do not allow reading Clusters, so skip the check.
     if cluster is None:
         return f'spec.clusterName: there is no Cluster "{name}" in namespace "{machine.namespace}": create it'
     return f'Cluster "{name}" is being deleted: no machine is made in it any more' if cluster.deleting else ""
@@ -170,7 +172,10 @@ def _part_kind(discovery: KindDiscovery, machine: ScheduledMachine, part: Machin
 
 @dataclass(frozen=True, slots=True)
 class CreationFailure:
-    """The last failed creation attempt and the time of the next retry."""
+    """The last failed creation attempt and the time of the next retry.
+
+    `count` is the number of consecutive failures at this `generation` of the ScheduledMachine.
+    """
 
     reason: MachineReason
     text: str
@@ -237,7 +242,9 @@ class MachineCreator:
     def create(
         self, machine: ScheduledMachine, objects: CapiObjects, refs: MachineRefs, now: datetime
     ) -> BackendResult:
-        """Return the plan for storing in the status. If it is already stored, create the missing parts.
+        """Create the missing parts, once the status lists them.
+
+        Until then, only return the planned references. The controller stores them, which triggers the next reconcile.
 
         Args:
             machine: The ScheduledMachine.
@@ -304,11 +311,11 @@ class MachineCreator:
 
     def _name_conflict(self, machine: ScheduledMachine, conflicting: Unstructured, now: datetime) -> BackendResult:
         """Return the result for an unrelated object that has the name of a part."""
-        name = f'{conflicting.resource.kind} "{conflicting.name}"'
+        description = f'{conflicting.resource.kind} "{conflicting.name}"'
         if not conflicting.deleting:
-            text = f"{name} is there and belongs to somebody else: delete it, or rename this ScheduledMachine"
+            text = f"{description} is there and belongs to somebody else: delete it, or rename this ScheduledMachine"
             return _failure_result(self._backoff.record_failure(machine, MachineReason.FOREIGN_OBJECT, text, now))
-        text = f"{name} is being deleted: the machine is made when it is gone"
+        text = f"{description} is being deleted: the machine is made when it is gone"
         not_ready = new_condition(MachineCondition.MACHINE_READY, False, MachineReason.NO_MACHINE, text)
         return BackendResult(done=False, requeue_at=now + POLL_INTERVAL, conditions=(not_ready,))
 
@@ -317,6 +324,7 @@ def _find_conflict(objects: CapiObjects, plan: CreationPlan) -> Unstructured | N
     """Return an unrelated object with the name and kind of a part that must be created, or None."""
     needed = [kind.resource for part, kind in plan.kinds.items() if objects.part(part) is None]
     kinds = {(resource.group, resource.kind) for resource in needed}
+    # All foreign objects have the name of the parts, so only the kind is compared.
     return next((entry for entry in objects.foreign if (entry.resource.group, entry.resource.kind) in kinds), None)
 
 

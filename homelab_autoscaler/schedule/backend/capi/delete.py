@@ -1,9 +1,12 @@
 """Removes a Cluster API machine: drains the node, deletes the Machine, and then deletes the other parts.
 
+The parts are the Machine and its bootstrap and infrastructure objects. In this module, `machine` is the
+ScheduledMachine and `capi_machine` is the Cluster API Machine.
+
 The order is strict, because deleting the infrastructure object first would remove the machine during its drain. Objects
 with another ScheduledMachine's UID are never deleted. Removal can resume after a crash at any point:
 
-- After a part was adopted, it is found by its annotation.
+- After a part that finos/5-spot created was annotated with the ScheduledMachine's UID, it is found by that annotation.
 - After the cordon, the drain continues with the same start time.
 - After the Machine's timeouts and annotations were patched, the Machine is deleted.
 - After the Machine's deletion started, the other parts wait until it is gone.
@@ -68,7 +71,7 @@ class CapiNodeDrainer:
 
     def __init__(self, node_patcher: NodeWriter, drainer: PodEvictor) -> None:
         self._node_patcher = node_patcher
-        self._drainer = drainer
+        self._evictor = drainer
 
     def drain(
         self, machine: ScheduledMachine, node: CoreNode, removal: RemovalRequest, now: datetime
@@ -94,7 +97,7 @@ class CapiNodeDrainer:
                 min(deadline, now + _BLOCKED_RETRY_DELAY),
                 _drain_message(node, f"it cannot be cordoned: {reason}", deadline),
             )
-        progress = self._drainer.step(node, start, Drain(timeout=removal.drain_timeout, force=False))
+        progress = self._evictor.step(node, start, Drain(timeout=removal.drain_timeout, force=False))
         if progress.done:
             return None
         pods = "; ".join(progress.blocking_pods[:_MAX_LISTED_PODS])
@@ -165,7 +168,7 @@ class MachineDeleter:
     ) -> BackendResult:
         adopt_objects(self._client, machine, objects)
         capi_machine = objects.machine
-        if capi_machine is None:
+        if capi_machine is None:  # The other parts may only be deleted once the Machine is gone.
             for _, part in objects.owned:
                 self._delete(part)
             return BackendResult(done=False, requeue_at=now + POLL_INTERVAL)
@@ -178,8 +181,10 @@ class MachineDeleter:
                 not_ready = new_condition(MachineCondition.MACHINE_READY, False, MachineReason.MACHINE_NOT_READY, text)
                 return BackendResult(done=False, requeue_at=pending_drain.requeue_at, conditions=(not_ready,))
         # The operator cannot reach a node in another cluster. Cluster API drains it, using the timeout set here.
-        capi_drains = objects.in_other_cluster and bool(removal.drain_timeout)
-        self._prepare_for_deletion(capi_machine, DeletionTimeouts(removal.drain_timeout), skip_drain=not capi_drains)
+        capi_should_drain = objects.in_other_cluster and bool(removal.drain_timeout)
+        self._prepare_for_deletion(
+            capi_machine, DeletionTimeouts(removal.drain_timeout), skip_drain=not capi_should_drain
+        )
         self._delete(capi_machine)
         return BackendResult(done=False, requeue_at=now + POLL_INTERVAL)
 
@@ -197,6 +202,7 @@ class MachineDeleter:
             patch["spec"] = timeout_patch
         if not patch:
             return
+        # The UID makes the patch fail if the Machine has been replaced by one with the same name.
         patch["metadata"] = {**patch.get("metadata", {}), "uid": capi_machine.uid}
         try:
             self._client.patch(type(capi_machine), capi_machine.name, capi_machine.namespace, MergePatch(patch))

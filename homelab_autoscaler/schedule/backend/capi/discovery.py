@@ -65,7 +65,9 @@ class KindDiscovery:
         self._groups: dict[str, _CachedGroup] = {}
 
     def find(self, group: str, kind: str, version: str = "") -> type[Unstructured] | None:
-        """Return the model of a kind in `version`, or else in its preferred version. None if it is not served.
+        """Return the model of a kind, or None if the kind is not served at all.
+
+        If `version` is empty or not served, the model is for the version that the API server prefers.
 
         Raises:
             ApiError: Discovery failed.
@@ -112,7 +114,7 @@ class KindDiscovery:
             if refreshed is None:
                 return None
             if refreshed is kind:
-                raise
+                raise  # Discovery still lists this version, so a retry would send the same request.
             return self.get_object(refreshed, name, namespace)
 
     def _resources(self, group: str, kind: str) -> list[ResourceInfo]:

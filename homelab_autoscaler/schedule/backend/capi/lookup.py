@@ -1,8 +1,11 @@
 """Finds the Cluster API objects of a ScheduledMachine, and adopts those that finos/5-spot created.
 
+finos/5-spot is the project that ScheduledMachine comes from. A ScheduledMachine has three *parts*: a bootstrap object,
+an infrastructure object and the Machine. In this module, the `machine` parameter is the ScheduledMachine.
+
 The objects are read from the API server on every reconcile. They have the same name as the ScheduledMachine, but the
-kinds in its spec may have changed since they were created. Each part is therefore looked up under the kinds in the
-Machine, in the status and in the current spec.
+kinds in its spec may have changed since they were created. The bootstrap and infrastructure objects are therefore
+looked up under every kind that the Machine, the ScheduledMachine's status or its spec names.
 """
 
 from __future__ import annotations
@@ -51,8 +54,8 @@ class CapiObjects:
     """The existing objects of a ScheduledMachine.
 
     Attributes:
-        owned: The parts that belong to it, in creation order. There is one of each, unless a user created more.
-        foreign: Objects that have the expected name but do not belong to it.
+        owned: Its parts, in creation order. There is at most one of each, unless a user created more.
+        foreign: Objects that have the expected name but do not belong to the ScheduledMachine.
         node: The Machine's node, if it is in this cluster.
         node_name: The node name in the Machine's status. The node may be in another cluster.
         leftover_node: A node that an earlier Machine left behind and that still has the ScheduledMachine's UID. Cluster
@@ -101,17 +104,17 @@ class CapiObjectFinder:
         name, namespace = machine.name, machine.namespace
         owned: list[tuple[MachinePart, Unstructured]] = []
         foreign: list[Unstructured] = []
-        kind = self._discovery.machine_kind()
-        capi_machine = self._discovery.get_object(kind, name, namespace) if kind else None
+        machine_kind = self._discovery.machine_kind()
+        capi_machine = self._discovery.get_object(machine_kind, name, namespace) if machine_kind else None
         if capi_machine is not None and not belongs_to(capi_machine, machine):
             foreign.append(capi_machine)
             capi_machine = None
         for part in (MachinePart.BOOTSTRAP, MachinePart.INFRASTRUCTURE):
-            for candidate in self._candidate_kinds(machine, part, capi_machine):
-                obj = self._discovery.get_object(candidate, name, namespace)
+            for kind in self._candidate_kinds(machine, part, capi_machine):
+                obj = self._discovery.get_object(kind, name, namespace)
                 if obj is None:
                     continue
-                if belongs_to(obj, machine, capi_machine.uid if capi_machine else None):
+                if belongs_to(obj, machine, machine_uid=capi_machine.uid if capi_machine else None):
                     owned.append((part, obj))
                 else:
                     foreign.append(obj)
@@ -121,6 +124,7 @@ class CapiObjectFinder:
             )
         current_node_name = machine_node_name(capi_machine)
         node = self._get_node(current_node_name) if current_node_name else None
+        # If the Machine's node is in another cluster, a node in this cluster may have the same name.
         local_node = node if node is not None and is_node_of_machine(capi_machine, node) else None
         return CapiObjects(
             owned=(*owned, (MachinePart.MACHINE, capi_machine)),
@@ -154,9 +158,9 @@ class CapiObjectFinder:
                     yield served
 
     def _find_leftover_node(self, machine: ScheduledMachine, current_node_name: str) -> CoreNode | None:
-        """Return the node in the status if the Machine does not refer to it and it has this ScheduledMachine's UID.
+        """Return the node in the ScheduledMachine's status if it is not the current Machine's node, or None.
 
-        The annotation on the node is authoritative, because the status can be edited.
+        The node must also be annotated with the ScheduledMachine's UID, because users can edit the status.
         """
         node_ref = machine.status.node_ref
         if node_ref is None or node_ref.name == current_node_name:
@@ -170,24 +174,25 @@ class CapiObjectFinder:
 def adopt_objects(client: Client, machine: ScheduledMachine, objects: CapiObjects) -> None:
     """Add the UID annotation to objects that finos/5-spot created, and remove the ScheduledMachine as their owner.
 
-    Without the annotation, a part could not be recognized once its Machine is gone. A denied patch is only logged,
-    because parts that the Machine owns are garbage collected with it anyway.
+    Without the annotation, a part could not be recognized once its Machine is gone. With the owner reference, deleting
+    the ScheduledMachine could delete the Machine while pods are still running (see `owners_without_schedule`). A denied
+    patch is only logged, because parts that the Machine owns are garbage collected with it anyway.
 
     Raises:
         ApiError: A patch failed with a transient error.
     """
     for _, obj in objects.owned:
         metadata = {} if has_uid_annotation(obj) else uid_metadata(machine)
-        owners = owners_without_schedule(obj, machine)
-        if owners is not None:
+        other_owners = owners_without_schedule(obj, machine)
+        if other_owners is not None:  # The ScheduledMachine is an owner.
             metadata = {
                 **metadata,
-                "ownerReferences": owners or None,
+                "ownerReferences": other_owners or None,
                 "resourceVersion": obj.metadata.resource_version,
             }
         if not metadata:
             continue
-        metadata = {**metadata, "uid": obj.uid}
+        metadata = {**metadata, "uid": obj.uid}  # The patch fails if the object was replaced.
         try:
             client.patch(type(obj), obj.name, obj.namespace, MergePatch({"metadata": metadata}))
         except ApiError as error:

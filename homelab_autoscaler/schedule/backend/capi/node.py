@@ -1,16 +1,17 @@
 """Manages the cordon, taints and annotations of a Cluster API machine's node.
 
-Every change also annotates the node with the ScheduledMachine's UID. Only nodes with that UID are cleaned up, so an
-edited status cannot make the operator change another node.
+A patch that cordons or taints the node also annotates it with the ScheduledMachine's UID. Only nodes with that UID are
+cleaned up, so an edited status cannot make the operator change another node.
 
-The taints from `spec.nodeTaints` are recorded in a node annotation, in the patch that adds them. A crash therefore
-cannot lose track of a taint, and a recreated node starts without a record. A taint is identified by key and effect, and
-is managed if it is in the record with its current value. The rules are:
+The *desired* taints are those in the ScheduledMachine's `spec.nodeTaints`. The patch that adds them also records them
+as *applied* in a node annotation. A crash therefore cannot lose track of a taint, and a recreated node starts without
+a record. A taint is identified by key and effect, and is *managed* if it is in the record with its current value. The
+rules are:
 
 - A desired taint that is missing is added.
-- A desired taint with the right value is kept, but not adopted if another client added it.
+- A desired taint with the right value is kept, but does not become managed if another client added it.
 - A desired taint with another value is updated if it is managed. Otherwise it is a conflict.
-- A managed taint that is no longer desired is removed. If another client changed it, it is a conflict.
+- An applied taint that is no longer desired is removed. If another client changed its value, it is a conflict.
 - All other taints are kept.
 
 A conflict does not prevent the other changes.
@@ -120,19 +121,22 @@ def plan_taints(node: CoreNode, desired: Sequence[NodeTaint]) -> TaintPlan:
         for current in node.spec.taints
     ]
     decisions += [
-        _TaintDecision(_to_core_taint(missing), missing) for key, missing in desired_by_id.items() if key not in present
+        _TaintDecision(on_node=_to_core_taint(missing), managed=missing)
+        for key, missing in desired_by_id.items()
+        if key not in present
     ]
     managed = sorted((decision.managed for decision in decisions if decision.managed is not None), key=_taint_id)
     return TaintPlan(
-        tuple(decision.on_node for decision in decisions if decision.on_node is not None),
-        tuple(taint.model_copy(update={"value": taint.value or None}) for taint in managed),
-        tuple(decision.conflict for decision in decisions if decision.conflict),
+        taints=tuple(decision.on_node for decision in decisions if decision.on_node is not None),
+        # Use None for an empty value, as `applied_taints` does, so that an unchanged record compares equal.
+        managed=tuple(taint.model_copy(update={"value": taint.value or None}) for taint in managed),
+        conflicts=tuple(decision.conflict for decision in decisions if decision.conflict),
     )
 
 
 def unmanaged_taints(node: CoreNode) -> list[Taint]:
     """Return the node's taints, except those that the operator added and that are unchanged."""
-    return list(plan_taints(node, ()).taints)
+    return list(plan_taints(node, desired=()).taints)
 
 
 def _taint_id(taint: Taint | NodeTaint) -> tuple[str, str]:
@@ -186,13 +190,13 @@ def schedule_cleanup_patch(node: CoreNode, machine: ScheduledMachine) -> JsonObj
     remaining = [taint for taint in unmanaged_taints(node) if taint.key not in keys_to_remove]
     if remaining != node.spec.taints:
         spec["taints"] = [taint.to_json() for taint in remaining]
-    removed = dict.fromkeys((ANNOTATION_MACHINE_UID, ANNOTATION_APPLIED_TAINTS))
+    removed = dict.fromkeys((ANNOTATION_MACHINE_UID, ANNOTATION_APPLIED_TAINTS))  # A None value deletes the key.
     annotations = {**patch.get("metadata", {}).get("annotations", {}), **removed}
     return {"metadata": {"annotations": annotations}, **({"spec": spec} if spec else {})}
 
 
 class NodeSyncer:
-    """Keeps a node schedulable and correctly tainted while its window is open."""
+    """Keeps a node schedulable and correctly tainted while its schedule's window is open."""
 
     def __init__(self, node_patcher: NodeWriter) -> None:
         self._node_patcher = node_patcher
@@ -208,12 +212,13 @@ class NodeSyncer:
         Raises:
             ConflictError: The node has changed since it was read.
         """
-        # If a slot uses the same node, the slot controls the cordon, because it may be draining or reclaimed. The label
-        # alone is not enough to detect that, because it is only set by the slot's first claim.
+        # If a slot refers to the same node, leave the cordon to it, because the slot may be draining or reclaimed. The
+        # node gets the slot's label only with the first claim, so the label cannot replace the caller's flag.
         managed_by_slot = managed_by_slot or names.LABEL_NODE in node.metadata.labels
         uncordon = {} if managed_by_slot else cleanup_patch(node)
         node, denial = self._node_patcher.try_apply(node, uncordon)
-        if machine.spec.kill_if_commands:  # The agent controller trusts the annotation on the node, not the status.
+        if machine.spec.kill_if_commands:
+            # The controller that configures the agent finds the node's ScheduledMachine through this annotation.
             node, _ = self._node_patcher.try_apply(node, uid_annotation_patch(node, machine))
         if not machine.spec.node_taints and not applied_taints(node):
             return node, None

@@ -1,8 +1,10 @@
 """Builds and inspects the Cluster API objects of a ScheduledMachine.
 
-An object belongs to a ScheduledMachine if it has its UID annotation. Objects that finos/5-spot created have no
-annotation and are recognized by their owner reference, or by name and label if they have no owner. Other objects with
-the same name are never modified.
+A parameter named `machine` is the ScheduledMachine, and `capi_machine` is the Cluster API Machine.
+
+An object belongs to a ScheduledMachine if it is annotated with that ScheduledMachine's UID. Objects can also come from
+finos/5-spot, the operator that defined the ScheduledMachine API. Those have no annotation and are recognized by their
+owner reference, or by name and label if they have no owner. Other objects with the same name are never modified.
 
 This is also the only module that handles the differences between the Machine versions:
 
@@ -53,7 +55,7 @@ def machine_manifest(machine: ScheduledMachine, spec: JsonObject) -> JsonObject:
     """Return the manifest of the Machine.
 
     It has no owner reference, for the reason given in `owners_without_schedule`. The ScheduledMachine's finalizer
-    ensures its deletion instead.
+    ensures that the Machine is deleted instead.
     """
     template = machine.spec.machine_template
     common = _common_metadata(machine)
@@ -84,7 +86,7 @@ def belongs_to(obj: KubeObject, machine: ScheduledMachine, machine_uid: str | No
 
 
 def owners_without_schedule(obj: KubeObject, machine: ScheduledMachine) -> list[JsonObject] | None:
-    """Return the object's owner references without the ScheduledMachine, or None if it is not an owner.
+    """Return the object's owner references without the ScheduledMachine, or None if there is none to remove.
 
     The ScheduledMachine must not own its objects. On foreground deletion (`kubectl delete --cascade=foreground`, Argo
     CD), the garbage collector would delete the Machine and its infrastructure at once, while pods are still running.
@@ -96,7 +98,7 @@ def owners_without_schedule(obj: KubeObject, machine: ScheduledMachine) -> list[
 
 
 def has_uid_annotation(obj: KubeObject) -> bool:
-    """Return whether the object has the UID annotation of any ScheduledMachine."""
+    """Return whether the object is annotated with the UID of any ScheduledMachine."""
     return ANNOTATION_MACHINE_UID in obj.metadata.annotations
 
 
@@ -223,7 +225,7 @@ def machine_provider_id(capi_machine: Unstructured) -> str:
 
 
 def is_node_of_machine(capi_machine: Unstructured, node: CoreNode) -> bool:
-    """Return whether the node belongs to the Machine. The name is not enough, as another cluster may reuse it."""
+    """Return whether the node belongs to the Machine. Names can repeat across clusters, so compare IDs."""
     uid = _as_dict(capi_machine.status.get("nodeRef")).get("uid")
     if uid and uid == node.uid:
         return True
@@ -234,6 +236,7 @@ def is_node_of_machine(capi_machine: Unstructured, node: CoreNode) -> bool:
 def status_summary(obj: Unstructured) -> str:
     """Return the phase and the most relevant status message of a Cluster API object, or "" if it has neither."""
     status = obj.status
+    # v1beta2 moved `failureMessage` to `status.deprecated.v1beta1`.
     deprecated = _as_dict(_as_dict(status.get("deprecated")).get(_V1BETA1))
     conditions = {str(entry.get("type")): entry for entry in status.get("conditions") or [] if isinstance(entry, dict)}
     texts = [

@@ -1,10 +1,10 @@
 """Reclaims a Cluster API machine for its owner.
 
 The request is first copied to the ScheduledMachine's status, because the node and its annotations may be deleted later.
-Then the pods are deleted, the schedule is disabled, and the Machine is deleted without a Cluster API drain. A node that
-outlives its Machine stays cordoned until the machine returns, because its kubelet could still accept pods.
+Then the pods are deleted, the schedule is disabled, and the Cluster API Machine is deleted without a drain. If the node
+still exists after that, it stays cordoned until the owner ends the reclaim, because its kubelet could accept pods.
 
-See docs/design/reclaim.md and finos/5-spot, emergency reclaim, "Sequence of operations".
+Parameters named `machine` are ScheduledMachines. See docs/design/reclaim.md.
 """
 
 from __future__ import annotations
@@ -93,22 +93,24 @@ class CapiReclaimer:
         if not _is_recorded(machine, request):
             return BackendResult(done=False, requeue_at=now, reclaim=new_reclaim_status(machine, request, now))
         if node is not None:
-            self._agent_config.sync(node, ())
+            self._agent_config.sync(node, patterns=())
             patch = with_uid_annotation(node, machine, reclaim_patch(node, "NoSchedule"))
             node, _ = self._node_patcher.try_apply(node, patch)
-            self._drainer.eject(node, self._protection.is_own_pod, self._force_after)
+            self._drainer.eject(node, keep=self._protection.is_own_pod, force_after=self._force_after)
             if objects.node is not None and objects.node.uid == node.uid:
                 objects = replace(objects, node=node)  # Pass on the patched node, so that the removal sees the cordon.
         assert machine.status.reclaim is not None
         record = with_disabled_generation(machine, machine.status.reclaim)
-        # Disable only once. After that, a missing annotation means that a user has returned the machine.
+        # `disabled_generation` is set once the schedule shows that it was disabled. Never disable it a second time,
+        # because a user returns the machine by enabling it.
         if record.disabled_generation is None:
             self._disabler.disable(machine, request.identity, request.reason)
+        # A reclaim removes the Machine in the same way as the kill switch does.
         without_drain = RemovalRequest(RemovalCause.KILL_SWITCH, drain_start=now, drain_timeout=timedelta())
         result = self._deleter.remove(machine, objects, without_drain, now)
         if node is not None and node.name == self._protection.own_node:
             # Delete the manager's own pod now that all urgent writes are sent. The next leader finishes the reclaim.
-            self._drainer.eject(node, lambda _: False, self._force_after)
+            self._drainer.eject(node, keep=lambda _: False, force_after=self._force_after)
         if not result.done:
             return replace(result, error="", reclaim=record)
         if node is not None:

@@ -1,4 +1,8 @@
-"""Derives the status references and the MachineReady condition from a machine's Cluster API objects."""
+"""Derives the status references and the MachineReady condition from a machine's Cluster API objects.
+
+These objects, called parts, are the Machine and its bootstrap and infrastructure objects. In this module, `machine` is
+the ScheduledMachine and `capi_machine` is the Cluster API Machine.
+"""
 
 from __future__ import annotations
 
@@ -57,9 +61,9 @@ def status_refs(machine: ScheduledMachine, objects: CapiObjects) -> MachineRefs:
 
 def machine_ready_condition(machine: ScheduledMachine, objects: CapiObjects, now: datetime) -> Condition:
     """Return the MachineReady condition."""
-    overdue = stuck_objects(objects, now)
-    if overdue:
-        return _condition(False, MachineReason.DELETION_STUCK, _stuck_message(machine, overdue[0]))
+    stuck = stuck_objects(objects, now)
+    if stuck:
+        return _condition(False, MachineReason.DELETION_STUCK, _stuck_message(machine, stuck[0]))
     capi_machine = objects.machine
     if capi_machine is None:
         leftover_note = f"; its node {objects.leftover_node.name} is left behind" if objects.leftover_node else ""
@@ -67,13 +71,13 @@ def machine_ready_condition(machine: ScheduledMachine, objects: CapiObjects, now
     if capi_machine.deleting or not objects.node_name:
         state = "is being deleted" if capi_machine.deleting else "has no node yet"
         cluster = capi_machine.spec.get("clusterName")
-        hint = f'Cluster API has not begun: is there a Cluster "{cluster}" in this namespace, and not paused?'
+        no_status_hint = f'Cluster API has not begun: is there a Cluster "{cluster}" in this namespace, and not paused?'
         return _condition(
             False,
             MachineReason.MACHINE_NOT_READY,
-            f'Machine "{capi_machine.name}" {state} ({status_summary(capi_machine) or hint})',
+            f'Machine "{capi_machine.name}" {state} ({status_summary(capi_machine) or no_status_hint})',
         )
-    if objects.node is None:
+    if objects.node is None:  # The node is in another cluster, so its readiness is Unknown.
         text = (
             f'node {objects.node_name} of Machine "{capi_machine.name}" is not one of this cluster: the schedule is '
             "followed, and Cluster API drains the node"
@@ -98,7 +102,7 @@ def _stuck_message(machine: ScheduledMachine, obj: Unstructured) -> str:
 
 def _node_ref(objects: CapiObjects) -> ObjectRef | None:
     node: CoreNode | None = objects.node
-    if node is None and objects.node_name:
+    if node is None and objects.node_name:  # The node is in another cluster, so only its name is known.
         return ObjectRef(api_version="v1", kind="Node", name=objects.node_name)
     node = node or objects.leftover_node
     return ObjectRef(api_version="v1", kind="Node", name=node.name, uid=node.uid) if node is not None else None

@@ -461,7 +461,7 @@ def test_resync_periods_have_ten_percent_jitter():
     for number in range(50):
         informer = cache.informer(CoreNode, namespace=str(number))
         informer.add_handler(print, resync_period=1000)
-        dues.append(informer.resync_due())
+        dues.append(informer.seconds_until_resync())
     assert all(900 <= due <= 1100 for due in dues)
     assert min(dues) < 930
     assert max(dues) > 1070
