@@ -1,7 +1,8 @@
 """How Kubernetes distributions mark control plane nodes and datastore members.
 
-The NodeRestriction admission plugin keeps a kubelet from setting the role labels. A kubelet can write all other markers
-on its own Node: https://kubernetes.io/docs/reference/access-authn-authz/admission-controllers/#noderestriction
+The NodeRestriction admission plugin keeps a kubelet from setting the role labels (`node-role.kubernetes.io/*`).
+A kubelet can write all other markers on its own Node, although taints only when it registers the Node:
+https://kubernetes.io/docs/reference/access-authn-authz/admission-controllers/#noderestriction
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from homelab_api.names import CONTROL_PLANE_LABELS
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
 
+# Labels that a kubelet can set, with the value that marks a control plane node.
 _KUBELET_LABELS: Final = {
     "node.kubernetes.io/microk8s-controlplane": None,  # MicroK8s, with any value
     "node.k0sproject.io/role": "control-plane",  # k0s
@@ -39,7 +41,7 @@ def control_plane_marker(node: CoreNode) -> str | None:
         if key in node.metadata.annotations:
             return f"annotation {key}"
     for taint in node.spec.taints:
-        if taint.key in CONTROL_PLANE_LABELS:
+        if taint.key in CONTROL_PLANE_LABELS:  # The taints have the same keys as the role labels.
             return f"taint {taint.key}"
     return None
 

@@ -17,8 +17,9 @@ class DriverCapabilities:
     Attributes:
         powers_on: The driver has a field in `spec.power.startup`.
         powers_off: The driver has a field in `spec.power.shutdown` and in the steps of a shutdown sequence.
-        probe_rank: None if the device cannot report whether the machine has power. Otherwise, the operator queries the
-            slot's driver with the lowest rank. Rank a device that sees the machine itself before a relay.
+        probe_rank: None if the device cannot report whether the machine has power. Otherwise, the order of preference:
+            of a slot's drivers, the operator queries the one with the lowest rank. Give relays the highest ranks,
+            because a relay only reports whether its outlet is on.
         two_way: The driver also has a field directly in `spec.power`, where it handles both startup and shutdown. The
             device supports a graceful shutdown and a forced power-off.
         relay: The device switches mains power. It removes power at once and cannot see the operating system.

@@ -16,9 +16,9 @@ from homelab_api.schema import Bounds, CelRule, DnsSubdomain, ExplicitDefault, L
 
 
 def _pattern_rule(pattern: str, expected: str, fix: str) -> CelRule:
-    """Return a rule that requires a match. `expected` describes a valid value, for example "a host"."""
+    """Return a rule that requires a match. Its error reads `"<value>" is not <expected>: <fix>`."""
     text = f"is not {expected}: {fix}"
-    return CelRule(f"self.matches('{pattern}')", f"this {text}", f"'\"' + self + '\" {text}'")
+    return CelRule(f"self.matches('{pattern}')", f"this {text}", expression=f"'\"' + self + '\" {text}'")
 
 
 _NO_CREDENTIALS = CelRule(
@@ -50,6 +50,7 @@ _FINGERPRINT = _pattern_rule(
     "^[0-9A-Fa-f]{64}$", "a SHA-256 fingerprint", "write its 64 hexadecimal digits without colons"
 )
 
+# A CEL expression that counts how many of the three certificate options are set.
 _TLS_OPTION_COUNT = (
     "[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size()"
 )

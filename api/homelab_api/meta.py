@@ -23,7 +23,7 @@ _SECONDS_PER_UNIT = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "
 _DURATION_PART = re.compile(r"(\d+(?:\.\d+)?|\.\d+)(ns|us|µs|ms|h|m|s)")
 """One number and its unit, such as `12m` or `1.5s`."""
 MAX_SCALAR_LENGTH = 64
-"""Characters of a duration, quantity, timestamp or number. Longer text is rejected before it is parsed."""
+"""The most characters that a duration, quantity, timestamp or number may have. Longer text is rejected unparsed."""
 
 
 def abbreviate(text: str, limit: int = MAX_SCALAR_LENGTH) -> str:
@@ -38,10 +38,11 @@ def parse_duration(text: str) -> timedelta:
     Raises:
         ValueError: The text is not a duration. A number without a unit is also rejected.
     """
-    # The regular expression takes quadratic time and holds the interpreter lock.
+    # On long text the regular expression takes quadratic time, during which it blocks every other thread.
     if len(text) > MAX_SCALAR_LENGTH:
         raise ValueError(f'duration "{abbreviate(text)}" has too many characters: write it like "90s" or "12m10s"')
     parts = _DURATION_PART.findall(text)
+    # `findall` skips what it cannot match, so check that the parts make up the whole text.
     if not parts or "".join(number + unit for number, unit in parts) != text:
         raise ValueError(f'duration "{text}" is not understood: write a number with a unit, like "90s" or "12m10s"')
     try:
@@ -184,6 +185,7 @@ class Condition(KubeModel):
     """Generation of the spec that the condition describes."""
 
 
+# A list-type map, so that server-side apply merges conditions by `type`.
 Conditions = Annotated[list[Condition], ListType("map", ("type",)), Bounds(max_items=32)]
 
 

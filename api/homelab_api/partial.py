@@ -22,7 +22,7 @@ class Spec(KubeModel):
     @property
     def unreadable_field(self) -> tuple[str, str] | None:
         """The path and value of the first field that could not be parsed, or None if all fields were parsed."""
-        return None
+        return None  # Overridden by _PartialSpec.
 
     @property
     def unsupported_reason(self) -> str:
@@ -55,6 +55,7 @@ class TolerantObject(KubeObject):
             is_stored = bool((body.get("metadata") or {}).get("resourceVersion"))
             if not is_stored:
                 raise
+        # The stored object has values that this version cannot parse. Parse spec and status without those values.
         sections = {section: dict(body.get(section) or {}) for section in ("spec", "status")}
         unreadable = cls._replace_unknown_values(sections["spec"], sections["status"])
         models: dict[str, Any] = {section: cls.model_fields[section].annotation for section in sections}
@@ -64,16 +65,18 @@ class TolerantObject(KubeObject):
         if unreadable:
             path, value = next(iter(unreadable.items()))
             shown = "…" if isinstance(value, dict | list) else str(value)
-            spec = _partial_spec_class(models["spec"])(**vars(spec), dropped_field=(path, shown))
+            partial_spec_class = _partial_spec_class(models["spec"])
+            spec = partial_spec_class(**vars(spec), dropped_field=(path, shown))
         return super().from_json({**body, "spec": spec, "status": status})
 
     @classmethod
     def _replace_unknown_values(cls, spec: JsonObject, status: JsonObject) -> dict[str, object]:
         """Replace unknown values that cannot be dropped with safe ones, in place. Return the originals by path."""
-        del spec, status
+        del spec, status  # Only subclasses that override this method use them.
         return {}
 
 
+# A mixin for a spec that was parsed without some of its values. `dropped_field` is the path and value of the first.
 class _PartialSpec(Spec):
     dropped_field: tuple[str, str]
 
@@ -105,6 +108,7 @@ def _parse_partially(model: type[T], body: JsonObject) -> tuple[T, dict[str, obj
             steps = _walk_path(remaining, error.errors()[0]["loc"])
             if not steps:
                 raise
+            # Drop the invalid value and try again. If a field is missing, the last step is the object that lacks it.
             container, key = steps[-1]
             path = ".".join(str(step) for _, step in steps)
             dropped[path] = container.pop(key)

@@ -109,7 +109,10 @@ class ExplicitDefault:
 
 
 def immutable(field: str, fix: str) -> CelRule:
-    """Return a rule that forbids changing the field. It only works for required fields."""
+    """Return a rule that forbids changing the field.
+
+    Use it only on required fields. The API server skips a transition rule when the field is added or removed.
+    """
     return CelRule(
         "self == oldSelf",
         f"{field} is immutable: {fix}",
@@ -134,7 +137,10 @@ _KEY_NAME: Final = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?"
 
 
 def _is_key(key: str) -> str:
-    """Return a CEL expression that checks a label, taint or resource key. Its prefix can have up to 253 characters."""
+    """Return a CEL expression that checks whether the CEL variable `key` is a label, taint or resource key.
+
+    The first pattern checks the syntax. The second limits the prefix to 253 characters.
+    """
     return f"{key}.matches('^({_DNS_SUBDOMAIN}/)?{_KEY_NAME}$') && {key}.matches('^([^/]{{1,253}}/)?[^/]*$')"
 
 
@@ -231,13 +237,15 @@ ZoneName: TypeAlias = Annotated[
 ]
 
 _IS_DURATION: Final = "self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')"
+# Durations are int-or-string in the CRD, so that a number without a unit gets this message. The other duration rules
+# accept values that are not strings and leave the error to this rule.
 DURATION_RULE: Final = CelRule(
     f"type(self) == string && {_IS_DURATION}",
     "not a duration: write a number with a unit, like 90s or 12m10s",
     "'\"' + string(self) + '\" is not a duration: write a number with a unit, like 90s or 12m10s'",
 )
 POSITIVE_DURATION: Final = CelRule(
-    "type(self) != string || self.matches('[1-9]')",
+    "type(self) != string || self.matches('[1-9]')",  # Any digit other than 0 makes the duration positive.
     "must be longer than zero: leave the field out for the default",
     "'\"' + string(self) + '\" must be longer than zero: leave the field out for the default'",
 )

@@ -1,4 +1,7 @@
-"""`python -m kube_sandbox` runs the embedded control plane until SIGTERM or Ctrl-C."""
+"""`python -m kube_sandbox` runs the embedded control plane until SIGTERM or Ctrl-C.
+
+With `--attach`, it runs only the simulators (controllers, scheduler and nodes) against an existing API server.
+"""
 
 from __future__ import annotations
 

@@ -117,7 +117,7 @@ class ApiClient(ABC):
         except orjson.JSONDecodeError:
             status = None
         if not isinstance(status, dict) or status.get("kind") != "Status" or "code" not in status:
-            raise failure(response.status, "", response.text[:300])
+            raise failure(response.status, reason="", message=response.text[:300])
         raise ApiStatusError(status)
 
     async def _request_object(self, method: str, path: str, **options: Any) -> JsonObject:
@@ -136,7 +136,7 @@ class ApiClient(ABC):
         return await self._request_object("GET", path, query=query)
 
     async def list(self, path: str, **query: str | int | bool | None) -> JsonObject:
-        """List a collection. Items of built-in kinds have no `kind` and `apiVersion`.
+        """List a collection. The server omits `kind` and `apiVersion` from the items of built-in kinds.
 
         Raises:
             ApiStatusError: The server returned an error.
@@ -257,6 +257,7 @@ class HttpClient(ApiClient):
 
     def _get_session(self) -> aiohttp.ClientSession:
         if self._session is None:
+            # Each watch keeps a connection open, so neither the number of connections nor their duration is limited.
             connector = aiohttp.TCPConnector(ssl=self._tls if self._tls is not None else True, limit=0)
             timeout = aiohttp.ClientTimeout(total=None, connect=10, sock_read=None)
             self._session = aiohttp.ClientSession(connector=connector, headers=self._headers, timeout=timeout)
@@ -333,4 +334,5 @@ def _tls_context(cluster: JsonObject, user: JsonObject) -> ssl.SSLContext:
 
 
 def _decode_data_field(section: JsonObject, name: str) -> bytes:
+    """Return the decoded `NAME-data` field of a kubeconfig's cluster or user entry, or empty bytes if it is unset."""
     return base64.b64decode(section.get(f"{name}-data") or b"")

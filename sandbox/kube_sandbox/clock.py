@@ -61,12 +61,12 @@ class SystemSandboxClock:
         await asyncio.sleep(max(0.0, seconds))
 
 
-# The most event loop iterations that tasks get before time advances. Enough for chains of in-process calls.
-_MAX_SETTLE_ITERATIONS = 20
+# The number of event loop iterations that tasks get before time advances. Enough for chains of in-process calls.
+_SETTLE_ITERATIONS = 20
 
 
-async def _wait_until_idle() -> None:
-    for _ in range(_MAX_SETTLE_ITERATIONS):
+async def _let_tasks_run() -> None:
+    for _ in range(_SETTLE_ITERATIONS):
         await asyncio.sleep(0)
 
 
@@ -107,15 +107,15 @@ class ManualSandboxClock:
     async def advance(self, seconds: float) -> None:
         """Advance the clock. Each sleeping task wakes at its deadline and runs before time moves further."""
         end = self._elapsed + seconds
-        await _wait_until_idle()
+        await _let_tasks_run()
         while self._sleepers and self._sleepers[0][0] <= end:
             deadline, _, future = heapq.heappop(self._sleepers)
             self._move_to(deadline)
             if not future.done():
                 future.set_result(None)
-                await _wait_until_idle()
+                await _let_tasks_run()
         self._move_to(end)
-        await _wait_until_idle()
+        await _let_tasks_run()
 
     def _move_to(self, elapsed: float) -> None:
         if elapsed > self._elapsed:
@@ -157,11 +157,11 @@ class LeapSandboxClock:
     async def advance(self, seconds: float) -> None:
         """Skip ahead. Each sleeping task wakes at its deadline and runs before time moves further."""
         end = self.monotonic() + seconds
-        await _wait_until_idle()
+        await _let_tasks_run()
         while self._sleepers and self._sleepers[0][0] <= end:
             self._skip_to(self._sleepers[0][0])
             self._wake_due_sleepers()
-            await _wait_until_idle()
+            await _let_tasks_run()
         self._skip_to(end)
         self._schedule_timer()
 

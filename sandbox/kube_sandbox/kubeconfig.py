@@ -64,12 +64,12 @@ class KubeconfigContext:
             raise ValueError(f"kubeconfig: current-context {current!r} is not among its contexts {sorted(contexts)}")
         clusters = {item["name"]: item["cluster"] for item in config.get("clusters") or []}
         users = {item["name"]: item.get("user") or {} for item in config.get("users") or []}
-        name = contexts[current].get("cluster", "")
-        if name not in clusters:
-            raise ValueError(f"kubeconfig: context {current!r} names cluster {name!r}, which is not defined")
+        cluster_name = contexts[current].get("cluster", "")
+        if cluster_name not in clusters:
+            raise ValueError(f"kubeconfig: context {current!r} names cluster {cluster_name!r}, which is not defined")
         user = users.get(contexts[current].get("user", ""), {})
         namespace = contexts[current].get("namespace") or "default"
-        return cls(_inline_files(clusters[name], folder), _inline_files(user, folder), namespace)
+        return cls(_inline_files(clusters[cluster_name], folder), _inline_files(user, folder), namespace)
 
     def impersonating(self, user: str, groups: tuple[str, ...] = ()) -> Self:
         """Return a copy that impersonates another user. The credentials need permission to impersonate."""

@@ -106,20 +106,21 @@ def free_port() -> int:
 def _reserved_ports(pid: int) -> Iterator[int]:
     """Yield the ports of this process, reserving one block at a time.
 
-    The cache is keyed by PID so that a forked child does not share its parent's block. The PID also selects the first
+    The generator itself is cached, so each caller continues where the previous one stopped and no port repeats. The
+    cache is keyed by PID so that a forked child does not share its parent's block. The PID also selects the first
     block, so that consecutive processes do not reuse the same ports.
     """
     low, high = _ephemeral_port_range()
     offset = pid % len(_PORT_BLOCKS)
-    for first in sorted(
-        [*_PORT_BLOCKS[offset:], *_PORT_BLOCKS[:offset]], key=lambda first: low - _PORT_BLOCKS.step < first <= high
-    ):
+    rotated_blocks = [*_PORT_BLOCKS[offset:], *_PORT_BLOCKS[:offset]]
+    # Blocks that overlap the ephemeral range sort last, so they are used only when no other block is left.
+    for first in sorted(rotated_blocks, key=lambda first: low - _PORT_BLOCKS.step < first <= high):
         with socket.socket() as holder:
             try:
                 holder.bind(("127.0.0.1", first))
             except OSError:
-                continue
-            holder.detach()  # Keeps the block reserved until the process exits.
+                continue  # Another process has reserved this block or uses the port.
+            holder.detach()  # Leaves the socket open, so the block stays reserved until the process exits.
         yield from range(first + 1, first + _PORT_BLOCKS.step)
 
 

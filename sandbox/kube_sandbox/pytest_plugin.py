@@ -1,6 +1,7 @@
 """pytest fixtures for testing Kubernetes clients. pytest loads them automatically if kube-sandbox is installed.
 
-`control_plane` is a session-scoped API server, either embedded or real. `cluster` adds controllers and nodes to it. See
+`control_plane` is a session-scoped API server, either embedded (this package's Python implementation) or real.
+`cluster` adds controllers and nodes to it. `faults`, `write_log` and `cluster_clock` need the embedded one. See
 docs/test-your-own-operator.md.
 """
 
@@ -38,15 +39,18 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark the tests that can run on a real control plane. This must happen before `-m` selects tests."""
+    """Mark the tests that can run on a real control plane, and add a version check to `kubernetes_since` tests.
+
+    The marking must happen before `-m` selects tests.
+    """
     for item in items:
-        used = set(getattr(item, "fixturenames", ()))
-        if "control_plane" in used and not used & EMBEDDED_ONLY_FIXTURES:
+        fixture_names = set(getattr(item, "fixturenames", ()))
+        if "control_plane" in fixture_names and not fixture_names & EMBEDDED_ONLY_FIXTURES:
             item.add_marker(ANY_CONTROL_PLANE_MARKER)
         if (
             isinstance(item, pytest.Function)
             and item.get_closest_marker(SINCE_MARKER)
-            and "_skip_on_older_kubernetes" not in used
+            and "_skip_on_older_kubernetes" not in fixture_names
         ):
             # Check the version first, because an older server may reject what other fixtures create.
             item.fixturenames.insert(0, "_skip_on_older_kubernetes")
@@ -80,6 +84,7 @@ def control_plane() -> Iterator[ControlPlane]:
             plane, message = stack.enter_context(control_plane_from_env()), ""
         except (ValueError, RuntimeError, OSError, ApiStatusError) as error:
             plane, message = None, str(error)
+        # Fail outside the `except` block, so that pytest does not also print the original exception.
         if plane is None:
             pytest.fail(f"no control plane: {message}", pytrace=False)
         yield plane

@@ -1,7 +1,7 @@
 """`python -m homelab_simulation.power on|off <machine>` sends a power command from a Job in the sandbox.
 
-The BMC's base URL comes from `SANDBOX_BMC`. The ledger records `JOB_NAME`, or else `POD_NAME`, as the sender. The
-module uses only the standard library so that it starts quickly.
+The BMC's base URL comes from `SANDBOX_BMC`. The BMC's log of power commands records `JOB_NAME`, or else `POD_NAME`,
+as the sender. The module uses only the standard library so that it starts quickly.
 
 Exit codes: 0 if the machine confirmed the command, 1 if it did not, 2 for wrong usage.
 """

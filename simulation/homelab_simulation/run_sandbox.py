@@ -1,4 +1,8 @@
-"""Implements `homelab-autoscaler sandbox`, which runs a control plane and simulated machines until it is stopped."""
+"""Implements `homelab-autoscaler sandbox`, which runs a control plane and simulated machines until it is stopped.
+
+With `--attach`, it adds the machines to an existing cluster instead. A `MachineRoom` holds the simulated machines and
+their BMC server.
+"""
 
 from __future__ import annotations
 
@@ -71,16 +75,17 @@ def run(flags: SandboxFlags) -> None:
                 # An existing cluster has its own controllers and scheduler.
                 controllers=flags.attach is None,
                 scheduler=flags.attach is None,
+                # Companions are additional services that start and stop with the cluster.
                 companions=(room, *([ClusterApi(flags.cluster_api)] if flags.cluster_api else [])),
             )
             if flags.attach is None:
-                work = _serve(_control_plane_options(flags, simulators, directory), room, directory)
+                main_coroutine = _serve(_control_plane_options(flags, simulators, directory), room, directory)
             else:
-                work = _attach(read_kubeconfig(flags.attach), simulators, room)
+                main_coroutine = _attach(read_kubeconfig(flags.attach), simulators, room)
         except ValueError as error:
             raise UsageError(str(error)) from error
         try:
-            asyncio.run(work)
+            asyncio.run(main_coroutine)
         except OSError as error:
             raise CommandError(f"the control plane cannot run: {error}") from error
 
@@ -119,36 +124,38 @@ async def _attach(kubeconfig: JsonObject, options: SimulatorOptions, room: Machi
 
 
 async def _serve(options: ControlPlaneOptions, room: MachineRoom, directory: Path) -> None:
+    """Run the control plane until a signal arrives, and log every write to the API server in a file."""
     stop = stop_event_on_signal()
-    writes = directory / "writes.jsonl"
+    writes_path = directory / "writes.jsonl"
     async with LocalControlPlane(options) as plane:
-        with writes.open("a", encoding="utf-8", buffering=1) as log:
+        with writes_path.open("a", encoding="utf-8", buffering=1) as log:
 
             def append_write(write: Write) -> None:
                 log.write(json.dumps(write.to_json()) + "\n")
 
             plane.server.writes.subscribe(append_write)
-            _publish_endpoints(plane, room, directory, writes)
+            _publish_endpoints(plane, room, directory, writes_path)
             await stop.wait()
             with contextlib.suppress(FileNotFoundError):
                 (directory / ENDPOINTS_FILE).unlink()
 
 
-def _publish_endpoints(plane: LocalControlPlane, room: MachineRoom, directory: Path, writes: Path) -> None:
+def _publish_endpoints(plane: LocalControlPlane, room: MachineRoom, directory: Path, writes_path: Path) -> None:
     kubeconfig = directory / "kubeconfig"
     endpoints = {
         "server": plane.url,
         "kubeconfig": str(kubeconfig),
         "bmc": room.url,
-        "writes": str(writes),
+        "writes": str(writes_path),
         "pid": os.getpid(),
     }
+    # Write and then rename, so that another program never reads a partial file.
     temporary = directory / f"{ENDPOINTS_FILE}.new"
     temporary.write_text(json.dumps(endpoints), encoding="utf-8")
     temporary.rename(directory / ENDPOINTS_FILE)
     typer.echo(f"control plane  {plane.url}")
     _print_machines(room)
-    typer.echo(f"writes         {writes}")
+    typer.echo(f"writes         {writes_path}")
     typer.echo(f"use it         export KUBECONFIG={kubeconfig}")
 
 

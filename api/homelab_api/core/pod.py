@@ -42,6 +42,7 @@ class ContainerStatus(KubeModel):
     """The status of a container, as reported by the kubelet."""
 
     name: str = ""
+    # Both states map "waiting", "running" or "terminated" to the details of that state.
     state: dict[str, dict[str, object] | None] = Field(default_factory=dict)
     last_state: dict[str, dict[str, object] | None] = Field(default_factory=dict)
     restart_count: int = 0

@@ -54,7 +54,9 @@ class Definition:
     def to_json(self) -> JsonObject:
         """Return the CustomResourceDefinition manifest."""
         info = self.model.resource
-        fields = {"selectableFields": [{"jsonPath": path} for path in self.selectable]} if self.selectable else {}
+        selectable_fields = (
+            {"selectableFields": [{"jsonPath": path} for path in self.selectable]} if self.selectable else {}
+        )
         return {
             "apiVersion": "apiextensions.k8s.io/v1",
             "kind": "CustomResourceDefinition",
@@ -78,13 +80,14 @@ class Definition:
                         "schema": {"openAPIV3Schema": self._schema()},
                         "subresources": {"status": {}},
                         "additionalPrinterColumns": [column.to_json() for column in self.columns],
-                        **fields,
+                        **selectable_fields,
                     }
                 ],
             },
         }
 
     def _schema(self) -> JsonObject:
+        """Return the kind's OpenAPI schema. The status is converted separately, so that it gets no defaults."""
         root = object_schema(self.model, skip=frozenset({"metadata", "status"}))
         status = object_schema(self.model.model_fields["status"].annotation, defaults=False)  # type: ignore[arg-type] # each kind has a status model
         properties = {

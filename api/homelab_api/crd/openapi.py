@@ -120,7 +120,7 @@ def object_schema(model: type[KubeModel], *, defaults: bool = True, skip: frozen
 
 
 def _without_description(field: JsonObject) -> JsonObject:
-    """Shorten a field that is described elsewhere in the schema: drop its description and redundant rule messages."""
+    """Shorten a field that is described elsewhere: drop its description, and messages that an expression replaces."""
     shortened = {key: value for key, value in field.items() if key != "description"}
     for rule in shortened.get("x-kubernetes-validations", ()):
         if "messageExpression" in rule:
@@ -130,12 +130,12 @@ def _without_description(field: JsonObject) -> JsonObject:
 
 def _value_schema(path: str, annotation: Any, markers: list[Any], *, defaults: bool) -> JsonObject:
     annotation, markers = _unwrap(annotation, markers)
-    source = next((marker for marker in markers if isinstance(marker, SchemaFrom)), None)
+    schema_from = next((marker for marker in markers if isinstance(marker, SchemaFrom)), None)
     if any(isinstance(marker, AnyObject) for marker in markers):
         return {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
-    schema_type = _resolve_model(source.model) if source else annotation
+    schema_type = _resolve_model(schema_from.model) if schema_from else annotation
     schema = _type_schema(path, schema_type, defaults=defaults)
-    if source and not source.described:
+    if schema_from and not schema_from.described:
         schema["properties"] = {name: _without_description(field) for name, field in schema["properties"].items()}
     rules_of_type = schema.pop("x-kubernetes-validations", [])
     for marker in markers:

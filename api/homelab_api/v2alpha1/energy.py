@@ -1,5 +1,8 @@
 """Energy accounting types: the tariff of a pool and the energy use of slots and claims.
 
+Finished periods are summed into daily totals. The time since a machine's last state change is the "open interval",
+which is not in any total yet. `PackedEnergy` is the compact form in which the operator holds a slot's record in memory.
+
 These values are only reported and never affect power operations. See docs/design/energy.md.
 """
 
@@ -206,8 +209,8 @@ class PackedEnergy:
     exceed its memory target of 600 MiB.
     """
 
-    _head: EnergyRecord
-    _days: str
+    _record_without_days: EnergyRecord
+    _days_json: str
 
     @classmethod
     def pack(cls, record: EnergyRecord) -> PackedEnergy:
@@ -217,17 +220,17 @@ class PackedEnergy:
 
     def without_days(self) -> EnergyRecord:
         """Return the record without its daily totals."""
-        return self._head
+        return self._record_without_days
 
     def days(self) -> dict[str, list[int]]:
         """Return the days by date, each as the fields of `EnergyTotals`."""
-        days: dict[str, list[int]] = json.loads(self._days)
+        days: dict[str, list[int]] = json.loads(self._days_json)
         return days
 
     def to_json(self) -> JsonObject:
         """Return the complete record as JSON values."""
         days = [EnergyTotals(*numbers).to_energy_day(date).to_json() for date, numbers in self.days().items()]
-        return {**self._head.to_json(), "days": days}
+        return {**self._record_without_days.to_json(), "days": days}
 
 
 def _read_energy(value: object) -> PackedEnergy | None:
@@ -240,6 +243,7 @@ def _read_energy(value: object) -> PackedEnergy | None:
         return None
 
 
+# The type of a slot's `status.energy`: an `EnergyRecord` in JSON, and a `PackedEnergy` in memory.
 SlotEnergy: TypeAlias = Annotated[
     PackedEnergy | None,
     PlainValidator(_read_energy),

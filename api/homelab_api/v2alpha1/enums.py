@@ -1,6 +1,10 @@
 """Enums of v2alpha1: phases, claim sources, power states, condition types and reasons.
 
-Reasons are part of the API, because users alert on them. Each new reason needs a page in docs/reasons.
+Reasons are part of the API, because users alert on them. Each new reason needs a page in docs/reasons. That directory
+also explains the condition types.
+
+A condition type is written as `NAME = "Type", polarity, *problem_reasons`. The polarity tells which status needs
+attention. A condition with one of the problem reasons is a problem regardless of the polarity.
 """
 
 from __future__ import annotations
@@ -180,6 +184,7 @@ class SlotCondition(ConditionType):
     UNKNOWN_GROUP = "UnknownGroup", Polarity.PROBLEM_IF_TRUE
     INVALID_SLOT = "InvalidSlot", Polarity.PROBLEM_IF_TRUE
     EXHAUSTED = "Exhausted", Polarity.PROBLEM_IF_TRUE
+    # The slot has an orphaned shutdown: its machine may be on, and no claim records that any more.
     POWER_OWED = "PowerOwed", Polarity.PROBLEM_IF_TRUE
     JOB_FAILED = "JobFailed", Polarity.PROBLEM_IF_TRUE
     """Why the last Job failed, as reported by its power driver or by Kubernetes."""
@@ -207,6 +212,7 @@ class GroupCondition(ConditionType):
     """Condition types of a Group."""
 
     READY = "Ready", Polarity.NEUTRAL
+    # A mass failure: more than half of the pool's ready machines lost their heartbeat at about the same time.
     POOL_SUSPECT = "PoolSuspect", Polarity.PROBLEM_IF_TRUE
     REFUSED = "Refused", Polarity.PROBLEM_IF_TRUE
     NO_CAPACITY = "NoCapacity", Polarity.PROBLEM_IF_TRUE

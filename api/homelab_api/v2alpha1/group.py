@@ -49,6 +49,7 @@ class Drain(KubeModel):
     """Delete the remaining pods after the timeout. If false, the machine is powered off while they still run."""
 
 
+# A CEL expression that is true if the variable `taint` is not one of the pool's readiness taints.
 _NOT_READINESS = "!self.nodeReadinessTaints.exists(other, other.key == taint.key && other.effect == taint.effect)"
 
 

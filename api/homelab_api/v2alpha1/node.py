@@ -51,7 +51,12 @@ class Watts(KubeModel):
 
 
 def _one_method_rule(operation: str, state: str) -> CelRule:
-    """Return a rule that requires either a driver or a pod spec for `operation` (startup or shutdown), not both."""
+    """Return a rule that requires either a driver or a pod spec for an operation, not both.
+
+    Args:
+        operation: "startup" or "shutdown".
+        state: The resulting power state, "on" or "off", for the error message.
+    """
     drivers = " || ".join(f"has(self.power.{name})" for name in (operation, *TWO_WAY_DRIVERS))
     return CelRule(
         f"has(self.{operation}PodSpec) != (has(self.power) && ({drivers}))",

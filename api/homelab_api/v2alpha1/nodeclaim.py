@@ -43,9 +43,9 @@ class NodeClaimSpec(Spec):
         CelRule(
             "!has(self.expiresAt) || self.call == 'Manual'",
             "spec.expiresAt is for claims by hand (call Manual): whoever made this one ends it, leave expiresAt out",
-            # The message omits the time. The API server cannot bound the length of a timestamp converted to a string
-            # and would reject the CRD.
-            "'spec.expiresAt is on a claim of call \"' + self.call + '\", which "
+            # This message leaves out the value of expiresAt. The API server cannot bound the length of a timestamp
+            # converted to a string, and would reject the CRD.
+            expression="'spec.expiresAt is on a claim of call \"' + self.call + '\", which "
             'whoever made it ends: leave it out, it is for call "Manual"\'',
             field_path=".expiresAt",
             reason="FieldValueForbidden",
@@ -134,7 +134,7 @@ class NodeClaim(TolerantObject):
 
     @classmethod
     def _replace_unknown_values(cls, spec: JsonObject, status: JsonObject) -> dict[str, object]:
-        """Replace an unknown `call` or phase with a safe value.
+        """Replace an unknown `call` or phase with a safe value, in place. Return the original values by path.
 
         An unknown call becomes Manual, so that no controller ends the claim. An unknown phase counts as active until
         `finishedAt` is set.
@@ -150,7 +150,7 @@ class NodeClaim(TolerantObject):
 
     @property
     def slot_name(self) -> str:
-        """Name of the claim's slot. This field is the only link from a claim to a slot."""
+        """Name of the claim's slot. `spec.slotRef` is the only link from a claim to a slot."""
         return self.spec.slot_ref.name
 
     @property
@@ -170,7 +170,7 @@ class NodeClaim(TolerantObject):
 
     @property
     def in_boot_window(self) -> bool:
-        """Whether the deadline and the attempt limit apply: pending or booting, and not being deleted."""
+        """Whether the claim is pending or booting and not being deleted, so its deadline and attempt limit apply."""
         return self.phase in {ClaimPhase.PENDING, ClaimPhase.BOOTING} and not self.deleting
 
     @property

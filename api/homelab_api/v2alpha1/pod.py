@@ -103,45 +103,50 @@ class Toleration(KubeModel):
 
 
 # CEL fragments for the rules below. `key` is a resource name, such as `cpu`, `hugepages-2Mi` or `example.com/gpu`.
+# A "device" is what Kubernetes calls an extended resource. Read `!(A) || B` as "if A, then B".
 _IS_DEVICE = "key.contains('/') && !key.contains('kubernetes.io/')"
 _IS_HUGEPAGES = "key.matches('^hugepages-[1-9][0-9]{0,5}[KMG]i$')"
 _VALID_NAME = (
     f"key in ['cpu', 'memory', 'ephemeral-storage'] || {_IS_HUGEPAGES} || "
     "(key.matches('^[^/]{1,244}/') && !key.startsWith('requests.') && !key.startsWith('hugepages-'))"
 )
+# Quantities that are whole numbers, such as `2`, `2k`, `2Mi` or `2000m`.
 _IS_INTEGER = "matches('^[+]?([0-9]{1,15}|[0-9]{1,6}([kMG]|[KMG]i)|[0-9]{1,12}000m)$')"
-_WHOLE_UNIT = f"!({_IS_DEVICE}) || self[key].{_IS_INTEGER}"
+_DEVICE_COUNT_IS_WHOLE = f"!({_IS_DEVICE}) || self[key].{_IS_INTEGER}"
 _PAGE_SIZE = "quantity(key.substring(10))"  # The part after "hugepages-".
-_WHOLE_PAGE = (
+_PAGE_COUNT_IS_WHOLE = (
     f"!{_IS_HUGEPAGES} || !isQuantity(self[key]) || (quantity(self[key]).isInteger() && "
     f"quantity(self[key]).asInteger() % {_PAGE_SIZE}.asInteger() == 0)"
 )
 
 
-def _bad_key(predicate: str, values: str = "self") -> str:
+def _first_failing_key(predicate: str, values: str = "self") -> str:
     """Return a CEL expression for the first key of `values` that does not satisfy `predicate`."""
     return f"{values}.filter(key, !({predicate}))[0]"
 
+
+_FRACTIONAL_DEVICE = _first_failing_key(_DEVICE_COUNT_IS_WHOLE)
+_PARTIAL_PAGE = _first_failing_key(_PAGE_COUNT_IS_WHOLE)
 
 ContainerQuantities = Annotated[
     Quantities,
     CelRule(
         f"self.all(key, {_VALID_NAME})",
         "no resource of a container: use cpu, memory, ephemeral-storage, hugepages-2Mi or DOMAIN/NAME",
-        f"'\"' + {_bad_key(_VALID_NAME)} + '\" is no resource of a container: use cpu, memory, "
+        f"'\"' + {_first_failing_key(_VALID_NAME)} + '\" is no resource of a container: use cpu, memory, "
         "ephemeral-storage, hugepages-2Mi, or a device as DOMAIN/NAME, like example.com/gpu'",
     ),
     CelRule(
-        f"self.all(key, {_WHOLE_UNIT})",
+        f"self.all(key, {_DEVICE_COUNT_IS_WHOLE})",
         "a device comes in whole pieces: write a whole number",
-        f"{_bad_key(_WHOLE_UNIT)} + ' \"' + self[{_bad_key(_WHOLE_UNIT)}] + '\" is not a whole number: a device comes "
+        f"{_FRACTIONAL_DEVICE} + ' \"' + self[{_FRACTIONAL_DEVICE}] + '\" is not a whole number: a device comes "
         "in "
         'whole pieces, write one like "1"\'',
     ),
     CelRule(
-        f"self.all(key, {_WHOLE_PAGE})",
+        f"self.all(key, {_PAGE_COUNT_IS_WHOLE})",
         "huge pages come whole: write a multiple of their size",
-        f"{_bad_key(_WHOLE_PAGE)} + ' \"' + self[{_bad_key(_WHOLE_PAGE)}] + '\" is no multiple of the size of a page: "
+        f"{_PARTIAL_PAGE} + ' \"' + self[{_PARTIAL_PAGE}] + '\" is no multiple of the size of a page: "
         "huge pages come whole'",
     ),
 ]
@@ -159,8 +164,8 @@ _EQUALS_LIMIT = (
     f"!({_NO_OVERCOMMIT}) || (has(self.limits) && key in self.limits && (!({_COMPARABLE}) || "
     "quantity(self.requests[key]).compareTo(quantity(self.limits[key])) == 0))"
 )
-_KEY_ABOVE_LIMIT = _bad_key(_WITHIN_LIMIT, "self.requests")
-_KEY_WITHOUT_EQUAL_LIMIT = _bad_key(_EQUALS_LIMIT, "self.requests")
+_KEY_ABOVE_LIMIT = _first_failing_key(_WITHIN_LIMIT, "self.requests")
+_KEY_WITHOUT_EQUAL_LIMIT = _first_failing_key(_EQUALS_LIMIT, "self.requests")
 _RESOURCE_NAMES = (
     "(has(self.limits) ? self.limits.map(key, key) : []) + (has(self.requests) ? self.requests.map(key, key) : [])"
 )
@@ -207,6 +212,7 @@ StringList = Annotated[
 ]
 
 
+# `one` is the volume being checked. The rule of `ContainerSpec.volumes` binds it.
 _UNIQUE_MOUNT_PATH = "self.exists_one(other, other.mountPath == one.mountPath)"
 _MAX_TOTAL_SIZE = 262144
 _TOTAL_SIZE = " + ".join(

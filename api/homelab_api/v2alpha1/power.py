@@ -3,6 +3,9 @@
 Driver settings stay plain JSON here, because the manager only copies them from the slot to the Job. Their models are in
 `homelab_api.drivers`, and `homelab_api.driver_catalog` declares what each driver can do. See
 docs/design/power-drivers.md.
+
+The `rules` of each model are CEL validation rules for the CRD. In them, a two-way driver is one that can be set
+directly in `spec.power` to handle both startup and shutdown. A relay is a smart plug or PDU outlet.
 """
 
 from __future__ import annotations
@@ -25,23 +28,23 @@ DRIVER_JOB_TTL: Final = 600
 """Seconds for which a driver's finished Job is kept. A custom pod spec has the same default."""
 
 
-def _driver(name: str) -> SchemaFrom:
+def _driver_schema(name: str) -> SchemaFrom:
     """Refer to a driver's model by name, so that only the CRD generator imports it."""
     return SchemaFrom(f"{_DRIVERS_MODULE}:{name}")
 
 
-def _repeated_driver(name: str) -> SchemaFrom:
-    """Like `_driver`, but omit the field descriptions, which the CRD already has elsewhere."""
+def _driver_schema_without_docs(name: str) -> SchemaFrom:
+    """Like `_driver_schema`, but omit the field descriptions, which the CRD already has elsewhere."""
     return SchemaFrom(f"{_DRIVERS_MODULE}:{name}", described=False)
 
 
-def _count_set(names: tuple[str, ...]) -> str:
+def _count_present(names: tuple[str, ...]) -> str:
     """Return a CEL expression that counts how many of the fields are set."""
     return "[" + ", ".join(f"has(self.{name})" for name in names) + "].filter(one, one).size()"
 
 
 def _exactly_one(names: tuple[str, ...]) -> CelRule:
-    return CelRule(f"{_count_set(names)} == 1", f"name exactly one of {', '.join(names)}")
+    return CelRule(f"{_count_present(names)} == 1", f"name exactly one of {', '.join(names)}")
 
 
 def _has_hard_after_seconds(path: str) -> str:
@@ -49,7 +52,10 @@ def _has_hard_after_seconds(path: str) -> str:
 
 
 def _force_off_timeout_rule() -> CelRule:
-    """Return a rule that requires the Job to outlast `hardAfterSeconds` by at least 60 seconds."""
+    """Require the Job's timeout to exceed `hardAfterSeconds` by at least 60 seconds.
+
+    `hardAfterSeconds` is how long a driver waits for a graceful shutdown before it forces power off.
+    """
     timeout = f"(has(self.timeoutSeconds) ? self.timeoutSeconds : {DEFAULT_TIMEOUT})"
     paths = [f"self.{name}" for name in TWO_WAY_DRIVERS]
     too_late = " || ".join(
@@ -67,7 +73,7 @@ def _sets_cut_running(name: str) -> str:
 
 
 def _relay_alone_rule(name: str) -> CelRule:
-    """Require `cutRunning` if the relay is the only shutdown step, because it removes power from a running system."""
+    """Require `cutRunning`, the user's consent to power off a running system, if the relay is the only step."""
     return CelRule(
         f"!has(self.{name}) || ({_sets_cut_running(name)})",
         f"{name} alone cuts the machine while it runs: put it last in a sequence after ssh, or say cutRunning: true",
@@ -114,21 +120,21 @@ class PowerOn(Placement):
         ),
     )
 
-    wake_on_lan: Annotated[JsonObject | None, _driver("WakeOnLan")] = None
+    wake_on_lan: Annotated[JsonObject | None, _driver_schema("WakeOnLan")] = None
     """Send a Wake-on-LAN packet. Requires the `wake-on-lan` component."""
-    ssh: Annotated[JsonObject | None, _driver("Ssh")] = None
+    ssh: Annotated[JsonObject | None, _driver_schema("Ssh")] = None
     """Run a command on a host that controls the machine, such as a hypervisor. Requires `otherHost: true`."""
-    ipmi: Annotated[JsonObject | None, _repeated_driver("Ipmi")] = None
+    ipmi: Annotated[JsonObject | None, _driver_schema_without_docs("Ipmi")] = None
     """Use a BMC with IPMI."""
-    redfish: Annotated[JsonObject | None, _repeated_driver("Redfish")] = None
+    redfish: Annotated[JsonObject | None, _driver_schema_without_docs("Redfish")] = None
     """Use a BMC with Redfish."""
-    plug: Annotated[JsonObject | None, _driver("Plug")] = None
+    plug: Annotated[JsonObject | None, _driver_schema("Plug")] = None
     """Use a smart plug. The machine must boot when power is restored."""
-    mqtt: Annotated[JsonObject | None, _driver("Mqtt")] = None
+    mqtt: Annotated[JsonObject | None, _driver_schema("Mqtt")] = None
     """Use a smart plug through an MQTT broker."""
-    proxmox: Annotated[JsonObject | None, _repeated_driver("Proxmox")] = None
+    proxmox: Annotated[JsonObject | None, _driver_schema_without_docs("Proxmox")] = None
     """Use a Proxmox VE virtual machine."""
-    snmp: Annotated[JsonObject | None, _driver("Snmp")] = None
+    snmp: Annotated[JsonObject | None, _driver_schema("Snmp")] = None
     """Use a PDU outlet over SNMP."""
     after: ContainerSpec | None = None
     """Custom container that runs after power-on, for example to notify Home Assistant."""
@@ -142,21 +148,21 @@ class PowerStep(KubeModel):
         *(_relay_in_sequence_rule(name) for name in RELAY_DRIVERS),
     )
 
-    ssh: Annotated[JsonObject | None, _repeated_driver("Ssh")] = None
+    ssh: Annotated[JsonObject | None, _driver_schema_without_docs("Ssh")] = None
     """Run a command over SSH."""
-    ipmi: Annotated[JsonObject | None, _repeated_driver("Ipmi")] = None
+    ipmi: Annotated[JsonObject | None, _driver_schema_without_docs("Ipmi")] = None
     """Use a BMC with IPMI."""
-    redfish: Annotated[JsonObject | None, _repeated_driver("Redfish")] = None
+    redfish: Annotated[JsonObject | None, _driver_schema_without_docs("Redfish")] = None
     """Use a BMC with Redfish."""
-    plug: Annotated[JsonObject | None, _repeated_driver("Plug")] = None
+    plug: Annotated[JsonObject | None, _driver_schema_without_docs("Plug")] = None
     """Use a smart plug."""
-    mqtt: Annotated[JsonObject | None, _repeated_driver("Mqtt")] = None
+    mqtt: Annotated[JsonObject | None, _driver_schema_without_docs("Mqtt")] = None
     """Use a smart plug through an MQTT broker."""
-    proxmox: Annotated[JsonObject | None, _repeated_driver("Proxmox")] = None
+    proxmox: Annotated[JsonObject | None, _driver_schema_without_docs("Proxmox")] = None
     """Use a Proxmox VE virtual machine."""
-    talos: Annotated[JsonObject | None, _repeated_driver("Talos")] = None
+    talos: Annotated[JsonObject | None, _driver_schema_without_docs("Talos")] = None
     """Use the Talos Linux Machine API."""
-    snmp: Annotated[JsonObject | None, _repeated_driver("Snmp")] = None
+    snmp: Annotated[JsonObject | None, _driver_schema_without_docs("Snmp")] = None
     """Use a PDU outlet over SNMP."""
     then_wait_seconds: Annotated[int, Bounds(minimum=0, maximum=120)] = 0
     """Delay before the next step."""
@@ -171,21 +177,21 @@ class PowerOff(Placement):
         *(_relay_alone_rule(name) for name in RELAY_DRIVERS),
     )
 
-    ssh: Annotated[JsonObject | None, _repeated_driver("Ssh")] = None
+    ssh: Annotated[JsonObject | None, _driver_schema_without_docs("Ssh")] = None
     """Run a command over SSH. The default command powers off the system."""
-    ipmi: Annotated[JsonObject | None, _repeated_driver("Ipmi")] = None
+    ipmi: Annotated[JsonObject | None, _driver_schema_without_docs("Ipmi")] = None
     """Use a BMC with IPMI."""
-    redfish: Annotated[JsonObject | None, _repeated_driver("Redfish")] = None
+    redfish: Annotated[JsonObject | None, _driver_schema_without_docs("Redfish")] = None
     """Use a BMC with Redfish."""
-    plug: Annotated[JsonObject | None, _repeated_driver("Plug")] = None
+    plug: Annotated[JsonObject | None, _driver_schema_without_docs("Plug")] = None
     """Remove power with a smart plug."""
-    mqtt: Annotated[JsonObject | None, _repeated_driver("Mqtt")] = None
+    mqtt: Annotated[JsonObject | None, _driver_schema_without_docs("Mqtt")] = None
     """Remove power with a smart plug through an MQTT broker."""
-    proxmox: Annotated[JsonObject | None, _repeated_driver("Proxmox")] = None
+    proxmox: Annotated[JsonObject | None, _driver_schema_without_docs("Proxmox")] = None
     """Use a Proxmox VE virtual machine."""
-    talos: Annotated[JsonObject | None, _driver("Talos")] = None
+    talos: Annotated[JsonObject | None, _driver_schema("Talos")] = None
     """Use the Talos Linux Machine API."""
-    snmp: Annotated[JsonObject | None, _repeated_driver("Snmp")] = None
+    snmp: Annotated[JsonObject | None, _driver_schema_without_docs("Snmp")] = None
     """Remove power at a PDU outlet over SNMP."""
     sequence: Annotated[list[PowerStep] | None, ListType("atomic"), Bounds(min_items=2, max_items=4)] = None
     """Steps to run in order, for example `ssh` and then `plug`. A step is skipped if its result already holds."""
@@ -203,7 +209,10 @@ class Sleep(StrEnum):
 
 
 def _forces_off(path: str, relays: tuple[str, ...] = RELAY_DRIVERS) -> str:
-    """Return a CEL expression that is true if `path` has one of the relays or a driver with `hardAfterSeconds`."""
+    """Return a CEL expression that is true if the object at `path` can force power off.
+
+    That is the case if it has one of `relays`, or a driver with `hardAfterSeconds`.
+    """
     checks = [f"has({path}.{name})" for name in relays]
     checks += [f"({_has_hard_after_seconds(f'{path}.{name}')})" for name in TWO_WAY_DRIVERS]
     return " || ".join(checks)
@@ -222,13 +231,14 @@ class SlotPower(KubeModel):
     """The built-in drivers that power a machine on and off, as an alternative to custom pod specs."""
 
     rules: ClassVar[tuple[CelRule, ...]] = (
-        CelRule(f"{_count_set(TWO_WAY_DRIVERS)} <= 1", f"name at most one of {', '.join(TWO_WAY_DRIVERS)}"),
+        CelRule(f"{_count_present(TWO_WAY_DRIVERS)} <= 1", f"name at most one of {', '.join(TWO_WAY_DRIVERS)}"),
         CelRule(
-            f"{_count_set(TWO_WAY_DRIVERS)} == 0 || (!has(self.startup) && !has(self.shutdown))",
+            f"{_count_present(TWO_WAY_DRIVERS)} == 0 || (!has(self.startup) && !has(self.shutdown))",
             f"{', '.join(TWO_WAY_DRIVERS)} switch on and off: leave startup and shutdown out, or put the driver into "
             "them",
         ),
         _force_off_timeout_rule(),
+        # `spec.power` itself has no relay fields, and CEL rejects a reference to a field that the schema lacks.
         CelRule(
             f"!has(self.sleep) || !({_forces_off('self', relays=())} || ({_SHUTDOWN_FORCES_OFF}))",
             "a machine that sleeps would lose what it has in memory: leave sleep out, or plugs and hardAfterSeconds",
@@ -241,11 +251,11 @@ class SlotPower(KubeModel):
 
     `restart`: it restarts its kubelet on resume. `keepNode`: keep its Node.
     """
-    ipmi: Annotated[JsonObject | None, _driver("Ipmi")] = None
+    ipmi: Annotated[JsonObject | None, _driver_schema("Ipmi")] = None
     """Power on and off through a BMC with IPMI."""
-    redfish: Annotated[JsonObject | None, _driver("Redfish")] = None
+    redfish: Annotated[JsonObject | None, _driver_schema("Redfish")] = None
     """Power on and off through a BMC with Redfish."""
-    proxmox: Annotated[JsonObject | None, _driver("Proxmox")] = None
+    proxmox: Annotated[JsonObject | None, _driver_schema("Proxmox")] = None
     """Power a Proxmox VE virtual machine on and off."""
     timeout_seconds: Annotated[int | None, Bounds(minimum=30, maximum=3600)] = None
     """Timeout of a power operation if one driver handles both directions. Defaults to 300."""

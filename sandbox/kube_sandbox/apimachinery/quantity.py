@@ -39,21 +39,23 @@ def parse_quantity(value: str | float) -> Fraction:
 def canonical_quantity(text: str) -> str:
     """Return a quantity in the canonical form that the API server stores.
 
-    That form uses the largest suffix of the same family that needs no fraction. For example, `1024Mi` becomes `1Gi`,
-    `0.5` becomes `500m` and `1000m` becomes `1`. Precision beyond one billionth is rounded up.
+    That form uses the largest suffix that needs no fraction, in the notation of the input (binary, decimal or
+    exponent). For example, `1024Mi` becomes `1Gi`, `0.5` becomes `500m` and `1000m` becomes `1`. Precision beyond one
+    billionth is rounded up.
 
     Raises:
         ValueError: The text is not a valid quantity.
     """
     value = parse_quantity(text)
+    # A binary suffix is kept only for whole numbers of at least 1Ki. Other values get a decimal suffix.
     if re.search(r"[KMGTPE]i$", text) and abs(value) >= _KIBI and value.denominator == 1:
         power = max(power for power in range(7) if value % _KIBI**power == 0)
         return f"{value // _KIBI**power}{'KMGTPE'[power - 1] + 'i' if power else ''}"
-    scaled = math.ceil(abs(value) * 10**9) * (-1 if value < 0 else 1)
-    if scaled == 0:
+    nanos = math.ceil(abs(value) * 10**9) * (-1 if value < 0 else 1)
+    if nanos == 0:
         return "0"
-    power = max(power for power in range(10) if scaled % 1000**power == 0)
+    power = max(power for power in range(10) if nanos % 1000**power == 0)
     if re.search(r"[eE][+-]?\d+$", text):
-        exponent = 3 * (power - 3)
-        return f"{scaled // 1000**power}" + (f"e{exponent}" if exponent else "")
-    return f"{scaled // 1000**power}{_DECIMAL_SUFFIXES[power]}"
+        exponent = 3 * (power - 3)  # `power` counts factors of 1000, starting at 1e-9.
+        return f"{nanos // 1000**power}" + (f"e{exponent}" if exponent else "")
+    return f"{nanos // 1000**power}{_DECIMAL_SUFFIXES[power]}"

@@ -90,7 +90,10 @@ def qualified(plural: str, group: str) -> str:
 
 
 def details_of(kind: str, group: str, name: str = "") -> JsonObject:
-    """Build the `details` of a Status, omitting an empty name or group."""
+    """Build the `details` of a Status, omitting an empty name or group.
+
+    As on a real server, `kind` is a kind in some errors and a plural resource name in others.
+    """
     details: JsonObject = {}
     if name:
         details["name"] = name
@@ -145,7 +148,9 @@ def forbidden(plural: str, group: str, name: str, explanation: str, causes: Iter
 
 def method_not_allowed() -> ApiStatusError:
     """Build the 405 error for a method that the path does not support."""
-    return failure(405, "MethodNotAllowed", "the server does not allow this method on the requested resource", {})
+    return failure(
+        405, "MethodNotAllowed", "the server does not allow this method on the requested resource", details={}
+    )
 
 
 def unsupported_media_type(accepted: Iterable[str]) -> ApiStatusError:
@@ -163,15 +168,15 @@ def not_acceptable() -> ApiStatusError:
 def invalid(kind: str, group: str, name: str, causes: Iterable[Cause]) -> ApiStatusError:
     """Build the 422 error for failed validation. Duplicate causes appear only once in the message."""
     listed = list(causes)
-    texts = list(dict.fromkeys(cause.text() for cause in listed))
-    text = texts[0] if len(texts) == 1 else "[" + ", ".join(texts) + "]"
+    unique_texts = list(dict.fromkeys(cause.text() for cause in listed))
+    text = unique_texts[0] if len(unique_texts) == 1 else "[" + ", ".join(unique_texts) + "]"
     details = details_of(kind, group, name)
     details["causes"] = [cause.to_json() for cause in listed]
     return failure(422, "Invalid", f'{qualified(kind, group)} "{name}" is invalid: {text}', details)
 
 
 def go_value(value: Any) -> str:
-    """Format a value for a field error. Strings are quoted and other values are shown as JSON."""
+    """Format a value for a field error, like kube-apiserver. Strings are quoted and other values are JSON."""
     return orjson.dumps(value, default=str).decode()
 
 

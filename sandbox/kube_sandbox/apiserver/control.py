@@ -1,12 +1,13 @@
 """Test control endpoints under /sandbox: fault injection, the write log and the clock.
 
-These endpoints are not part of the Kubernetes API.
+These endpoints are not part of the Kubernetes API. A fault is a rule that makes matching requests fail or slow down.
+The change log is the history that watches resume from. The write log records which user made each write.
 
 Endpoints:
-    GET /sandbox/faults: List the faults with their match and hit counts.
+    GET /sandbox/faults: List the faults, with the number of requests that each one matched and affected.
     POST /sandbox/faults: Add a fault, given as JSON with the fields of `Fault`. Returns its `id`.
     DELETE /sandbox/faults[/ID]: Remove one fault or all faults.
-    POST /sandbox/faults/seed: Reseed the random generator with `{"seed": N}`.
+    POST /sandbox/faults/seed: Reseed the random generator of the faults with `{"seed": N}`.
     POST /sandbox/faults/forget-history: Empty the change log. Watches from older revisions get 410.
     POST /sandbox/faults/log-size: Limit the change log to `{"size": N}` entries.
     GET /sandbox/writes?since=REVISION&user=USER&resource=PLURAL: List committed writes, oldest first.
@@ -62,7 +63,7 @@ class ControlHandler:
             return self._handle_faults(request)
         if request.method == "DELETE" and len(parts) == 2 and parts[1].isdigit():
             if not self._faults.remove(int(parts[1])):
-                raise failure(404, "NotFound", f"fault {parts[1]} is not in force", {})
+                raise failure(404, "NotFound", f"fault {parts[1]} is not in force", details={})
             return make_response(success(), 200)
         if request.method == "POST" and len(parts) == 2:
             return self._handle_fault_action(request, parts[1])

@@ -43,7 +43,7 @@ FaultKind = Literal[
 ]
 KINDS: tuple[str, ...] = get_args(FaultKind)
 _WATCH_KINDS = {"watch-cut", "watch-stall", "watch-expired", "duplicate-event", "delay-event"}
-_REASONS = {
+_REASONS_BY_CODE = {
     500: "InternalError",
     503: "ServiceUnavailable",
     504: "Timeout",
@@ -59,7 +59,7 @@ class Fault:
     """A fault injection rule.
 
     A request must match all of the shell patterns `verb`, `resource`, `subresource`, `namespace`, `name`, `user` and
-    `agent`. `resource` is `plural` or `group/plural`.
+    `agent`. `resource` is `plural` or `group/plural`. `agent` is the client's User-Agent up to the first slash.
 
     The first `after` matches are skipped. Each later match triggers the fault with `probability`, at most `count`
     times. For duplicate-event and delay-event a match is a watch event. For all other kinds it is a request.
@@ -71,10 +71,11 @@ class Fault:
         error: Reject the request with the HTTP status `code`.
         drop-reply: Execute the request, then close the connection without a response.
         reset: Close the connection without executing the request.
-        stale-read: Serve get and list from `revisions` commits ago, limited by the change log.
+        stale-read: Serve get and list from `revisions` revisions ago, or from the oldest one that is still stored.
         watch-cut: End the watch after `events` more events.
-        watch-stall: Pause the watch for `seconds` after `events` events. With 0, pause until a fault is removed.
-        watch-expired: End the watch with a 410 ERROR event after `events` events.
+        watch-stall: Pause the watch after `events` more events. It resumes when any fault is removed, or after
+            `seconds` unless that is 0.
+        watch-expired: End the watch with a 410 ERROR event after `events` more events.
         duplicate-event: Send an event twice.
         delay-event: Delay an event, and the events behind it, by `seconds`.
     """
@@ -166,7 +167,7 @@ def _check_type(name: str, value: Any) -> None:
 
 
 class _ActiveFault:
-    """An installed fault with its match and hit counters."""
+    """A fault that has been added. `seen` counts its matches, and `hits` counts those that triggered it."""
 
     def __init__(self, fault_id: int, fault: Fault) -> None:
         self.fault_id = fault_id
@@ -221,7 +222,7 @@ class Faults:
 
     @contextlib.contextmanager
     def paused(self) -> Iterator[None]:
-        """Deactivate the current faults for the duration of the block. They do not count matches either."""
+        """Deactivate the current faults for the duration of the block. Requests in it do not count as matches."""
         active, self._active = self._active, []
         try:
             yield
@@ -248,6 +249,7 @@ class Faults:
         ]
 
     def _resume_stalled_watches(self) -> None:
+        # Wake the watches that are stalled now. Later stalls wait on a new, unset event.
         self._fault_removed.set()
         self._fault_removed = asyncio.Event()
 
@@ -258,9 +260,10 @@ class Faults:
         """
         if not self._active:
             return await proceed()
-        drop = False
+        drop_reply = False
         for active in list(self._active):
             fault = active.fault
+            # `_wrap_watch` applies the watch faults, and `read_revision` applies stale-read.
             if fault.kind in _WATCH_KINDS or fault.kind == "stale-read" or not fault.matches(call):
                 continue
             if fault.kind == "conflict" and call.verb not in _WRITE_VERBS:
@@ -270,16 +273,16 @@ class Faults:
             if fault.kind == "latency":
                 await asyncio.sleep(fault.seconds)
             elif fault.kind == "drop-reply":
-                drop = True
+                drop_reply = True
             elif fault.kind == "reset":
-                return ApiResponse(0, abort=True)
+                return ApiResponse(status=0, abort=True)
             else:
                 raise _injected_error(call, fault)
         response = await proceed()
-        if drop:
+        if drop_reply:
             if response.stream is not None:
                 await _close(response.stream)
-            return ApiResponse(0, abort=True)
+            return ApiResponse(status=0, abort=True)
         if response.stream is not None and call.verb == "watch":
             response.stream = self._wrap_watch(call, response.stream)
         return response
@@ -313,6 +316,7 @@ class Faults:
                     copies = await self._apply_event_faults(call)
                     yield line * copies
                     sent += 1
+                # Check again, so that an interruption that is due now does not wait for the next event.
                 self._schedule_interruptions(call, evaluated_ids, interruptions, sent)
                 final_chunk = await self._apply_interruptions(interruptions, sent)
                 if final_chunk is not None:
@@ -325,7 +329,14 @@ class Faults:
     def _schedule_interruptions(
         self, call: ApiCall, evaluated_ids: set[int], interruptions: list[tuple[_ActiveFault, int]], sent: int
     ) -> None:
-        """Decide, once per fault and watch, whether the fault interrupts the watch and after how many events."""
+        """Decide, once per fault and watch, whether the fault interrupts the watch and after how many events.
+
+        Args:
+            call: The watch request.
+            evaluated_ids: The faults that are already decided for this watch. Updated in place.
+            interruptions: Receives each triggered fault, with the value of `sent` at which it is due.
+            sent: The number of events that the watch has sent.
+        """
         for active in self._active:
             fault = active.fault
             if active.fault_id in evaluated_ids or fault.kind not in {"watch-cut", "watch-stall", "watch-expired"}:
@@ -337,15 +348,16 @@ class Faults:
     async def _apply_interruptions(self, interruptions: list[tuple[_ActiveFault, int]], sent: int) -> bytes | None:
         """Apply the interruptions that are due. Return the final bytes of the watch, or None to continue."""
         for item in list(interruptions):
-            active, limit = item
+            active, due_after = item
             fault = active.fault
-            if sent < limit:
+            if sent < due_after:
                 continue
             if fault.kind == "watch-cut":
                 return b""
             if fault.kind == "watch-expired":
                 status = failure(410, "Expired", "too old resource version: injected fault").status
                 return b'{"type":"ERROR","object":' + orjson.dumps(status) + b"}\n"
+            # The remaining kind is watch-stall, which pauses the watch only once.
             interruptions.remove(item)
             fault_removed = self._fault_removed
             try:
@@ -356,7 +368,7 @@ class Faults:
         return None
 
     async def _apply_event_faults(self, call: ApiCall) -> int:
-        """Apply delay-event faults and return how many times to send the next event."""
+        """Apply delay-event and duplicate-event faults. Return how many times to send the next event."""
         copies = 1
         for active in self._active:
             fault = active.fault
@@ -383,7 +395,7 @@ def _injected_error(call: ApiCall, fault: Fault) -> ApiStatusError:
     if fault.kind == "too-many-requests":
         details = {"retryAfterSeconds": fault.retry_after}
         return failure(429, "TooManyRequests", "Too many requests, please try again later.", details)
-    reason = _REASONS.get(fault.code, "")
+    reason = _REASONS_BY_CODE.get(fault.code, "")
     details = details_of(resource.plural, resource.group, call.target.name)
     if fault.code == 504:
         details["retryAfterSeconds"] = fault.retry_after

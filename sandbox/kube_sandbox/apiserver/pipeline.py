@@ -124,6 +124,7 @@ class Pipeline:
 
     @staticmethod
     def _matches_scope(resource: Resource, target: RequestTarget) -> bool:
+        """Return whether the URL fits the scope. Only collections of namespaced resources may omit the namespace."""
         if target.namespace is not None:
             return resource.namespaced
         return not (resource.namespaced and target.name)
@@ -172,7 +173,7 @@ class Pipeline:
         if verb == "watch":
             return self.watch_handler.watch(call)
         if "list" not in resource.verbs:
-            return self._reviews.create(call)
+            return self._reviews.create(call)  # TokenReviews and access reviews are answered, but not stored.
         if verb == "create":
             return await self._create(call)
         if verb == "update":
@@ -212,7 +213,7 @@ class Pipeline:
         if subresource.name == "log":
             return await self._subresources.log(call)
         if subresource.name in {"exec", "attach", "portforward", "proxy"}:
-            await self._subresources.reject_connect(call)
+            await self._subresources.reject_connect(call)  # Always raises.
         if subresource.name == "token":
             return self._service_account_tokens.create_token(call)
         if call.verb == "get":

@@ -18,7 +18,7 @@ class User:
 
     Attributes:
         name: The user name, for example `system:admin`.
-        groups: All groups, including virtual ones such as `system:authenticated`.
+        groups: All groups, including implicit ones such as `system:authenticated`.
         uid: The user's UID, or empty if it is unknown.
         extra: Additional attributes, for example from impersonation headers.
     """
@@ -115,6 +115,7 @@ def parse_target(path: str) -> RequestTarget | None:
     else:
         return None
     namespace: str | None = None
+    # `namespaces/NAME/status` and `namespaces/NAME/finalize` are subresources of the Namespace, not resources in it.
     if (
         segments[0] == "namespaces"
         and len(segments) > 2
@@ -123,5 +124,6 @@ def parse_target(path: str) -> RequestTarget | None:
         namespace, segments = segments[1], segments[2:]
     if len(segments) > 3 or "" in segments:
         return None
+    # The remaining segments are resource, name and subresource.
     segments += [""] * (3 - len(segments))
     return RequestTarget(group, version, namespace, segments[0], segments[1], segments[2])

@@ -45,7 +45,7 @@ class ApiServerOptions:
         token_file: A static token file with one `token,user,uid,"groups"` entry per line.
         data_dir: The directory that persists objects across restarts. None keeps them in memory only.
         log_size: The number of changes kept for watches and for lists at older revisions.
-        write_log_size: The number of entries kept in the write log.
+        write_log_size: The number of entries kept in `ApiServer.writes`, an audit log for tests.
         seed: The random seed for fault injection.
         tls: Serve HTTPS with a self-signed certificate. None enables TLS if `rbac` or `token_file` is set, because
             kubectl sends tokens only over TLS.
@@ -79,8 +79,8 @@ class ApiServer:
         for resource in builtin_resources():
             self._state.registry.add(resource)
         if self._journal is not None:
-            # The journal must be the first listener. Other listeners can commit changes, which must be written after
-            # the change that caused them.
+            # The journal saves each change to disk, and must be the first listener. Other listeners can commit further
+            # changes, which must be saved after the change that caused them.
             store.listeners.insert(0, self._journal.append)
             self._journal.load(store)
         self._authorizer = Authorizer(store, enabled=self.options.rbac)
@@ -95,10 +95,11 @@ class ApiServer:
             self._state, self._authorizer, self.authenticator, service_account_tokens, self.faults
         )
         self._http = HttpServer(self.handle, self.clock.now)
-        self._certificate = b""
-        self._admin_token = self._find_admin_token(tokens)
+        self._certificate = b""  # Stays empty without TLS.
+        self._admin_token = self._find_or_issue_admin_token(tokens)
 
-    def _find_admin_token(self, tokens: dict[str, User]) -> str:
+    def _find_or_issue_admin_token(self, tokens: dict[str, User]) -> str:
+        """Return an administrator's token from the token file, or a new one. Return "" if no token is needed."""
         if not self.options.rbac and not tokens:
             return ""
         admin_tokens = [token for token, user in tokens.items() if "system:masters" in user.groups]
@@ -124,7 +125,7 @@ class ApiServer:
         self._authorizer.listeners.append(listener)
 
     def set_log_provider(self, provider: LogProvider | None) -> None:
-        """Set the source of `kubectl logs` output. It receives the Pod, the container name and the query."""
+        """Set the source of `kubectl logs` output. It receives the Pod, the container name and the URL query."""
         self._state.log_provider = provider
 
     async def handle(self, request: ApiRequest) -> ApiResponse:

@@ -76,7 +76,7 @@ class Write:
     def fields(self) -> tuple[str, ...]:
         """The dotted paths of the changed fields, except resourceVersion, generation and managedFields."""
         before = self.before if self.change.previous else {}
-        return tuple(sorted(_changed_paths(before, self.after, "")))
+        return tuple(sorted(_changed_paths(before, self.after, path="")))
 
     def to_json(self) -> JsonObject:
         """Return the write in the format of GET /sandbox/writes."""

@@ -1,7 +1,8 @@
 """The extension point for simulating things outside Kubernetes, such as physical machines or a load balancer.
 
-Companions are started before the other simulated components, and are also closed before them. A companion can run its
-own nodes by combining a `Kubelet` with a runtime from `CompanionContext.processes`.
+Such an extension is called a companion. Companions are started before the other simulated components, and are also
+closed before them. A companion can run its own nodes by combining a `Kubelet` with a runtime from
+`CompanionContext.processes`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""A whole cluster in one process: the API server and the simulators on one event loop."""
+"""A whole cluster in one process: the API server and the simulators on one event loop.
+
+The simulators are the other components: controllers, scheduler, kubelets and extra services such as simulated machines.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ class ControlPlaneOptions:
         host: The address that the API server listens on.
         port: The API server's port, or 0 to pick a free one.
         server: Options for the API server.
-        simulators: Options for the controllers, scheduler, nodes and companions.
+        simulators: Selects the simulators to run, and sets their delays.
         kubeconfig: Where to write a kubeconfig, or None to write none.
     """
 

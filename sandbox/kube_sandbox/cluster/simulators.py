@@ -1,5 +1,7 @@
 """Runs the cluster components around an API server: controllers, scheduler, kubelets and companions.
 
+A companion simulates something outside Kubernetes, such as physical machines.
+
 The components only need API clients, so they work with both the embedded server and a real kube-apiserver. Set
 `controllers=False` for a cluster that already runs the real controllers.
 """
@@ -83,7 +85,7 @@ class Simulators:
         """Create the simulators without starting them.
 
         Args:
-            client: Returns a client for a user name, so that the server's write log shows which component wrote.
+            client: Returns a client for a user name, so that each write can be attributed to its component.
             clock: The sandbox clock.
             options: The components to run.
         """
@@ -94,10 +96,11 @@ class Simulators:
         self._root: Path | None = None
         self._logs: LogStore | None = None
         self._runtimes: list[ProcessRuntime] = []
+        # Environment variables that the companions add to every pod that runs as a local process.
         self._environment: dict[str, str] = {}
 
     def _new_process_runtime(self, client: ApiClient, node: str) -> ProcessRuntime:
-        """Create a process runtime for one boot of a node."""
+        """Create a runtime that runs pods as local processes, for one boot of a node."""
         assert self._root is not None, "nodes run between start and close only"
         root = self._root / "nodes" / f"{node}-{len(self._runtimes)}"
         runtime = ProcessRuntime(client, self._clock, root, self.logs, environment=self._environment)
@@ -177,7 +180,7 @@ class Simulators:
 
     def _simulated_kubelet(self, node: NodeSpec) -> Kubelet:
         client = self._client(f"system:node:{node.name}")
-        runtime = SimulatedRuntime(self._clock, 1.0 / self._options.timings.factor)
+        runtime = SimulatedRuntime(self._clock, pause=1.0 / self._options.timings.factor)
         return Kubelet(client, self._clock, node, runtime, self._options.timings.kubelet)
 
     def _spawn(self, name: str, work: Callable[[], Coroutine[None, None, None]]) -> None:
@@ -234,7 +237,7 @@ class AttachedSimulators:
         async with AsyncExitStack() as stack:
             stack.push_async_callback(self._close)
             await self.simulators.start()
-            stack.pop_all()
+            stack.pop_all()  # The start succeeded, so cancel the cleanup.
         return self.simulators
 
     async def __aexit__(self, *_: object) -> None:

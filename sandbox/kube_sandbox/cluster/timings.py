@@ -11,8 +11,8 @@ from kube_sandbox.kubelet.node_agent import KubeletTimings
 class Timings:
     """Cluster delays in seconds. The defaults follow Kubernetes.
 
-    Durations in API objects are not scaled, such as activeDeadlineSeconds, ttlSecondsAfterFinished, tolerationSeconds
-    and grace periods. With a scaled sandbox, put scaled values into those fields yourself.
+    `scaled` does not affect durations in API objects, such as activeDeadlineSeconds, ttlSecondsAfterFinished,
+    tolerationSeconds and grace periods. Shorten those yourself when you speed up the sandbox.
 
     Attributes:
         factor: The speed-up that has been applied.

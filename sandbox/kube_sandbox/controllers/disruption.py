@@ -53,6 +53,7 @@ class DisruptionController(Controller[ObjectKey]):
         scale = await self._expected_scale(budget, pods) if _needs_scale(budget) else None
         status, requeue_after = budget_status(budget, pods, scale, self.clock.now())
         before = objects.status(budget)
+        # Skip the write if nothing changed. An absent `disruptedPods` equals an empty one.
         if all(before.get(field) == value for field, value in status.items() if field != "disruptedPods") and (
             (before.get("disruptedPods") or {}) == status["disruptedPods"]
         ):
@@ -95,6 +96,7 @@ def _budget_selects(budget: JsonObject, pod: JsonObject) -> bool:
 
 
 def _needs_scale(budget: JsonObject) -> bool:
+    """Return whether the budget is relative to the total replicas: `maxUnavailable`, or `minAvailable` in percent."""
     spec = objects.spec(budget)
     return spec.get("maxUnavailable") is not None or isinstance(spec.get("minAvailable"), str)
 
@@ -127,12 +129,13 @@ def budget_status(
         desired = max(expected - _resolve_int_or_percent(unavailable, expected), 0)
     else:
         desired = _resolve_int_or_percent(spec.get("minAvailable") or 0, expected)
+    # The eviction API adds a pod to `disruptedPods`. Keep the entry until the deletion is visible here or times out.
     disrupted: dict[str, str] = {}
     requeue_after: float | None = None
-    names = {objects.name(pod) for pod in live if not objects.is_deleting(pod)}
+    not_deleted_names = {objects.name(pod) for pod in live if not objects.is_deleting(pod)}
     for name, evicted_at in (objects.status(budget).get("disruptedPods") or {}).items():
         remaining = ((objects.parse_time(evicted_at) or now) + _EVICTION_TIMEOUT - now).total_seconds()
-        if name in names and remaining > 0:
+        if name in not_deleted_names and remaining > 0:
             disrupted[name] = evicted_at
             requeue_after = remaining if requeue_after is None else min(requeue_after, remaining)
     healthy = sum(
@@ -141,11 +144,11 @@ def budget_status(
         if not objects.is_deleting(pod) and objects.name(pod) not in disrupted
     )
     allowed = max(healthy - desired, 0) if expected > 0 else 0
-    status_and_reason = ("True", "SufficientPods") if allowed > 0 else ("False", "InsufficientPods")
-    entry = {
+    condition_status, reason = ("True", "SufficientPods") if allowed > 0 else ("False", "InsufficientPods")
+    condition = {
         "type": "DisruptionAllowed",
-        "status": status_and_reason[0],
-        "reason": status_and_reason[1],
+        "status": condition_status,
+        "reason": reason,
         "message": "",
         "observedGeneration": objects.metadata(budget).get("generation"),
         "lastTransitionTime": objects.format_time(now),
@@ -157,6 +160,6 @@ def budget_status(
         "expectedPods": expected,
         "disruptionsAllowed": allowed,
         "disruptedPods": disrupted,
-        "conditions": objects.with_condition(list(objects.status(budget).get("conditions") or []), entry),
+        "conditions": objects.with_condition(list(objects.status(budget).get("conditions") or []), condition),
     }
     return cast("JsonObject", status), requeue_after

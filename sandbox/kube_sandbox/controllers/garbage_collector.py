@@ -39,6 +39,8 @@ _IGNORED_RESOURCES: Final = frozenset({"events", "events.events.k8s.io"})
 
 @dataclass(frozen=True)
 class _Monitor:
+    """The informer of one resource, and the task that runs it."""
+
     informer: Informer
     task: asyncio.Task[None]
 
@@ -46,7 +48,8 @@ class _Monitor:
 class GarbageCollector(Controller[str]):
     """Deletes dependents of deleted owners. The queue keys are UIDs.
 
-    The owner graph only identifies candidates. The owners are always checked on the API server before a delete.
+    The owner graph is a cache of all owner references, so it only identifies candidates. The owners are always checked
+    on the API server before a delete.
 
     An owner in another namespace counts as missing, as upstream, but no Event is recorded for it.
     """
@@ -67,7 +70,8 @@ class GarbageCollector(Controller[str]):
         delay = _DISCOVERY_INTERVAL
         try:
             while True:
-                # Discovery can lag behind a CRD change, so it is repeated. The backoff keeps simulated hours cheap.
+                # Discovery can lag behind a CRD change, so it is repeated. The interval grows while no CRD changes,
+                # so that a test that simulates hours makes few requests.
                 delay = _DISCOVERY_INTERVAL if self._rediscover.is_set() else min(4 * delay, _MAX_DISCOVERY_INTERVAL)
                 self._rediscover.clear()
                 await self._discover()
@@ -84,6 +88,7 @@ class GarbageCollector(Controller[str]):
                 monitor.task.cancel()
 
     async def _discover(self) -> None:
+        """Start informers for new resources, stop those of removed resources, and restart those that failed."""
         try:
             discovered = {
                 info
@@ -110,8 +115,8 @@ class GarbageCollector(Controller[str]):
             self._monitors[info] = _Monitor(informer, task)
             started.append(informer)
         if started:
-            # Pause syncs until the new informers have synced. Otherwise an owner in foreground deletion could appear to
-            # have no dependents.
+            # Block `sync` until the new informers have filled their caches. Otherwise an owner in foreground deletion
+            # could appear to have no dependents.
             self._graph_synced.clear()
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(_CACHE_SYNC_TIMEOUT):
@@ -160,11 +165,15 @@ class GarbageCollector(Controller[str]):
         self._enqueue({dependent.identity.uid for dependent in blocking if not dependent.deleting})
 
     async def _delete_if_unowned(self, entry: GraphEntry) -> float | None:
+        """Delete an object if each of its owners is gone or in foreground deletion.
+
+        If another owner remains, only remove the references to those owners. Return a retry delay in seconds, or None.
+        """
         live = await self._get_live(entry.identity)
         if live is None or objects.is_deleting(live):
             return None
-        live_owners: list[JsonObject] = []
-        waiting = dangling = 0
+        remaining_owners: list[JsonObject] = []
+        waiting_owners = missing_owners = 0
         for reference in objects.owners(live):
             try:
                 owner = await self._get_owner(entry.identity, reference)
@@ -173,30 +182,31 @@ class GarbageCollector(Controller[str]):
                 log.debug("owner of unknown kind", error=str(error))
                 return _UNKNOWN_KIND_RETRY
             if owner is None:
-                dangling += 1
+                missing_owners += 1
             elif objects.is_deleting(owner) and FOREGROUND_FINALIZER in objects.finalizers(owner):
-                waiting += 1
+                waiting_owners += 1
             else:
-                live_owners.append(reference)
-        if not objects.owners(live) or (live_owners and not waiting and not dangling):
+                remaining_owners.append(reference)
+        if not objects.owners(live) or (remaining_owners and not waiting_owners and not missing_owners):
             return None
-        if live_owners:
+        if remaining_owners:
             stale_uids = {str(reference["uid"]) for reference in objects.owners(live)} - {
-                str(ref["uid"]) for ref in live_owners
+                str(ref["uid"]) for ref in remaining_owners
             }
             await self._remove_owner_references(entry.identity, stale_uids)
             return None
-        await self._delete(entry, live, owner_is_waiting=waiting > 0)
+        await self._delete(entry, live, owner_is_waiting=waiting_owners > 0)
         return None
 
     async def _delete(self, entry: GraphEntry, live: JsonObject, *, owner_is_waiting: bool) -> None:
+        """Delete an object. `owner_is_waiting` means that one of its owners is in foreground deletion."""
         policy = "Background"
         dependents = self._graph.dependents(entry.identity.uid)
         if owner_is_waiting and dependents:
             if any(dependent.is_deleting_dependents for dependent in dependents):
                 await self._unblock_owners(entry.identity)
                 live = await self.client.get(self._path(entry.identity))
-            policy = "Foreground"
+            policy = "Foreground"  # The owner must also wait for the dependents of this object.
         elif ORPHAN_FINALIZER in objects.finalizers(live):
             policy = "Orphan"
         elif FOREGROUND_FINALIZER in objects.finalizers(live):
@@ -217,7 +227,7 @@ class GarbageCollector(Controller[str]):
         info = await self._discovery.resource(str(reference.get("apiVersion")), str(reference.get("kind")))
         namespace = dependent.namespace if info.namespaced else None
         if info.namespaced and not namespace:
-            return None
+            return None  # A cluster-scoped object cannot have a namespaced owner.
         owner = await ignore_not_found(self.client.get(resources.path(info, namespace, str(reference.get("name")))))
         return owner if owner is not None and objects.uid(owner) == reference.get("uid") else None
 

@@ -17,7 +17,9 @@ if TYPE_CHECKING:
     from kube_sandbox.clock import SandboxClock
     from kube_sandbox.framework.informer import InformerSet
 
-_STALE_CACHE_RETRY: Final = 0.05
+_STALE_CACHE_RETRY_SECONDS: Final = 0.05
+# The queue holds Jobs and pods. This prefix on the name marks the key of a pod.
+_POD_KEY_PREFIX: Final = "/pod/"
 _STATUS_FIELDS: Final = (
     "active",
     "completionTime",
@@ -80,7 +82,7 @@ class JobController(Controller[ObjectKey]):
         pods = self._pods.where(lambda pod: _owning_job_uid(pod) == uid)
         plan = job_plan.plan(job, pods, self.clock.now())
         if plan.create and not await self.is_up_to_date(self._jobs, job):
-            return _STALE_CACHE_RETRY
+            return _STALE_CACHE_RETRY_SECONDS
         await self._apply_plan(job, plan)
         return plan.requeue
 
@@ -92,10 +94,12 @@ class JobController(Controller[ObjectKey]):
                 await self._write_status_after_failed_create(job, plan, plan.create - created)
                 raise
         for pod in plan.delete_uncounted:
+            # Without the finalizer, the deleted pod does not count as a failure.
             await self._remove_tracking_finalizer(pod)
             await self._delete_pod(job, pod)
         for pod in plan.delete:
             await self._delete_pod(job, pod)
+        # Record finished pods in the status before removing their finalizers, so that none disappears uncounted.
         if plan.interim_status is not None:
             job = await self._write_status(job, plan.interim_status)
         for pod in plan.untrack:
@@ -110,6 +114,7 @@ class JobController(Controller[ObjectKey]):
         """Write the status fields that this controller owns. A stale resourceVersion causes a conflict and a retry."""
         namespace, name = objects.key(job)
         body = {field: status.get(field) for field in _STATUS_FIELDS}
+        # A merge patch keeps omitted keys, so send null for each list that must be cleared.
         uncounted = body["uncountedTerminatedPods"] or {}
         body["uncountedTerminatedPods"] = {field: uncounted.get(field) for field in ("succeeded", "failed")}
         patch = {"metadata": {"resourceVersion": objects.metadata(job)["resourceVersion"]}, "status": body}
@@ -126,7 +131,10 @@ class JobController(Controller[ObjectKey]):
         return stored
 
     async def _write_status_after_failed_create(self, job: JsonObject, plan: job_plan.JobPlan, missing: int) -> None:
-        """Write the status after pod creation failed. As upstream, the start time is set so that the deadline runs."""
+        """Write the planned status without the `missing` pods that could not be created.
+
+        As in Kubernetes, this also sets the start time, so that activeDeadlineSeconds applies to a Job without pods.
+        """
         status = dict(plan.interim_status or objects.status(job))
         status["active"] = max(int(status.get("active") or 0) - missing, 0) or None
         if any(status.get(field) != objects.status(job).get(field) for field in ("active", "startTime", "conditions")):
@@ -167,12 +175,13 @@ class JobController(Controller[ObjectKey]):
         options = {"preconditions": {"uid": objects.uid(pod)}}
         response = await ignore_not_found(self.client.delete(resources.path(resources.PODS, namespace, name), options))
         if response is not None:
+            # Cache the pod only if a finalizer keeps it. Otherwise it may already be gone.
             if response.get("kind") == "Pod" and objects.finalizers(response):
                 self._pods.observe(response)
             await self.events.record(job, "Normal", "SuccessfulDelete", f"Deleted pod: {name}")
 
     async def _remove_tracking_finalizer(self, pod: JsonObject) -> None:
-        """Remove the tracking finalizer. The UID protects a newer pod with the same name."""
+        """Remove the tracking finalizer. The UID makes the patch fail on a newer pod with the same name."""
         namespace, name = objects.key(pod)
         patch = {
             "metadata": {"uid": objects.uid(pod), "$deleteFromPrimitiveList/finalizers": [TRACKING_FINALIZER]},
@@ -184,6 +193,7 @@ class JobController(Controller[ObjectKey]):
             self._pods.observe(stored)
 
     async def _sync_orphaned_pod(self, key: ObjectKey) -> None:
+        """Remove the tracking finalizer from a pod whose Job no longer exists."""
         pod = self._pods.get(key)
         if pod is None or TRACKING_FINALIZER not in objects.finalizers(pod):
             return
@@ -199,9 +209,6 @@ class JobController(Controller[ObjectKey]):
             if live is not None and objects.uid(live) == owner.get("uid"):
                 return
         await self._remove_tracking_finalizer(pod)
-
-
-_POD_KEY_PREFIX: Final = "/pod/"
 
 
 def _pod_key(pod: JsonObject) -> ObjectKey:

@@ -3,9 +3,10 @@
 The steps follow the order of the real controller:
 
 1. Create or delete pods.
-2. Record finished pods in `uncountedTerminatedPods`, along with the interim condition.
+2. Record finished pods in `uncountedTerminatedPods`, along with the interim condition (SuccessCriteriaMet or
+   FailureTarget) once the result of the Job is known.
 3. Remove the tracking finalizers from those pods.
-4. Update the counters, and set the final condition once no pod is terminating.
+4. Update the counters, and set the final condition (Complete or Failed) once no pod is active or terminating.
 
 The order matters because clients observe it and the API server validates it. Complete requires SuccessCriteriaMet,
 Failed requires FailureTarget, and both require that no pod is active.
@@ -127,32 +128,32 @@ class _Planner:
     def __init__(self, job: JsonObject, groups: _PodGroups, pods: list[JsonObject], now: datetime) -> None:
         self.job = job
         self.spec = objects.spec(job)
-        self.old = objects.status(job)
+        self.old_status = objects.status(job)
         self.groups = groups
         self.pods = pods
         self.now = now
         self.timestamp = objects.format_time(now)
-        self.conditions: list[JsonObject] = list(self.old.get("conditions") or [])
+        self.conditions: list[JsonObject] = list(self.old_status.get("conditions") or [])
         self.job_events: list[JobEvent] = []
         self.requeue: float | None = None
-        self.start: str | None = self.old.get("startTime")
+        self.start_time: str | None = self.old_status.get("startTime")
         self.suspended = bool(self.spec.get("suspend"))
-        uncounted = self.old.get("uncountedTerminatedPods") or {}
+        uncounted = self.old_status.get("uncountedTerminatedPods") or {}
         self.succeeded_uids: list[str] = list(uncounted.get("succeeded") or [])
         self.failed_uids: list[str] = list(uncounted.get("failed") or [])
 
     def plan(self) -> JobPlan:
         self._sync_suspended_condition()
-        if self.start is None and not self.suspended:
-            self.start = self.timestamp
+        if self.start_time is None and not self.suspended:
+            self.start_time = self.timestamp
         self._record_finished_pods()
-        outcome = self._interim_condition()
+        interim_condition = self._interim_condition()
         create, delete_uncounted, delete = 0, (), ()  # type: int, tuple[JsonObject, ...], tuple[JsonObject, ...]
-        if outcome is not None and outcome["type"] == "FailureTarget":
+        if interim_condition is not None and interim_condition["type"] == "FailureTarget":
             delete = tuple(self.groups.active)
-            self._count_as_failed(delete)
-        elif outcome is not None or objects.is_deleting(self.job):
-            pass
+            self._record_as_failed(delete)
+        elif interim_condition is not None or objects.is_deleting(self.job):
+            pass  # The Job has succeeded or is being deleted, so no pods are created or deleted.
         elif self.suspended:
             delete_uncounted = tuple(self.groups.active)
         else:
@@ -160,18 +161,18 @@ class _Planner:
         deleted_uids = {objects.uid(pod) for pod in (*delete_uncounted, *delete)}
         active = [pod for pod in self.groups.active if objects.uid(pod) not in deleted_uids]
         terminating = len(self.groups.terminating) + len(deleted_uids)
-        counted = {*self.succeeded_uids, *self.failed_uids}
+        recorded = {*self.succeeded_uids, *self.failed_uids}
         untrack = tuple(
-            pod for pod in self.groups.tracked if objects.uid(pod) in counted or objects.is_deleting(self.job)
+            pod for pod in self.groups.tracked if objects.uid(pod) in recorded or objects.is_deleting(self.job)
         )
         interim_status = self._interim_status(active, terminating, create)
-        counted_status = self._counted_status(interim_status, outcome)
+        counted_status = self._counted_status(interim_status, interim_condition)
         return JobPlan(
             create=create,
             delete_uncounted=delete_uncounted,
             delete=delete,
             untrack=untrack,
-            interim_status=None if _same_status(interim_status, self.old) else interim_status,
+            interim_status=None if _same_status(interim_status, self.old_status) else interim_status,
             counted_status=None if _same_status(counted_status, interim_status) else counted_status,
             requeue=self.requeue,
             job_events=tuple(self.job_events),
@@ -182,14 +183,14 @@ class _Planner:
         has_condition = objects.condition_is(self.job, "Suspended")
         if self.suspended:
             # The deadline does not run while the Job is suspended, and it restarts on resume.
-            self.start = None
+            self.start_time = None
             if not has_condition:
                 self._set_condition("Suspended", "True", "JobSuspended", "Job suspended")
                 self.job_events.append(JobEvent("Normal", "Suspended", "Job suspended"))
         elif has_condition:
             self._set_condition("Suspended", "False", "JobResumed", "Job resumed")
             self.job_events.append(JobEvent("Normal", "Resumed", "Job resumed"))
-            self.start = self.timestamp
+            self.start_time = self.timestamp
 
     def _set_condition(self, condition_type: str, value: str, reason: str, message: str) -> None:
         entry = {
@@ -215,7 +216,8 @@ class _Planner:
             elif objects.phase(pod) == "Failed" or (objects.is_deleting(pod) and not replace_only_failed):
                 self.failed_uids.append(uid)
 
-    def _count_as_failed(self, pods: tuple[JsonObject, ...]) -> None:
+    def _record_as_failed(self, pods: tuple[JsonObject, ...]) -> None:
+        """Record these pods and all terminating pods as failed, except those already recorded or counted."""
         recorded = {*self.succeeded_uids, *self.failed_uids}
         tracked = {objects.uid(pod) for pod in self.groups.tracked}
         self.failed_uids += [
@@ -226,11 +228,11 @@ class _Planner:
 
     @property
     def _succeeded(self) -> int:
-        return int(self.old.get("succeeded") or 0) + len(self.succeeded_uids)
+        return int(self.old_status.get("succeeded") or 0) + len(self.succeeded_uids)
 
     @property
     def _failed(self) -> int:
-        return int(self.old.get("failed") or 0) + len(self.failed_uids)
+        return int(self.old_status.get("failed") or 0) + len(self.failed_uids)
 
     def _interim_condition(self) -> JsonObject | None:
         """Return the SuccessCriteriaMet or FailureTarget condition, setting it if it is due, or None."""
@@ -262,6 +264,7 @@ class _Planner:
             return True
         if (self.spec.get("template") or {}).get("spec", {}).get("restartPolicy") != "OnFailure":
             return False
+        # With OnFailure, the kubelet restarts a failed container in the same pod, so restarts count against the limit.
         restarts = sum(
             int(container.get("restartCount") or 0)
             for pod in self.groups.active
@@ -270,8 +273,9 @@ class _Planner:
         return restarts > 0 if limit == 0 else restarts >= limit
 
     def _is_past_deadline(self) -> bool:
+        """Return whether `activeDeadlineSeconds` has expired. If it is still running, requeue for when it expires."""
         seconds = self.spec.get("activeDeadlineSeconds")
-        start = objects.parse_time(self.start)
+        start = objects.parse_time(self.start_time)
         if seconds is None or start is None or self.suspended:
             return False
         remaining = float(seconds) - (self.now - start).total_seconds()
@@ -283,6 +287,7 @@ class _Planner:
         completions = self.spec.get("completions")
         if completions is None:
             return self._succeeded > 0 and not self.groups.active
+        # A Job with `completions: 0` needs no pod, but it does not complete while it is suspended.
         return self._succeeded >= int(completions) and (not self.suspended or int(completions) > 0)
 
     def _pods_to_change(self) -> tuple[int, tuple[JsonObject, ...]]:
@@ -291,6 +296,7 @@ class _Planner:
         completions = self.spec.get("completions")
         active = len(self.groups.active)
         if completions is None:
+            # Without `completions`, no more pods are started after the first success.
             desired = active if self._succeeded > 0 else parallelism
         else:
             desired = min(max(int(completions) - self._succeeded, 0), parallelism)
@@ -311,7 +317,7 @@ class _Planner:
 
         The backoff starts at 10 seconds and doubles with each failure since the last success, up to 10 minutes.
         """
-        ends: list[tuple[datetime, bool]] = []
+        ends: list[tuple[datetime, bool]] = []  # (end time, whether the pod failed)
         for pod in self.pods:
             if objects.is_finished_pod(pod):
                 ends.append((pod_finished_at(pod) or self.now, objects.phase(pod) == "Failed"))
@@ -324,48 +330,50 @@ class _Planner:
         if failures == 0:
             return 0.0
         delay = min(_INITIAL_BACKOFF * 2 ** (failures - 1), _MAX_BACKOFF)
-        return (ends[-1][0] + timedelta(seconds=delay) - self.now).total_seconds()
+        last_failure_at = ends[-1][0]
+        return (last_failure_at + timedelta(seconds=delay) - self.now).total_seconds()
 
     def _requeue(self, seconds: float) -> None:
         self.requeue = seconds if self.requeue is None else min(self.requeue, seconds)
 
     def _interim_status(self, active: list[JsonObject], terminating: int, create: int) -> JsonObject:
+        """Return the status with finished pods listed as uncounted. The `create` new pods already count as active."""
         uncounted: JsonObject = {}
         if self.succeeded_uids:
             uncounted["succeeded"] = list(self.succeeded_uids)
         if self.failed_uids:
             uncounted["failed"] = list(self.failed_uids)
-        body: JsonObject = {key: self.old[key] for key in ("succeeded", "failed") if self.old.get(key)}
-        body |= {
+        status: JsonObject = {key: self.old_status[key] for key in ("succeeded", "failed") if self.old_status.get(key)}
+        status |= {
             "ready": sum(objects.condition_is(pod, "Ready") for pod in active),
             "terminating": terminating,
             "uncountedTerminatedPods": uncounted,
         }
         if len(active) + create:
-            body["active"] = len(active) + create
-        if self.start is not None:
-            body["startTime"] = self.start
+            status["active"] = len(active) + create
+        if self.start_time is not None:
+            status["startTime"] = self.start_time
         if self.conditions:
-            body["conditions"] = self.conditions
-        return body
+            status["conditions"] = self.conditions
+        return status
 
-    def _counted_status(self, interim_status: JsonObject, outcome: JsonObject | None) -> JsonObject:
+    def _counted_status(self, interim_status: JsonObject, interim_condition: JsonObject | None) -> JsonObject:
         """Return the status with updated counters, plus the final condition if no pod is active or terminating."""
-        body = dict(interim_status) | {"uncountedTerminatedPods": {}}
+        status = dict(interim_status) | {"uncountedTerminatedPods": {}}
         for name, uids in (("succeeded", self.succeeded_uids), ("failed", self.failed_uids)):
-            total = int(self.old.get(name) or 0) + len(uids)
+            total = int(self.old_status.get(name) or 0) + len(uids)
             if total:
-                body[name] = total
-        if outcome is None or body.get("active") or body["terminating"]:
-            return body
-        if outcome["type"] == "FailureTarget":
-            self._set_condition("Failed", "True", outcome["reason"], outcome["message"])
+                status[name] = total
+        if interim_condition is None or status.get("active") or status["terminating"]:
+            return status
+        if interim_condition["type"] == "FailureTarget":
+            self._set_condition("Failed", "True", interim_condition["reason"], interim_condition["message"])
         else:
-            self._set_condition("Complete", "True", outcome["reason"], outcome["message"])
-            body["completionTime"] = self.timestamp
+            self._set_condition("Complete", "True", interim_condition["reason"], interim_condition["message"])
+            status["completionTime"] = self.timestamp
             self.job_events.append(JobEvent("Normal", "Completed", "Job completed"))
-        body["conditions"] = self.conditions
-        return body
+        status["conditions"] = self.conditions
+        return status
 
 
 def pod_finished_at(pod: JsonObject) -> datetime | None:
@@ -381,6 +389,6 @@ def _same_status(first: JsonObject, second: JsonObject) -> bool:
     return _without_zero(first) == _without_zero(second)
 
 
-def _without_zero(body: JsonObject) -> JsonObject:
+def _without_zero(status: JsonObject) -> JsonObject:
     """Drop zero and None values. Only some server versions write `ready: 0`, and it means the same as absent."""
-    return {name: value for name, value in body.items() if value != 0 and value is not None}
+    return {name: value for name, value in status.items() if value != 0 and value is not None}

@@ -31,7 +31,7 @@ class NamespaceController(Controller[str]):
         """Create the controller. `retry` is the seconds between checks of a namespace that is not yet empty."""
         super().__init__(client, clock, informers)
         self._discovery = Discovery(client)
-        self._retry = retry
+        self._retry_seconds = retry
         self._namespaces = self.informer(resources.NAMESPACES)
         self._namespaces.on_change(self._namespace_changed)
 
@@ -57,10 +57,10 @@ class NamespaceController(Controller[str]):
                     finalizer_counts[finalizer] = finalizer_counts.get(finalizer, 0) + 1
         live = await self.client.get(resources.path(resources.NAMESPACES, name=key))
         if objects.uid(live) != objects.uid(cached):
-            return None
+            return None  # This is a new namespace with the same name.
         if remaining:
             await self._update_conditions(live, remaining, finalizer_counts)
-            return self._retry
+            return self._retry_seconds
         await self._finalize(live)
         return None
 
@@ -78,8 +78,10 @@ class NamespaceController(Controller[str]):
         return remaining
 
     async def _finalize(self, live: JsonObject) -> None:
-        remaining = [item for item in objects.spec(live).get("finalizers") or [] if item != _KUBERNETES_FINALIZER]
-        body = {**live, "spec": {**objects.spec(live), "finalizers": remaining}}
+        other_finalizers = [
+            item for item in objects.spec(live).get("finalizers") or [] if item != _KUBERNETES_FINALIZER
+        ]
+        body = {**live, "spec": {**objects.spec(live), "finalizers": other_finalizers}}
         target = resources.path(resources.NAMESPACES, name=objects.name(live), sub="finalize")
         response = await self.client.request("PUT", target, body=body)
         if response.status == 409:

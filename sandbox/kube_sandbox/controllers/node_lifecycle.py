@@ -1,4 +1,7 @@
-"""The node lifecycle controller, which marks nodes without a heartbeat as Unknown and taints nodes by condition."""
+"""The node lifecycle controller, which marks nodes without a heartbeat as Unknown and taints nodes by condition.
+
+It also marks the pods of an unready node as not ready.
+"""
 
 from __future__ import annotations
 
@@ -35,8 +38,8 @@ class _NodeHealth:
 class NodeLifecycleController(Controller[str]):
     """Monitors kubelet heartbeats. The queue keys are node names.
 
-    A heartbeat is any change of the Lease's `renewTime` or of the Ready condition's `lastHeartbeatTime`. The timestamps
-    themselves are ignored, so a machine with a wrong clock is not considered dead.
+    A heartbeat is any change of the Lease's `renewTime` or of the Ready condition's `lastHeartbeatTime`. These
+    timestamps are never compared with the current time, so a machine with a wrong clock is not considered dead.
     """
 
     component = "node-controller"
@@ -80,12 +83,12 @@ class NodeLifecycleController(Controller[str]):
     def _lease_changed(self, _old: JsonObject | None, new: JsonObject | None) -> None:
         if new is not None and objects.namespace(new) == resources.NODE_LEASE_NAMESPACE:
             name = objects.name(new)
-            health = self._health.get(name)
+            is_first_seen = name not in self._health
             self._observe_heartbeat(name)
             node = self._nodes.get(("", name))
             ready = objects.condition(node, "Ready") if node is not None else None
             # A healthy node already has its next check scheduled, so a Lease renewal does not need a sync.
-            if health is None or ready is None or ready.get("status") == "Unknown":
+            if is_first_seen or ready is None or ready.get("status") == "Unknown":
                 self.queue.add(name)
 
     def _observe_heartbeat(self, name: str) -> None:
@@ -107,11 +110,15 @@ class NodeLifecycleController(Controller[str]):
         health.heartbeat_time = heartbeat_time or health.heartbeat_time
 
     async def sync(self, key: str) -> float | None:
-        """Update a node's conditions, then its taints, then the readiness of its pods."""
+        """Update a node's conditions, then its taints, then the readiness of its pods.
+
+        Returns:
+            The seconds until the node's heartbeat is overdue, or None if it already is or the node is gone.
+        """
         node = self._nodes.get(("", key))
         if node is None:
             return None
-        health = self._health.setdefault(key, _NodeHealth(self.clock.monotonic(), "", ""))
+        health = self._health.setdefault(key, _NodeHealth(self.clock.monotonic(), renew_time="", heartbeat_time=""))
         ready = objects.condition(node, "Ready")
         grace = self._startup_grace if ready is None else self._grace
         remaining = health.last_seen + grace - self.clock.monotonic()
@@ -165,10 +172,10 @@ class NodeLifecycleController(Controller[str]):
         self._nodes.observe(stored)
         return stored
 
-    async def _mark_pods_not_ready(self, node: str) -> None:
+    async def _mark_pods_not_ready(self, node_name: str) -> None:
         """Mark the pods of a node as not ready, so that endpoints and PodDisruptionBudgets stop counting them."""
         now = objects.format_time(self.clock.now())
-        for pod in self._pods.where(lambda pod: objects.spec(pod).get("nodeName") == node):
+        for pod in self._pods.where(lambda pod: objects.spec(pod).get("nodeName") == node_name):
             if not objects.condition_is(pod, "Ready") or objects.is_finished_pod(pod):
                 continue
             entry = {"type": "Ready", "status": "False", "reason": "NodeNotReady", "lastTransitionTime": now}
@@ -201,11 +208,10 @@ def desired_taints(node: JsonObject, now: str) -> list[JsonObject]:
     current = taints.taints_of(node)
     kept: list[JsonObject] = []
     for taint in current:
-        name, effect = taint.get("key"), taint.get("effect")
-        is_managed = name in _MANAGED_TAINT_KEYS and not (
-            ready is None and name in (taints.NOT_READY, taints.UNREACHABLE)
-        )
-        if not is_managed or any((item["key"], item["effect"]) == (name, effect) for item in desired):
+        taint_key, effect = taint.get("key"), taint.get("effect")
+        awaits_first_status = ready is None and taint_key in (taints.NOT_READY, taints.UNREACHABLE)
+        is_managed = taint_key in _MANAGED_TAINT_KEYS and not awaits_first_status
+        if not is_managed or any((item["key"], item["effect"]) == (taint_key, effect) for item in desired):
             kept.append(taint)
     kept_keys = {(taint.get("key"), taint.get("effect")) for taint in kept}
     return kept + [{**taint, "timeAdded": now} for taint in desired if (taint["key"], taint["effect"]) not in kept_keys]

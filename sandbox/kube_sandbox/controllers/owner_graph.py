@@ -108,7 +108,7 @@ class OwnerGraph:
         for owner in after - before:
             self._dependents.setdefault(owner, set()).add(uid)
         to_sync: set[str] = set()
-        if after and (old is None or before != after or old.owners != entry.owners):
+        if after and (old is None or old.owners != entry.owners):
             to_sync.add(uid)
         if entry.is_deleting_dependents or entry.is_orphaning:
             to_sync.add(uid)

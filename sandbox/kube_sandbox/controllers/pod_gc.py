@@ -55,14 +55,15 @@ class PodGarbageCollector(Controller[ObjectKey]):
         node = str(objects.spec(pod).get("nodeName") or "")
         if not node:
             if objects.is_deleting(pod):
-                await self._force_delete(pod, "")
+                await self._force_delete(pod, message="")
             return None
-        if self._nodes.get(("", node)) is not None:
+        if self._nodes.get(("", node)) is not None:  # A Node has no namespace.
             return None
         since = self._missing_since.setdefault(node, self.clock.monotonic())
         remaining = since + self._quarantine - self.clock.monotonic()
         if remaining > 0:
             return remaining
+        # The cache may be out of date, so confirm on the API server that the node is gone.
         response = await self.client.request("GET", resources.path(resources.NODES, name=node))
         if response.status != 404:
             return self._quarantine
@@ -70,10 +71,14 @@ class PodGarbageCollector(Controller[ObjectKey]):
         return None
 
     async def _force_delete(self, pod: JsonObject, message: str) -> None:
+        """Delete a pod without a grace period.
+
+        An unfinished pod is first marked as Failed, with a DisruptionTarget condition if there is a `message`.
+        """
         namespace, name = objects.key(pod)
         target = resources.path(resources.PODS, namespace, name)
         if not objects.is_finished_pod(pod):
-            body: JsonObject = {"phase": "Failed"}
+            status: JsonObject = {"phase": "Failed"}
             if message:
                 condition = {
                     "type": "DisruptionTarget",
@@ -82,7 +87,7 @@ class PodGarbageCollector(Controller[ObjectKey]):
                     "message": message,
                     "lastTransitionTime": objects.format_time(self.clock.now()),
                 }
-                body["conditions"] = [condition]
-            patch = {"metadata": {"uid": objects.uid(pod)}, "status": body}
+                status["conditions"] = [condition]
+            patch = {"metadata": {"uid": objects.uid(pod)}, "status": status}
             await self.client.patch(f"{target}/status", patch, STRATEGIC_PATCH)
         await self.client.delete(target, {"gracePeriodSeconds": 0, "preconditions": {"uid": objects.uid(pod)}})

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 REPLICA_SETS: Final = ResourceInfo("apps", "v1", "ReplicaSet", "replicasets")
 DEPLOYMENTS: Final = ResourceInfo("apps", "v1", "Deployment", "deployments")
-_STALE_CACHE_RETRY: Final = 0.05
+_STALE_CACHE_RETRY_SECONDS: Final = 0.05
 _HASH_LABEL: Final = "pod-template-hash"
 _REVISION_ANNOTATION: Final = "deployment.kubernetes.io/revision"
 # These annotations stay on the Deployment. All others, such as the change cause, are copied to its ReplicaSets.
@@ -54,11 +54,11 @@ class ReplicaSetController(Controller[ObjectKey]):
         active = [pod for pod in pods if not objects.is_finished_pod(pod) and not objects.is_deleting(pod)]
         desired = int(objects.spec(replica_set).get("replicas", 1))
         if desired > len(active) and not await self.is_up_to_date(self._replica_sets, replica_set):
-            return _STALE_CACHE_RETRY
+            return _STALE_CACHE_RETRY_SECONDS
         for _ in range(desired - len(active)):
             pod = await self._create_pod(replica_set)
             active.append(pod)
-        # Delete unscheduled and unready pods first.
+        # If there are too many pods, delete the unscheduled and unready ones first.
         active.sort(key=lambda pod: (objects.condition_is(pod, "Ready"), bool(objects.spec(pod).get("nodeName"))))
         for pod in active[: max(len(active) - desired, 0)]:
             options = {"preconditions": {"uid": objects.uid(pod)}}
@@ -119,25 +119,26 @@ class DeploymentController(Controller[ObjectKey]):
         if deployment is None or objects.is_deleting(deployment):
             return None
         desired = int(objects.spec(deployment).get("replicas", 1))
-        name = f"{key[1]}-{template_hash(objects.spec(deployment)['template'])}"
-        sets = {objects.name(item): item for item in _controlled_by(self._replica_sets.items(), deployment)}
-        if name not in sets and not await self.is_up_to_date(self._deployments, deployment):
-            return _STALE_CACHE_RETRY
-        current = sets.pop(name, None)
-        revision = _next_revision(current, sets.values())
+        current_name = f"{key[1]}-{template_hash(objects.spec(deployment)['template'])}"
+        owned = {objects.name(item): item for item in _controlled_by(self._replica_sets.items(), deployment)}
+        if current_name not in owned and not await self.is_up_to_date(self._deployments, deployment):
+            return _STALE_CACHE_RETRY_SECONDS
+        current = owned.pop(current_name, None)
+        old_replica_sets = owned.values()
+        revision = _current_revision(current, old_replica_sets)
         if current is None:
-            current = await self._create_replica_set(deployment, name, desired, revision)
+            current = await self._create_replica_set(deployment, current_name, desired, revision)
         else:
             current = await self._annotate(REPLICA_SETS, current, _replica_set_annotations(deployment, revision))
         self._replica_sets.observe(current)
         deployment = await self._annotate(DEPLOYMENTS, deployment, {_REVISION_ANNOTATION: revision})
         await self._scale(deployment, current, desired)
         available = int(objects.status(current).get("availableReplicas") or 0)
-        for old in sets.values():
+        for old in old_replica_sets:
             # Keep an old ReplicaSet with available pods until the new one is fully available.
             if available >= desired or not objects.status(old).get("availableReplicas"):
-                await self._scale(deployment, old, 0)
-        total = sum(int(objects.status(item).get("replicas") or 0) for item in (current, *sets.values()))
+                await self._scale(deployment, old, replicas=0)
+        total = sum(int(objects.status(item).get("replicas") or 0) for item in (current, *old_replica_sets))
         await _write_status(self.client, DEPLOYMENTS, deployment, self._status(deployment, current, total, desired))
         return None
 
@@ -195,10 +196,10 @@ class DeploymentController(Controller[ObjectKey]):
     async def _create_replica_set(self, owner: JsonObject, name: str, replicas: int, revision: str) -> JsonObject:
         namespace = objects.namespace(owner)
         spec = objects.spec(owner)
-        label = {_HASH_LABEL: name.rpartition("-")[2]}
+        hash_label = {_HASH_LABEL: name.rpartition("-")[2]}
         template = spec["template"]
         template_meta = objects.metadata(template)
-        labels = {**(template_meta.get("labels") or {}), **label}
+        labels = {**(template_meta.get("labels") or {}), **hash_label}
         selector = spec["selector"]
         body = {
             "apiVersion": "apps/v1",
@@ -212,12 +213,12 @@ class DeploymentController(Controller[ObjectKey]):
             },
             "spec": {
                 "replicas": replicas,
-                "selector": {**selector, "matchLabels": {**(selector.get("matchLabels") or {}), **label}},
+                "selector": {**selector, "matchLabels": {**(selector.get("matchLabels") or {}), **hash_label}},
                 "template": {**template, "metadata": {**template_meta, "labels": labels}},
             },
         }
         replica_set = await self.client.create(resources.path(REPLICA_SETS, namespace), body)
-        await self._record_scaling_event(owner, name, 0, replicas)
+        await self._record_scaling_event(owner, name, before=0, after=replicas)
         return replica_set
 
     async def _record_scaling_event(self, owner: JsonObject, name: str, before: int, after: int) -> None:
@@ -241,7 +242,7 @@ def _revision(replica_set: JsonObject) -> int:
     return int(text) if text.isdecimal() else 0
 
 
-def _next_revision(current: JsonObject | None, others: Iterable[JsonObject]) -> str:
+def _current_revision(current: JsonObject | None, others: Iterable[JsonObject]) -> str:
     """Return the revision for the current ReplicaSet. It is always the highest one, even after a rollback."""
     highest_other = max((_revision(item) for item in others), default=0)
     own = _revision(current) if current is not None else 0
@@ -276,6 +277,7 @@ def _owner_reference(owner: JsonObject) -> JsonObject:
 
 
 async def _write_status(client: ApiClient, info: ResourceInfo, obj: JsonObject, status: JsonObject) -> None:
+    """Patch the status if it changed. A missing field counts as 0, because the server omits most counts of 0."""
     before = objects.status(obj)
     if any(before.get(field, 0) != value for field, value in status.items()):
         version = objects.metadata(obj)["resourceVersion"]

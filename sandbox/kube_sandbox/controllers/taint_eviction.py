@@ -28,6 +28,7 @@ class TaintEvictionController(Controller[ObjectKey]):
 
     def __init__(self, client: ApiClient, clock: SandboxClock, informers: InformerSet) -> None:
         super().__init__(client, clock, informers)
+        # When each taint without `timeAdded` was first seen (monotonic time), by (node name, taint key).
         self._first_seen: dict[tuple[str, str], float] = {}
         self._nodes = self.informer(resources.NODES)
         self._pods = self.informer(resources.PODS)
@@ -50,23 +51,24 @@ class TaintEvictionController(Controller[ObjectKey]):
         pod = self._pods.get(key)
         if pod is None or objects.is_deleting(pod) or objects.is_finished_pod(pod):
             return None
-        node = self._nodes.get(("", str(objects.spec(pod).get("nodeName") or "")))
+        node_name = str(objects.spec(pod).get("nodeName") or "")
+        node = self._nodes.get(("", node_name))  # Nodes have no namespace.
         if node is None:
             return None
         no_execute = [taint for taint in taints.taints_of(node) if taint.get("effect") == "NoExecute"]
         self._forget_removed_taints(objects.name(node), no_execute)
         if not no_execute:
             return None
-        allowed = taints.toleration_seconds(no_execute, taints.tolerations_of(pod))
-        if allowed is None:
+        tolerated_seconds = taints.toleration_seconds(no_execute, taints.tolerations_of(pod))
+        if tolerated_seconds is None:  # The pod tolerates the taints forever.
             return None
-        remaining = allowed - self._taint_age(objects.name(node), no_execute)
-        if allowed > 0 and remaining > 0:
+        remaining = tolerated_seconds - self._taint_age(objects.name(node), no_execute)
+        if tolerated_seconds > 0 and remaining > 0:
             return remaining
         await self._evict(pod)
         return None
 
-    def _taint_age(self, node: str, no_execute: list[JsonObject]) -> float:
+    def _taint_age(self, node_name: str, no_execute: list[JsonObject]) -> float:
         """Return the seconds since the oldest of the taints was added."""
         ages: list[float] = []
         for taint in no_execute:
@@ -74,13 +76,13 @@ class TaintEvictionController(Controller[ObjectKey]):
             if added is not None:
                 ages.append((self.clock.now() - added) / timedelta(seconds=1))
             else:
-                seen = self._first_seen.setdefault((node, str(taint["key"])), self.clock.monotonic())
+                seen = self._first_seen.setdefault((node_name, str(taint["key"])), self.clock.monotonic())
                 ages.append(self.clock.monotonic() - seen)
         return max(ages)
 
-    def _forget_removed_taints(self, node: str, no_execute: list[JsonObject]) -> None:
+    def _forget_removed_taints(self, node_name: str, no_execute: list[JsonObject]) -> None:
         present = {str(taint["key"]) for taint in no_execute}
-        for entry in [entry for entry in self._first_seen if entry[0] == node and entry[1] not in present]:
+        for entry in [entry for entry in self._first_seen if entry[0] == node_name and entry[1] not in present]:
             del self._first_seen[entry]
 
     async def _evict(self, pod: JsonObject) -> None:
@@ -93,6 +95,7 @@ class TaintEvictionController(Controller[ObjectKey]):
             "lastTransitionTime": objects.format_time(self.clock.now()),
         }
         await self.events.record(pod, "Normal", "TaintManagerEviction", f"Marking for deletion Pod {namespace}/{name}")
+        # The UID makes both requests fail if the pod was replaced by another with the same name.
         patch = {"metadata": {"uid": objects.uid(pod)}, "status": {"conditions": [condition]}}
         await self.client.patch(resources.path(resources.PODS, namespace, name, "status"), patch, STRATEGIC_PATCH)
         options = {"preconditions": {"uid": objects.uid(pod)}}

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class TtlController(Controller[ObjectKey]):
-    """Deletes a Job with foreground propagation `ttlSecondsAfterFinished` after it became Complete or Failed."""
+    """Deletes a Job that has been Complete or Failed for `ttlSecondsAfterFinished`, with foreground propagation."""
 
     component = "ttl-after-finished-controller"
 

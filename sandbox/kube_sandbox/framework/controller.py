@@ -42,7 +42,7 @@ class Controller(ABC, Generic[K]):
 
         Args:
             client: A client with this controller's own user name.
-            clock: Times delays and provides timestamps.
+            clock: The clock for delays and timestamps.
             informers: The shared informers. The caller is responsible for running them.
         """
         self.client = client
@@ -69,8 +69,8 @@ class Controller(ABC, Generic[K]):
     async def is_up_to_date(self, informer: Informer, cached: JsonObject) -> bool:
         """Return whether a cached object matches the server's version, and refresh the cache with that version.
 
-        Call this before creating a dependent. The cache may be stale, and a dependent of a deleted owner would run
-        until the garbage collector finds it.
+        Call this on an owner, such as a Job, before creating its pods. The cache may be stale, and the pod of a deleted
+        owner would run until the garbage collector finds it.
         """
         live = await ignore_not_found(self.client.get(resources.path(informer.resource, *objects.key(cached))))
         if live is None:
@@ -79,7 +79,7 @@ class Controller(ABC, Generic[K]):
         return objects.revision(live) == objects.revision(cached)
 
     async def background(self) -> None:
-        """Run alongside the worker. The default does nothing."""
+        """Do work that the queue does not drive. It runs as a separate task, and does nothing unless overridden."""
 
     async def run(self) -> None:
         """Process the queue until cancelled."""

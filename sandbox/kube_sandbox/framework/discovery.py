@@ -38,7 +38,7 @@ class Discovery:
                 raise
             for entry in resource_list.get("resources") or []:
                 if "/" in entry["name"]:
-                    continue
+                    continue  # A subresource, such as pods/status.
                 info = ResourceInfo(group, version, entry["kind"], entry["name"], namespaced=entry["namespaced"])
                 by_kind[group, entry["kind"]] = info
                 if set(entry.get("verbs") or []) >= _REQUIRED_VERBS:
@@ -72,5 +72,5 @@ class Discovery:
         try:
             return self.cached_resource(api_version, kind)
         except LookupError:
-            await self.deletable_resources()
+            await self.deletable_resources()  # Called only to refresh the cache.
             return self.cached_resource(api_version, kind)

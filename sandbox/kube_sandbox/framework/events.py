@@ -25,8 +25,8 @@ log = structlog.get_logger(__name__)
 class EventRecorder:
     """Writes core/v1 Events. A repeated Event increments the count of the existing one.
 
-    Recording is best effort, as upstream. An Event that the server rejects is dropped, for example when its namespace
-    is gone.
+    Recording is best effort, as in client-go. An Event that the server rejects is dropped, for example when its
+    namespace is gone.
     """
 
     def __init__(self, client: ApiClient, clock: SandboxClock, component: str, host: str = "") -> None:
@@ -41,6 +41,7 @@ class EventRecorder:
         self._client = client
         self._clock = clock
         self._source = {"component": component, **({"host": host} if host else {})}
+        # Maps (object UID or name, reason, message) to the Event's URL path and its count.
         self._recorded: dict[tuple[str, str, str], tuple[str, int]] = {}
 
     async def record(
@@ -64,14 +65,13 @@ class EventRecorder:
                 try:
                     await self._client.patch(path, body, MERGE_PATCH)
                 except ApiStatusError as error:
-                    if error.code != 404:
+                    if error.code != 404:  # After a 404 the Event is gone, so a new one is created below.
                         raise
                 else:
                     self._recorded[event_key] = (path, count + 1)
                     return
-            self._remember(
-                event_key, await self._create(obj, namespace, _event_fields(event_type, reason, message), now)
-            )
+            new_path = await self._create(obj, namespace, _event_fields(event_type, reason, message), now)
+            self._remember(event_key, new_path)
         except ApiStatusError as error:
             log.debug("event dropped", reason=reason, object=objects.name(obj), error=str(error))
 
@@ -81,6 +81,7 @@ class EventRecorder:
         self._recorded[event_key] = (path, 1)
 
     async def _create(self, obj: JsonObject, namespace: str, event_fields: JsonObject, now: str) -> str:
+        """Create an Event and return its URL path."""
         meta = objects.metadata(obj)
         reference = {
             "apiVersion": obj.get("apiVersion"),

@@ -65,8 +65,8 @@ class Informer:
         self._objects: dict[ObjectKey, JsonObject] = {}
         self._handlers: list[ChangeHandler] = []
         self._synced = asyncio.Event()
-        self._watch_revision = -1
-        self._resource_version = ""
+        self._watch_revision = -1  # The highest revision from a list or watch. It never goes back.
+        self._resource_version = ""  # Where the next watch starts. "" forces a new list.
 
     def on_change(self, handler: ChangeHandler) -> None:
         """Register a handler, and call it at once for every cached object as if the object were new."""
@@ -91,7 +91,7 @@ class Informer:
         await self._synced.wait()
 
     def observe(self, obj: JsonObject) -> None:
-        """Cache an object from an API response, so that the next sync does not act on an older state.
+        """Cache an object from an API response, so that the next reconcile does not act on an older state.
 
         The object is ignored if the watch has already reached its revision.
         """
@@ -137,6 +137,7 @@ class Informer:
             self._resource_version = str(objects.metadata(obj).get("resourceVersion") or self._resource_version)
             self._watch_revision = max(self._watch_revision, objects.revision(obj))
             if event["type"] == "DELETED":
+                # `observe` can put the cache ahead of the watch, so the cached object may be a newer one.
                 cached = self._objects.get(objects.key(obj))
                 if cached is not None and objects.revision(cached) <= objects.revision(obj):
                     self._remove(objects.key(obj))
@@ -150,7 +151,7 @@ class Informer:
             obj = self._transform(obj)
         if old is not None:
             if objects.uid(old) == objects.uid(obj) and 0 <= objects.revision(obj) <= objects.revision(old):
-                return
+                return  # Nothing new. A negative revision is unknown and counts as new.
             if objects.uid(old) != objects.uid(obj):
                 # The object was deleted and recreated. Report a delete and an add, not an update.
                 if objects.revision(obj) < objects.revision(old):

@@ -24,9 +24,9 @@ class WorkQueue(Generic[K]):
 
     def __init__(self, clock: SandboxClock) -> None:
         self._clock = clock
-        self._waiting: dict[K, None] = {}
+        self._waiting: dict[K, None] = {}  # Used as an ordered set.
         self._processing: set[K] = set()
-        self._dirty: set[K] = set()
+        self._dirty: set[K] = set()  # Keys that were added while they were being processed.
         self._failures: dict[K, int] = {}
         self._timers: dict[K, tuple[float, asyncio.Task[None]]] = {}
         self._not_empty = asyncio.Event()
@@ -40,16 +40,17 @@ class WorkQueue(Generic[K]):
         self._not_empty.set()
 
     def add_after(self, key: K, seconds: float) -> None:
-        """Queue a key after a delay. If the key has several delays, the earliest one wins."""
+        """Queue a key after a delay. If the key already has a delayed add, only the earlier one is kept."""
         if seconds <= 0:
             self.add(key)
             return
         due = self._clock.monotonic() + seconds
         timer = self._timers.get(key)
         if timer is not None:
-            if timer[0] <= due:
+            existing_due, existing_task = timer
+            if existing_due <= due:
                 return
-            timer[1].cancel()
+            existing_task.cancel()
         self._timers[key] = (due, asyncio.get_running_loop().create_task(self._add_after_delay(key, seconds)))
 
     async def _add_after_delay(self, key: K, seconds: float) -> None:

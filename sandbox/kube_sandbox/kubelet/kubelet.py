@@ -1,4 +1,4 @@
-"""The simulated kubelet, made of a node agent and one worker per pod."""
+"""The simulated kubelet, made of one worker per pod and a `NodeAgent` for registration and heartbeats."""
 
 from __future__ import annotations
 
@@ -55,18 +55,18 @@ class Kubelet:
         """
         self._timings = timings or KubeletTimings()
         self._gate = Gate()
-        gated = GatedClient(client, self._gate)
-        self.agent = NodeAgent(gated, clock, node, self._timings, wall_clock=wall_clock)
-        events = EventRecorder(gated, clock, "kubelet", node.name)
-        self._worker_context = PodWorkerContext(gated, clock, runtime, self._timings, events, node.address)
+        gated_client = GatedClient(client, self._gate)  # Its requests wait while the kubelet is hung.
+        self.agent = NodeAgent(gated_client, clock, node, self._timings, wall_clock=wall_clock)
+        events = EventRecorder(gated_client, clock, "kubelet", node.name)
+        self._worker_context = PodWorkerContext(gated_client, clock, runtime, self._timings, events, node.address)
         self._pods = Informer(
-            gated,
+            gated_client,
             clock,
             resources.PODS,
             query={"fieldSelector": f"spec.nodeName={node.name}"},
         )
         self._pods.on_change(self._pod_changed)
-        self._workers: dict[str, PodWorker] = {}
+        self._workers: dict[str, PodWorker] = {}  # By pod UID.
         self._task_group: asyncio.TaskGroup | None = None
 
     async def run(self) -> None:

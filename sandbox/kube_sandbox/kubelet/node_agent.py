@@ -122,7 +122,8 @@ class NodeAgent:
         self._events = EventRecorder(client, clock, "kubelet", node.name)
         self._boot_id = secrets.token_hex(16)
         self._path = resources.path(resources.NODES, name=node.name)
-        self._ready: tuple[bool, str, str] = (False, "KubeletNotReady", "container runtime network not ready")
+        self._ready_condition = (False, "KubeletNotReady", "container runtime network not ready")
+        """Whether the node is ready, and the reason and message of its Ready condition."""
         self.pressures: frozenset[str] = frozenset()
         """Condition types other than Ready to report as True, such as DiskPressure."""
         self.registered = False
@@ -156,7 +157,7 @@ class NodeAgent:
                 },
             },
             "spec": spec,
-            "status": self._build_status(None),
+            "status": self._build_status(live=None),
         }
         try:
             await self._client.create(resources.path(resources.NODES), body)
@@ -166,6 +167,7 @@ class NodeAgent:
             await self._client.patch(self._path, {"metadata": {"labels": self._default_labels()}}, STRATEGIC_PATCH)
             await self.post_status()
         self.registered = True
+        # Like the real kubelet, use the node's name as its UID in the Event.
         await self._events.record(
             {"kind": "Node", "apiVersion": "v1", "metadata": {"name": self.node.name, "uid": self.node.name}},
             "Normal",
@@ -182,23 +184,27 @@ class NodeAgent:
 
     def set_ready(self, *, ready: bool, reason: str = "", message: str = "") -> None:
         """Set the Ready condition for the next status update."""
-        defaults = ("KubeletReady", "kubelet is posting ready status") if ready else ("KubeletNotReady", "not ready")
-        self._ready = (ready, reason or defaults[0], message or defaults[1])
+        default_reason, default_message = (
+            ("KubeletReady", "kubelet is posting ready status") if ready else ("KubeletNotReady", "not ready")
+        )
+        self._ready_condition = (ready, reason or default_reason, message or default_message)
 
     def _build_status(self, live: JsonObject | None) -> JsonObject:
-        """Build the node status, keeping the transition times of unchanged conditions."""
+        """Build the node status. Unchanged conditions keep their transition times from `live`, the stored Node."""
         now = objects.format_time(self._wall_clock())
-        ready, reason, message = self._ready
-        condition_values = {kind: ("False", *text) for kind, text in _HEALTHY_CONDITIONS.items()}
+        ready, reason, message = self._ready_condition
+        condition_values = {
+            kind: ("False", *reason_and_message) for kind, reason_and_message in _HEALTHY_CONDITIONS.items()
+        }
         condition_values |= {kind: ("True", f"KubeletHas{kind}", "under pressure") for kind in self.pressures}
         condition_values["Ready"] = ("True" if ready else "False", reason, message)
         conditions: list[JsonObject] = []
-        for kind, (value, condition_reason, text) in condition_values.items():
+        for kind, (value, condition_reason, condition_message) in condition_values.items():
             existing = objects.condition(live, kind) if live is not None else None
             transition_time = (
                 existing["lastTransitionTime"] if existing is not None and existing.get("status") == value else now
             )
-            entry = {"type": kind, "status": value, "reason": condition_reason, "message": text}
+            entry = {"type": kind, "status": value, "reason": condition_reason, "message": condition_message}
             conditions.append({**entry, "lastHeartbeatTime": now, "lastTransitionTime": transition_time})
         return {
             "addresses": [
@@ -297,6 +303,7 @@ class NodeAgent:
 
 
 def _has_condition(current: JsonObject, desired: JsonObject) -> bool:
+    """Return whether the node status `current` has the condition `desired`, ignoring its timestamps."""
     return any(
         all(item.get(name) == desired[name] for name in ("type", "status", "reason", "message"))
         for item in current.get("conditions") or []

@@ -27,6 +27,7 @@ class ContainerState:
         last_exit: How the previous run terminated, if the container was restarted.
         ready: Whether the container has become ready.
         restarts: The restart count.
+        container_id: The ID of the latest run, or empty if the container has never run.
     """
 
     name: str
@@ -58,13 +59,15 @@ class ContainerState:
         if self.container_id:
             body["containerID"] = self.container_id
         if self.last_exit is not None:
-            body["lastState"] = {"terminated": _terminated(self.last_exit, None)}
+            body["lastState"] = {"terminated": _terminated(self.last_exit, started_at=None)}
         return body
 
     def _state(self) -> JsonObject:
         if self.exit is not None:
-            if self.started_at is None:
-                return {"terminated": {**_terminated(self.exit, None), "startedAt": None, "finishedAt": None}}
+            if self.started_at is None:  # The pod was stopped before this container started.
+                return {
+                    "terminated": {**_terminated(self.exit, started_at=None), "startedAt": None, "finishedAt": None}
+                }
             return {"terminated": _terminated(self.exit, self.started_at)}
         if self.waiting is not None:
             reason, message = self.waiting
@@ -146,14 +149,19 @@ def pod_status(
         "Ready": (ready, not_ready_fields),
     }
     conditions = []
-    for kind, (value, extra_fields) in condition_values.items():
+    for condition_type, (value, extra_fields) in condition_values.items():
         status = "True" if value else "False"
-        existing = objects.condition(pod, kind)
+        existing = objects.condition(pod, condition_type)
         transition_time = (
             existing.get("lastTransitionTime") if existing is not None and existing.get("status") == status else None
         )
         conditions.append(
-            {"type": kind, "status": status, "lastTransitionTime": transition_time or timestamp, **extra_fields}
+            {
+                "type": condition_type,
+                "status": status,
+                "lastTransitionTime": transition_time or timestamp,
+                **extra_fields,
+            }
         )
     body: JsonObject = {
         "phase": phase,

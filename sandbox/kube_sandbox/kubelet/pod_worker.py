@@ -27,11 +27,12 @@ _DEADLINE_EXCEEDED_MESSAGE: Final = "Pod was active on the node longer than the 
 _FORCE_DELETE_GRACE: Final = 2.0
 """Grace period in seconds for the containers of a force-deleted pod, as in the real kubelet."""
 _MAX_BACKOFF_FACTOR: Final = 30
+"""The longest CrashLoopBackOff delay, as a multiple of the first one."""
 
 
 @dataclass(frozen=True, slots=True)
 class PodWorkerContext:
-    """The dependencies that all pod workers of a kubelet share."""
+    """The dependencies that all pod workers of a kubelet share. `address` is reported as the hostIP and podIP."""
 
     client: ApiClient
     clock: SandboxClock
@@ -56,8 +57,9 @@ class PodWorker:
         self._deleted = False
         self._stopping = False
         self._rebooted = False
+        # The `reason` and `message` for the final status, if the pod exceeded its activeDeadlineSeconds.
         self._failure_fields: JsonObject = {}
-        self._runs: dict[str, RunningContainer] = {}
+        self._running_containers: dict[str, RunningContainer] = {}
         spec = objects.spec(pod)
         self._restart_policy = str(spec.get("restartPolicy") or "Always")
         self._init_states = [self._initial_state(container) for container in spec.get("initContainers") or []]
@@ -76,7 +78,8 @@ class PodWorker:
         )
         state = ContainerState(container["name"], str(container.get("image") or ""))
         if reported is not None and "waiting" not in (reported.get("state") or {"waiting": {}}):
-            # The container ran before this kubelet started, so the machine has rebooted.
+            # The container is reported as running or terminated, but this worker has not started it. It ran under an
+            # earlier kubelet, so the machine has rebooted.
             state.restarts = int(reported.get("restartCount") or 0) + 1
             self._rebooted = True
         return state
@@ -106,6 +109,7 @@ class PodWorker:
         await self._finish()
 
     async def _run_containers(self) -> None:
+        """Run the containers until they finish, or stop them when the pod is deleted or exceeds its deadline."""
         containers_task = asyncio.ensure_future(self._run_init_and_main())
         termination = asyncio.ensure_future(self._wait_for_termination())
         try:
@@ -115,7 +119,7 @@ class PodWorker:
                     self._failure_fields = {"reason": "DeadlineExceeded", "message": _DEADLINE_EXCEEDED_MESSAGE}
                 await self._stop(containers_task)
             if not containers_task.cancelled():
-                containers_task.result()
+                containers_task.result()  # Raises the task's exception, if any.
         finally:
             termination.cancel()
             containers_task.cancel()
@@ -175,17 +179,19 @@ class PodWorker:
         return False
 
     async def _run_container(self, container: JsonObject, state: ContainerState, *, init: bool) -> None:
+        # An init container that has succeeded never runs again, even with restartPolicy Always.
         policy = "OnFailure" if init and self._restart_policy == "Always" else self._restart_policy
-        failures = 0
+        exit_count = 0
         while not self._stopping:
             await self._run_once(container, state, init=init)
             await self._post_status()
             result = state.exit
             if result is None or not self._should_restart(policy, result):
                 return
-            failures += 1
+            exit_count += 1
             base = self._context.timings.restart_backoff
-            backoff = 0.0 if failures == 1 else min(base * 2 ** (failures - 2), base * _MAX_BACKOFF_FACTOR)
+            # The first restart is immediate. After that, the delay starts at `base` and doubles.
+            backoff = 0.0 if exit_count == 1 else min(base * 2 ** (exit_count - 2), base * _MAX_BACKOFF_FACTOR)
             if backoff:
                 state.last_exit, state.exit = result, None
                 state.waiting = ("CrashLoopBackOff", f"back-off {backoff:g}s restarting failed container={state.name}")
@@ -207,7 +213,7 @@ class PodWorker:
             state.exit = ContainerExit(error.exit_code, clock.now(), error.reason, error.message)
             await self._context.events.record(self._pod, "Warning", "Failed", f"Error: {error.message}")
             return
-        self._runs[state.name] = run
+        self._running_containers[state.name] = run
         state.waiting, state.exit, state.ready = None, None, False
         state.started_at = clock.now()
         state.container_id = f"sandbox://{self.uid}/{state.name}/{state.restarts}"
@@ -222,17 +228,17 @@ class PodWorker:
         finally:
             if readiness is not None:
                 readiness.cancel()
-            del self._runs[state.name]
+            del self._running_containers[state.name]
         state.ready = False
 
-    async def _start(self, container: JsonObject, attempt: int) -> RunningContainer:
+    async def _start(self, container: JsonObject, restart_count: int) -> RunningContainer:
         """Start a container. If this is cancelled midway, wait for the start and then stop the container."""
-        starting = asyncio.ensure_future(self._context.runtime.start(self._pod, container, attempt))
+        starting = asyncio.ensure_future(self._context.runtime.start(self._pod, container, restart_count))
         try:
             return await asyncio.shield(starting)
         except asyncio.CancelledError:
             with contextlib.suppress(StartError):
-                await (await starting).stop(0)
+                await (await starting).stop(grace=0)
             raise
 
     async def _become_ready(self, state: ContainerState, delay: float | None) -> None:
@@ -249,7 +255,7 @@ class PodWorker:
         while not containers_task.done():
             grace = self._grace_period()
             self._changed.clear()
-            runs = list(self._runs.values())
+            runs = list(self._running_containers.values())
             if not runs:
                 # No container is running, so cancel any restart backoff or volume setup.
                 containers_task.cancel()
@@ -258,6 +264,7 @@ class PodWorker:
                 return
             stops: asyncio.Future[list[None]] = asyncio.gather(*(run.stop(grace) for run in runs))
             try:
+                # If the grace period gets shorter, the outer loop stops the containers again with the new value.
                 while not stops.done() and self._grace_period() >= grace:
                     await self._wait_for_stop_or_change(stops)
                 if stops.done():
@@ -308,7 +315,7 @@ class PodWorker:
         for state in self._main_states:
             if state.exit is None:
                 reason, text = "ContainerStatusUnknown", "the pod was stopped before this container ended by itself"
-                state.exit = ContainerExit(137, now, reason, text)
+                state.exit = ContainerExit(137, now, reason, text)  # 128 + SIGKILL
                 state.waiting = None
 
     async def _post_status(self, *, final: bool = False) -> None:
@@ -332,11 +339,12 @@ class PodWorker:
                 address=self._context.address,
                 now=self._context.clock.now(),
             )
+            # The UID keeps the patch from changing a new pod with the same name.
             patch = {"metadata": {"uid": self.uid}, "status": {**body, **(self._failure_fields if final else {})}}
-            target = resources.path(resources.PODS, *objects.key(self._pod), sub="status")
-            await self._patch_with_retry(target, patch)
+            path = resources.path(resources.PODS, *objects.key(self._pod), sub="status")
+            await self._patch_with_retry(path, patch)
 
-    async def _patch_with_retry(self, target: str, patch: JsonObject) -> None:
+    async def _patch_with_retry(self, path: str, patch: JsonObject) -> None:
         """Send a status patch and retry until the server accepts it or rejects it for good.
 
         Only this worker knows how the containers exited, so the update must not be lost.
@@ -344,12 +352,12 @@ class PodWorker:
         backoff = 0.05
         while not self._deleted:
             try:
-                self._update_if_newer(await self._context.client.patch(target, patch, STRATEGIC_PATCH))
+                self._update_if_newer(await self._context.client.patch(path, patch, STRATEGIC_PATCH))
             except (ApiStatusError, OSError) as error:
                 if isinstance(error, ApiStatusError) and error.code in (404, 422):
-                    log.debug("pod status rejected", pod=target, error=str(error))
+                    log.debug("pod status rejected", pod=path, error=str(error))
                     return
-                log.info("pod status update failed, retrying", pod=target, error=str(error))
+                log.info("pod status update failed, retrying", pod=path, error=str(error))
                 await self._context.clock.sleep(backoff)
                 backoff = min(backoff * 2, 5.0)
             else:
@@ -362,12 +370,12 @@ class PodWorker:
                 self._changed.set()
 
     async def _delete_pod_object(self) -> None:
-        target = resources.path(resources.PODS, *objects.key(self._pod))
+        path = resources.path(resources.PODS, *objects.key(self._pod))
         options = {"gracePeriodSeconds": 0, "preconditions": {"uid": self.uid}}
         backoff = 0.05
         while not self._deleted:
             try:
-                await self._context.client.delete(target, options)
+                await self._context.client.delete(path, options)
             except (ApiStatusError, OSError) as error:
                 if isinstance(error, ApiStatusError) and error.code == 404:
                     return

@@ -22,7 +22,7 @@ EXIT_CODE: Final = f"{ANNOTATION_PREFIX}exit-code"
 READY_SECONDS: Final = f"{ANNOTATION_PREFIX}ready-seconds"
 """Pod annotation: seconds until the containers become ready. A negative value means never."""
 STOP_SECONDS: Final = f"{ANNOTATION_PREFIX}stop-seconds"
-"""Pod annotation: seconds that the containers take to stop. They are killed at the end of the grace period."""
+"""Pod annotation: seconds that the containers take to stop. If the grace period ends first, they are killed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,8 +39,8 @@ class NotReadyYetError(Exception):
     """The pod cannot start yet and will be retried, for example because a Secret or ConfigMap is missing.
 
     Attributes:
-        event: The reason for the Event.
-        waiting: The reason for the containers' waiting state.
+        event: The `reason` of the Warning Event to record.
+        waiting: The value for the containers' `state.waiting.reason`.
     """
 
     def __init__(self, message: str, *, event: str = "FailedMount", waiting: str = "ContainerCreating") -> None:
@@ -89,7 +89,7 @@ class PodRuntime(Protocol):
         ...
 
     async def start(self, pod: JsonObject, container: JsonObject, attempt: int) -> RunningContainer:
-        """Start one container.
+        """Start one container. `attempt` is its restart count, which is 0 for the first run.
 
         Raises:
             StartError: The container cannot be started.
@@ -109,7 +109,7 @@ class SimulatedRuntime:
     """A runtime that runs no commands. Pod annotations control when containers become ready, exit and stop."""
 
     def __init__(self, clock: SandboxClock, pause: float = 1.0) -> None:
-        """Create the runtime. `pause` is the default seconds for a container to start, become ready or stop."""
+        """Create the runtime. By default, a container takes `pause` seconds to start, become ready or stop."""
         self._clock = clock
         self._default_delay = pause
 
@@ -175,4 +175,4 @@ class _SimulatedContainer:
         await self._clock.sleep(min(self._stop_seconds, grace))
         if self._timer is not None:
             self._timer.cancel()
-        self._set_exit(0 if self._stop_seconds <= grace else 137)
+        self._set_exit(0 if self._stop_seconds <= grace else 137)  # 128 + SIGKILL

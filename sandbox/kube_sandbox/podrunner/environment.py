@@ -31,21 +31,26 @@ def expand_variables(text: str, values: Mapping[str, str]) -> str:
 
 
 class PathMap:
-    """Rewrites a container's mount paths to the local paths of the files."""
+    """Rewrites a container's mount paths to the local paths of the files.
+
+    A container runs as a local process, so nothing is really mounted. The paths in its command and environment are
+    replaced instead.
+    """
 
     def __init__(self, mounts: Mapping[str, str]) -> None:
         """Create the map from a mapping of mount path to local path."""
         # Match the longest path first, so that a nested mount wins.
         self._rules = [
-            (re.compile(rf"(?<![\w.\-/]){re.escape(mount.rstrip('/'))}(?![\w.\-])"), real)
-            for mount, real in sorted(mounts.items(), key=lambda item: -len(item[0]))
+            (re.compile(rf"(?<![\w.\-/]){re.escape(mount.rstrip('/'))}(?![\w.\-])"), local_path)
+            for mount, local_path in sorted(mounts.items(), key=lambda item: -len(item[0]))
             if mount.rstrip("/")
         ]
 
     def rewrite(self, text: str) -> str:
         """Replace each mount path in the text, where it is a whole path or the leading directories of one."""
-        for pattern, real in self._rules:
-            text = pattern.sub(lambda _, real=real: real, text)  # type: ignore[misc]
+        for pattern, local_path in self._rules:
+            # Pass a function, because `sub` would interpret backslashes in a replacement string.
+            text = pattern.sub(lambda _, local_path=local_path: local_path, text)  # type: ignore[misc]
         return text
 
 
@@ -95,6 +100,7 @@ async def _resolve_env_from(source: JsonObject, lookup: ConfigLookup) -> dict[st
 
 
 async def _resolve_value_from(pod: JsonObject, entry: JsonObject, lookup: ConfigLookup) -> str | None:
+    """Return the value of a `valueFrom` entry: None if an optional key is missing, "" for an unsupported source."""
     source = entry["valueFrom"]
     for field, kind in (("secretKeyRef", "Secret"), ("configMapKeyRef", "ConfigMap")):
         reference = source.get(field)
@@ -116,8 +122,8 @@ async def _resolve_value_from(pod: JsonObject, entry: JsonObject, lookup: Config
 
 
 def _not_found_error(kind: str, name: str) -> NotReadyYetError:
-    plural = {"Secret": "secret", "ConfigMap": "configmap"}[kind]
-    return NotReadyYetError(f'{plural} "{name}" not found', event="Failed", waiting="CreateContainerConfigError")
+    label = {"Secret": "secret", "ConfigMap": "configmap"}[kind]
+    return NotReadyYetError(f'{label} "{name}" not found', event="Failed", waiting="CreateContainerConfigError")
 
 
 def decoded_data(obj: JsonObject) -> dict[str, bytes]:
@@ -134,7 +140,7 @@ def field_value(pod: JsonObject, path: str) -> str:
     if match is not None:
         source = objects.labels(pod) if match.group(1) == "labels" else objects.annotations(pod)
         return source.get(match.group(2), "")
-    node: object = pod
+    value: object = pod
     for part in path.split("."):
-        node = node.get(part) if isinstance(node, dict) else None
-    return str(node) if isinstance(node, str | int | float) else ""
+        value = value.get(part) if isinstance(value, dict) else None
+    return str(value) if isinstance(value, str | int | float) else ""

@@ -33,9 +33,9 @@ class PodLogs:
                 previous are supported. Others are ignored.
         """
         statuses = objects.status(pod).get("containerStatuses") or []
-        if any("running" in (entry.get("state") or {}) for entry in statuses) and not self._store.attempts(
-            objects.uid(pod), container
-        ):
+        is_running = any("running" in (entry.get("state") or {}) for entry in statuses)
+        # A running pod without a log file has no local process, so it is simulated.
+        if is_running and not self._store.attempts(objects.uid(pod), container):
             return _one_line("[the sandbox simulates this pod: it has no output]\n")
         return self._store.read(objects.uid(pod), container, self.parse(query))
 

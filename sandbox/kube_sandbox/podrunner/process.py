@@ -39,7 +39,7 @@ class ContainerProcess:
     ) -> None:
         """Supervise a process that `start_process` has just started."""
         self._process = process
-        self._output = output
+        self._output_reader, self._output_transport = output
         self._writer = writer
         self._clock = clock
         self._termination_log = termination_log
@@ -84,17 +84,17 @@ class ContainerProcess:
             await asyncio.wait({reading}, timeout=_OUTPUT_DRAIN_SECONDS)
         finally:
             reading.cancel()
-            self._output[1].close()
+            self._output_transport.close()
             self._writer.close()
             self._on_exit()
         now: datetime = self._clock.now()
         if code >= 0:
             return ContainerExit(code, now, message=_read_termination_message(self._termination_log))
-        name = signal.Signals(-code).name
-        return ContainerExit(128 - code, now, message=f"ended by {name}")
+        signal_number = -code
+        return ContainerExit(128 + signal_number, now, message=f"ended by {signal.Signals(signal_number).name}")
 
     async def _read(self) -> None:
-        while data := await self._output[0].read(_READ_SIZE):
+        while data := await self._output_reader.read(_READ_SIZE):
             self._writer.feed(data)
 
 

@@ -1,4 +1,4 @@
-"""The `PodRuntime` that runs containers as local processes. The package docstring describes the mapping."""
+"""The `PodRuntime` that runs containers as local processes. See `__init__.py` for how they differ from real ones."""
 
 from __future__ import annotations
 
@@ -64,14 +64,14 @@ class ProcessRuntime:
         self._root = root
         self._environment = dict(environment or {})
         self._logs = logs
-        self._runs: set[ContainerProcess] = set()
+        self._processes: set[ContainerProcess] = set()
 
     async def prepare(self, pod: JsonObject) -> None:
         """Write the pod's volumes, and check that its images and everything its `env` references are available."""
         directory = self._pod_directory(pod)
         directory.mkdir(parents=True, exist_ok=True)
         (directory / "work").mkdir(exist_ok=True)
-        with contextlib.suppress(StartError):  # `start` raises the same error again and reports it.
+        with contextlib.suppress(StartError):  # An unsupported volume type is reported later, by `start`.
             await create_volumes(pod, directory / "volumes", lambda kind, name: self._lookup(pod, kind, name))
         spec = objects.spec(pod)
         for container in (*(spec.get("initContainers") or []), *spec["containers"]):
@@ -79,7 +79,7 @@ class ProcessRuntime:
             await self._container_environment(pod, container, directory)
 
     async def start(self, pod: JsonObject, container: JsonObject, attempt: int) -> RunningContainer:
-        """Start the container's command as a local process."""
+        """Start the container's command as a local process. Each `attempt` at running it has its own log."""
         directory = self._pod_directory(pod)
         await create_volumes(pod, directory / "volumes", lambda kind, name: self._lookup(pod, kind, name))
         command = list(container.get("command") or [])
@@ -104,7 +104,7 @@ class ProcessRuntime:
             for part in (*command, *(container.get("args") or []))
         ]
         uid, name = objects.uid(pod), container["name"]
-        run = await start_process(
+        process = await start_process(
             argv,
             environment=environment,
             directory=directory / "work",
@@ -113,8 +113,8 @@ class ProcessRuntime:
             termination_log=termination_log,
             on_exit=lambda: self._logs.mark_complete(uid, name, attempt),
         )
-        self._runs.add(run)
-        return run
+        self._processes.add(process)
+        return process
 
     def ready_delay(self, pod: JsonObject) -> float | None:
         """Return 0, because a process is ready as soon as it starts."""
@@ -125,19 +125,19 @@ class ProcessRuntime:
         """Remove the files and logs of a deleted pod."""
         shutil.rmtree(self._pod_directory(pod), ignore_errors=True)
         self._logs.forget(objects.uid(pod))
-        self._runs = {run for run in self._runs if not run.done}
+        self._processes = {process for process in self._processes if not process.done}
 
     def kill(self) -> None:
         """Kill every process immediately."""
-        for run in self._runs:
-            run.kill()
+        for process in self._processes:
+            process.kill()
 
     async def close(self) -> None:
         """Kill every process and remove the runtime's directory."""
         self.kill()
-        for run in self._runs:
-            await run.wait()
-        self._runs.clear()
+        for process in self._processes:
+            await process.wait()
+        self._processes.clear()
         shutil.rmtree(self._root, ignore_errors=True)
 
     def _pod_directory(self, pod: JsonObject) -> Path:
@@ -162,4 +162,5 @@ class ProcessRuntime:
         obj = await ignore_not_found(
             self._client.get(resources.path(_RESOURCES_BY_KIND[kind], objects.namespace(pod), name))
         )
+        # `decoded_data` needs the kind to tell a Secret from a ConfigMap.
         return None if obj is None else {"kind": kind, **obj}

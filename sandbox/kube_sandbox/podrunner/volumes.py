@@ -43,18 +43,25 @@ async def create_volumes(pod: JsonObject, directory: Path, lookup: ConfigLookup)
             source = volume["configMap"]
             obj = await lookup("ConfigMap", source.get("name") or "")
             _write_volume(volume["name"], f'configmap "{source.get("name")}"', obj, source, target)
-        elif "emptyDir" not in volume and set(volume) != {"name"}:
+        elif "emptyDir" not in volume and set(volume) != {"name"}:  # A volume without a source is an emptyDir.
             kind = next(key for key in volume if key != "name")
             text = f'volume "{volume["name"]}" is a {kind}: the sandbox has secret, configMap and emptyDir volumes'
             raise StartError(text, reason="UnsupportedVolume")
 
 
-def _write_volume(volume: str, title: str, obj: JsonObject | None, source: JsonObject, target: Path) -> None:
+def _write_volume(
+    volume_name: str, obj_description: str, obj: JsonObject | None, source: JsonObject, target: Path
+) -> None:
+    """Write the keys of a Secret or ConfigMap as files in the directory `target`.
+
+    `source` is the volume's `secret` or `configMap` field. `obj` is the object that it names, or None if that object
+    does not exist.
+    """
     optional = bool(source.get("optional"))
     if obj is None:
         if optional:
             return
-        raise NotReadyYetError(f'MountVolume.SetUp failed for volume "{volume}" : {title} not found')
+        raise NotReadyYetError(f'MountVolume.SetUp failed for volume "{volume_name}" : {obj_description} not found')
     data = decoded_data(obj)
     mode = int(source.get("defaultMode") or _DEFAULT_MODE)
     items = source.get("items") or [{"key": key, "path": key} for key in sorted(data)]
@@ -62,13 +69,14 @@ def _write_volume(volume: str, title: str, obj: JsonObject | None, source: JsonO
         if item["key"] not in data:
             if optional:
                 continue
-            text = f'MountVolume.SetUp failed for volume "{volume}" : references non-existent key: {item["key"]}'
+            text = f'MountVolume.SetUp failed for volume "{volume_name}" : references non-existent key: {item["key"]}'
             raise NotReadyYetError(text)
         path = target / _safe_relative_path(item["path"])
         path.parent.mkdir(parents=True, exist_ok=True)
         path.unlink(missing_ok=True)
         path.touch(mode=0o600)
         path.write_bytes(data[item["key"]])
+        # Drop the permissions of the group and others, and keep the file readable for its owner.
         path.chmod(int(item.get("mode") or mode) & _OWNER_ONLY | 0o400)
 
 
@@ -82,6 +90,11 @@ def _safe_relative_path(path: str) -> PurePosixPath:
 
 def mount_volumes(container: JsonObject, volumes: Path, root: Path) -> dict[str, str]:
     """Symlink a container's volumes at their mount paths under a root directory.
+
+    Args:
+        container: The container.
+        volumes: The directory that `create_volumes` has filled.
+        root: The directory that stands in for the container's `/`.
 
     Returns:
         The local path for each mount path.

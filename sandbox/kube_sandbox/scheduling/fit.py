@@ -45,7 +45,8 @@ def pod_requests(pod: JsonObject) -> Resources:
 
 def _container_requests(container: JsonObject) -> Resources:
     resources = container.get("resources") or {}
-    # A limit without a request acts as the request. The API server defaults this, but a pod may not come from one.
+    # A limit without a request acts as the request. The API server sets this default, but callers may pass a pod that
+    # was never stored there.
     quantities = {**(resources.get("limits") or {}), **(resources.get("requests") or {})}
     return {name: parse_quantity(text) for name, text in quantities.items()}
 
@@ -77,12 +78,12 @@ class NodeState:
 
     def free_fraction(self) -> Fraction:
         """Return the free fraction of CPU or memory, whichever is smaller. Higher is better for a new pod."""
-        shares = []
+        fractions = []
         for name in ("cpu", "memory"):
             total = self.allocatable.get(name, Fraction(0))
             if total > 0:
-                shares.append((total - self.used.get(name, Fraction(0))) / total)
-        return min(shares, default=Fraction(0))
+                fractions.append((total - self.used.get(name, Fraction(0))) / total)
+        return min(fractions, default=Fraction(0))
 
 
 def node_state(node: JsonObject, pods: Iterable[JsonObject]) -> NodeState:
@@ -98,6 +99,7 @@ def unfit_reasons(pod: JsonObject, state: NodeState) -> list[str]:
     """Return why the pod cannot run on the node, in kube-scheduler's wording. An empty list means that it fits."""
     node = state.node
     tolerations = taints.tolerations_of(pod)
+    # A pod may run on a cordoned node if it tolerates this taint, even if the node does not have the taint yet.
     cordon = {"key": taints.UNSCHEDULABLE, "effect": "NoSchedule"}
     if objects.spec(node).get("unschedulable") and taints.first_untolerated([cordon], tolerations, {"NoSchedule"}):
         return ["node(s) were unschedulable"]

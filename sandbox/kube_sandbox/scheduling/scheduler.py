@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from kube_sandbox.framework.informer import InformerSet
 
 SCHEDULER_NAME: Final = "default-scheduler"
+# The only key in the queue. Each sync is one round over all pending pods.
 _QUEUE_KEY: Final = "round"
 
 
@@ -53,18 +54,18 @@ class Scheduler(Controller[Literal["round"]]):
         by_node: dict[str, list[JsonObject]] = {}
         for pod in self._pods.where(_occupies_node):
             by_node.setdefault(str(objects.spec(pod)["nodeName"]), []).append(pod)
-        states = {
+        node_states = {
             objects.name(node): node_state(node, by_node.get(objects.name(node), ())) for node in self._nodes.items()
         }
         pending.sort(key=_scheduling_order)
         for pod in pending:
-            state, message = select_node(pod, states.values())
+            state, message = select_node(pod, node_states.values())
             if state is None:
                 await self._mark_unschedulable(pod, message)
                 continue
-            name = objects.name(state.node)
-            await self._bind(pod, name)
-            states[name] = state.with_pod(pod_requests(pod))
+            node_name = objects.name(state.node)
+            await self._bind(pod, node_name)
+            node_states[node_name] = state.with_pod(pod_requests(pod))
         return None
 
     async def _bind(self, pod: JsonObject, node: str) -> None:

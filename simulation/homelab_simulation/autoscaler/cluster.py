@@ -79,13 +79,14 @@ class ApiCluster:
 
     def update_node(self, node: JsonObject, taints: list[JsonObject], *, unschedulable: bool | None) -> bool:
         """Patch a node's taints and cordon. Return False if the node was modified or deleted in the meantime."""
+        # In a merge patch, None removes the field.
         spec: JsonObject = {"taints": taints or None}
         if unschedulable is not None:
             spec["unschedulable"] = unschedulable or None
         version = objects.metadata(node).get("resourceVersion")
         patch = MergePatch({"metadata": {"resourceVersion": version}, "spec": spec})
         try:
-            self._client.patch(_RawNode, objects.name(node), None, patch)
+            self._client.patch(_RawNode, objects.name(node), namespace=None, patch=patch)
         except (ConflictError, NotFoundError):
             return False
         return True
@@ -97,7 +98,7 @@ class ApiCluster:
         except TooManyRequestsError:
             return False
         except (NotFoundError, ConflictError):
-            return True
+            return True  # The pod is already gone. A conflict means that a new pod has its name.
         return True
 
 

@@ -48,7 +48,7 @@ class ClusterSnapshot:
         ready: Whether each node counts as ready, by node name.
         group_of_node: The group ID of each managed node, by node name.
         group_states: The state of each group, by group ID.
-        templates: The template for new nodes, by group ID.
+        templates: A Node object that shows what a new node of the group would look like, by group ID.
     """
 
     nodes: list[JsonObject] = field(default_factory=list)
@@ -98,7 +98,7 @@ class LoopStep:
             return None
 
     def record_failure(self, snapshot: ClusterSnapshot, group: str, reason: str) -> None:
-        """Record a failure and put the group in backoff. A group without a template gets no backoff."""
+        """Record a failure, which delays scale-down. If the group has a template, also back off its scale-ups."""
         now = self._clock.monotonic()
         self._state.last_failure_at = now
         if group in snapshot.templates:

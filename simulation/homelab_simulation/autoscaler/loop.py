@@ -1,6 +1,6 @@
 """The main loop of the simulated autoscaler, which makes the real autoscaler's calls in the same order.
 
-Tests call `Autoscaler.loop_once`, and the command calls `Autoscaler.run`. See docs/design/provider.md.
+Tests call `Autoscaler.loop_once`, and the CLI calls `Autoscaler.run`. See docs/design/provider.md.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from homelab_simulation.autoscaler.state import JournalEntry
 
 _ADVANCES_PER_SCAN: Final = 10
-"""How often node deletions are advanced between two iterations."""
+"""The wait between two iterations is split into this many pauses. Node deletions in progress advance after each."""
 _SCALING_REASONS: Final = frozenset({"ScaledUp", "ScaleDownStarted", "NodeDeleted"})
 
 
@@ -56,13 +56,14 @@ class Autoscaler:
             CrashError: A provider response would have crashed the real autoscaler.
         """
         clock, options = self._context.clock, self._context.options
-        step = options.times.scan_interval / _ADVANCES_PER_SCAN
+        pause_length = options.times.scan_interval / _ADVANCES_PER_SCAN
         while not stop.is_set():
             scaled = self.loop_once()
-            # Newer releases start the next iteration immediately after scaling.
+            # Newer releases do not wait for the scan interval after scaling. They are the same releases that query the
+            # provider before Refresh, so that property identifies them.
             pauses = 1 if scaled and options.generation.queries_before_refresh else _ADVANCES_PER_SCAN
             for _ in range(pauses):
-                if clock.sleep(step, stop):
+                if clock.sleep(pause_length, stop):
                     break
                 self.advance()
         try:
@@ -93,7 +94,7 @@ class Autoscaler:
             self._observer.add_journal_entry("LoopFailed", text=f"the API server: {error}")
 
     def journal(self, reason: str) -> list[JournalEntry]:
-        """Return the journal entries with this reason, oldest first."""
+        """Return the entries with this reason from the journal, the log of what the autoscaler did, oldest first."""
         return [entry for entry in self.state.journal if entry.reason == reason]
 
     def _run_iteration(self) -> None:

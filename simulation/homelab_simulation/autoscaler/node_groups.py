@@ -1,4 +1,7 @@
-"""Pure functions that classify nodes and describe the state of a node group in one iteration."""
+"""Pure functions that classify nodes and describe a node group in one iteration of the simulated Cluster Autoscaler.
+
+They also build templates. A template is a Node that stands in for a group's future nodes when scheduling is simulated.
+"""
 
 from __future__ import annotations
 
@@ -48,8 +51,8 @@ class GroupState:
         starting: Unready nodes that are still within the startup time.
         unready: Unready nodes that are past the startup time.
         deleted: Nodes with the deletion taint.
-        suspended: Unready nodes with the Suspended condition.
-        unregistered: Instances that are expected to register a node.
+        suspended: Unready nodes with the Suspended condition, which marks a sleeping machine.
+        unregistered: Instances that have no node yet and are still within the provision time.
         overdue: Instances that did not register within the provision time.
         errors: Instances with a creation error.
         upcoming: The number of nodes that the autoscaler expects to arrive.
@@ -79,7 +82,10 @@ class GroupState:
         return [*self.ready, *self.starting, *self.unready, *self.suspended]
 
     def missing(self) -> int:
-        """Return how many nodes of the target size have not arrived yet. Starting nodes count as not arrived."""
+        """Return how many nodes of the target size have not arrived yet.
+
+        Starting nodes and unregistered instances count as missing. Overdue instances are no longer waited for.
+        """
         return self.target - len(self.ready) - len(self.unready) - len(self.suspended) - len(self.overdue)
 
 
@@ -161,7 +167,7 @@ def as_template(node: JsonObject, group: str) -> JsonObject:
 
 
 def template_states(template: JsonObject, count: int, first_number: int = 0) -> list[NodeState]:
-    """Return empty placeholder nodes for nodes that do not exist yet."""
+    """Return `count` copies of a template, without pods. Their names are numbered from `first_number`."""
     states = []
     for number in range(first_number, first_number + count):
         metadata = {**template["metadata"], "name": f"{objects.name(template)}-{number}"}
@@ -170,7 +176,13 @@ def template_states(template: JsonObject, count: int, first_number: int = 0) -> 
 
 
 def is_cluster_healthy(ready: Mapping[str, bool], ok_unready: int, percentage: float) -> bool:
-    """Return whether few enough nodes are unready. All nodes count, including those outside any group."""
+    """Return whether few enough nodes are unready. All nodes count, including those outside any group.
+
+    Args:
+        ready: Whether each node is ready, by node name.
+        ok_unready: The number of unready nodes that is always tolerated.
+        percentage: The percentage of unready nodes that is tolerated if there are more than `ok_unready`.
+    """
     unready = sum(not value for value in ready.values())
     return unready <= ok_unready or unready <= len(ready) * percentage / 100
 

@@ -1,4 +1,8 @@
-"""Reads nodes, pods, groups and templates into the snapshot for one iteration."""
+"""Reads nodes, pods, groups and templates into the snapshot for one iteration of the simulated Cluster Autoscaler.
+
+A template is a Node object that shows what a new node of a group would look like. Refresh is the provider's gRPC method
+that the autoscaler calls once per iteration.
+"""
 
 from __future__ import annotations
 
@@ -43,16 +47,18 @@ class ObserveStep(LoopStep):
 
     def _read_cluster(self) -> ClusterSnapshot:
         snapshot = ClusterSnapshot(self._cluster.nodes(), self._cluster.pods())
-        label = self._provider.gpu_label()
-        startup = self._options.startup_taints
-        snapshot.ready = {objects.name(node): node_groups.is_ready(node, startup, label) for node in snapshot.nodes}
+        gpu_label = self._provider.gpu_label()
+        startup_taints = self._options.startup_taints
+        snapshot.ready = {
+            objects.name(node): node_groups.is_ready(node, startup_taints, gpu_label) for node in snapshot.nodes
+        }
         return snapshot
 
     def _refresh_instance_cache(self) -> None:
         """List the instances of all groups, as a background thread of the real autoscaler does every two minutes."""
         now = self._clock.monotonic()
-        listed = self._state.instances_listed_at
-        if listed is not None and now - listed < self._times.instance_refresh:
+        listed_at = self._state.instances_listed_at
+        if listed_at is not None and now - listed_at < self._times.instance_refresh:
             return
         self._state.instances_listed_at = now
         try:
@@ -74,7 +80,7 @@ class ObserveStep(LoopStep):
         snapshot.nodes = self._cluster.nodes()
 
     def _query_before_refresh(self, snapshot: ClusterSnapshot) -> None:
-        """Make the calls that newer releases make before Refresh. Only the calls matter, not their results."""
+        """Make the calls that Cluster Autoscaler 1.35 and later make before Refresh. The results are unused."""
         if not self._options.generation.queries_before_refresh:
             return
         for node in snapshot.nodes:
@@ -103,15 +109,15 @@ class ObserveStep(LoopStep):
     def _find_templates(self, snapshot: ClusterSnapshot, groups: Sequence[NodeGroup]) -> None:
         """Choose a template for each group.
 
-        The order of preference is a healthy node, the last healthy node seen, the provider's template, and finally any
-        node of the group.
+        The order of preference is a healthy node, a healthy node from an earlier iteration, the provider's template,
+        and finally any node of the group. A healthy node is schedulable and has been ready for some time.
         """
         now = self._clock.now()
         for node in snapshot.nodes:
             group_id = snapshot.group_of_node.get(objects.name(node))
-            is_usable = snapshot.ready[objects.name(node)] and not objects.spec(node).get("unschedulable")
+            is_schedulable = snapshot.ready[objects.name(node)] and not objects.spec(node).get("unschedulable")
             stable = node_groups.stable_for(node, now) >= self._times.template_stability
-            if group_id and is_usable and stable and not has_taint(node, TO_BE_DELETED_TAINT):
+            if group_id and is_schedulable and stable and not has_taint(node, TO_BE_DELETED_TAINT):
                 self._state.templates[group_id] = node_groups.as_template(node, group_id)
         snapshot.templates = {}
         for group in groups:
@@ -132,6 +138,7 @@ class ObserveStep(LoopStep):
         return node_groups.as_template(template, group) if template is not None else None
 
     def _build_group_states(self, snapshot: ClusterSnapshot, groups: Sequence[NodeGroup]) -> None:
+        """Record each group's nodes, its instances that have no Node yet, and how many more nodes to expect."""
         snapshot.group_states = {}
         now = self._clock.monotonic()
         still_unregistered: set[str] = set()
@@ -142,7 +149,7 @@ class ObserveStep(LoopStep):
             group_state.errors = [instance for instance in instances if instance.error]
             for instance in node_groups.unregistered_instances(instances, snapshot.nodes):
                 # The result is unused. The real autoscaler makes this call, so the provider must handle it.
-                self.group_of(fake_node(instance.id, "unregistered"))
+                self.group_of(fake_node(instance.id, reason="unregistered"))
                 still_unregistered.add(instance.id)
                 since = self._state.unregistered_since.setdefault(instance.id, now)
                 if now - since > group_state.options.provision_time:
@@ -153,6 +160,7 @@ class ObserveStep(LoopStep):
             has_active_request = group.id in self._state.scale_up_requests and not self._state.is_backed_off(
                 group.id, now
             )
+            # Some releases expect missing nodes to arrive only during a scale-up that they requested.
             if self._options.generation.needs_request_for_upcoming and not has_active_request:
                 group_state.upcoming = 0
         for instance_id in set(self._state.unregistered_since) - still_unregistered:
@@ -163,7 +171,7 @@ class ObserveStep(LoopStep):
             target = self._provider.target_size(group.id)
             options = self._provider.group_options(group.id)
         except CallError as error:
-            self._state.unneeded_since.clear()
+            self._state.unneeded_since.clear()  # Restart the scale-down timers of all nodes.
             raise IterationAbortedError(str(error)) from error
         group_state = GroupState(group, target, options)
         now = self._clock.now()
@@ -180,6 +188,6 @@ class ObserveStep(LoopStep):
             try:
                 self._state.instances[group] = self._provider.instances(group)
             except CallError as error:
-                self._state.unneeded_since.clear()
+                self._state.unneeded_since.clear()  # Restart the scale-down timers of all nodes.
                 raise IterationAbortedError(str(error)) from error
         return self._state.instances[group]

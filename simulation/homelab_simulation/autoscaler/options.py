@@ -1,6 +1,6 @@
 """Configuration of the simulated autoscaler: the simulated release, its flags and the `--cloud-config` file.
 
-Only differences and flags that a provider can observe are modeled.
+Flags and differences between releases are modeled only if a provider can observe them.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ class Generation(Enum):
     """A range of Cluster Autoscaler releases that behave the same towards a provider.
 
     V1_33 covers 1.29 to 1.33, plus 1.34.0 and 1.34.1. V1_34 covers 1.34.2 and later 1.34 releases.
+    In the properties below, "it" is a release in the range.
     """
 
     V1_33 = "1.33"
@@ -32,7 +33,7 @@ class Generation(Enum):
 
     @property
     def uses_new_fields(self) -> bool:
-        """Whether it uses the protobuf well-known types and `nodeBytes`. These win if a release supports both."""
+        """Whether it uses the protobuf well-known types and `nodeBytes`. They take precedence over the old fields."""
         return self is not Generation.V1_33
 
     @property
@@ -55,7 +56,7 @@ class Generation(Enum):
 
     @property
     def cordons(self) -> bool:
-        """Whether it cordons a node before deleting it by default."""
+        """Whether, by default, it cordons a node before deleting the node."""
         return self is not Generation.V1_33
 
     @property
@@ -65,7 +66,10 @@ class Generation(Enum):
 
     @property
     def needs_request_for_upcoming(self) -> bool:
-        """Whether upcoming nodes count only while a scale-up request is tracked and the group is not in backoff."""
+        """Whether it counts upcoming nodes only while it tracks a scale-up request and the group is not in backoff.
+
+        Upcoming nodes are those that it has requested and still expects to arrive.
+        """
         return self is Generation.V1_36
 
     @property
@@ -97,6 +101,7 @@ class AutoscalerDurations:
     initial_backoff: float = 300.0
     max_backoff: float = 1800.0
     backoff_reset: float = 10800.0
+    """After this long without a failure, a group's next backoff starts at `initial_backoff` again."""
     node_delete_delay_after_taint: float = 5.0
     max_pod_eviction_time: float = 120.0
     max_graceful_termination: float = 600.0
@@ -105,6 +110,7 @@ class AutoscalerDurations:
     template_stability: float = 60.0
     """How long a node must be ready before it becomes the template for its group."""
     instance_refresh: float = 120.0
+    """How long the list of the provider's instances is cached."""
     deletion_taint_expiry: float = 300.0
     """A node that still exists this long after its deletion can be scaled down again."""
 

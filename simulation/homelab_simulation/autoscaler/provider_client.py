@@ -1,6 +1,9 @@
 """The autoscaler's gRPC client for the cloud provider, with the real client's timeouts and caches.
 
 A response that would crash the real Cluster Autoscaler raises `CrashError`. See docs/design/provider.md.
+
+The protocol has two sets of fields for templates, durations and timestamps. The "old" fields use Kubernetes types, and
+the "new" fields use plain protobuf types. `options.generation`, the simulated release, decides which sets are used.
 """
 
 from __future__ import annotations
@@ -89,8 +92,9 @@ class GroupOptions:
     """The autoscaling options of one group. Times are in seconds.
 
     Attributes:
-        startup_time: How long an unready node still counts as starting. From 1.35 on, this is 0 whenever the provider
-            returns options, because the protocol has no field for it.
+        startup_time: How long an unready node still counts as starting. From Cluster Autoscaler 1.35 on, this is 0
+            whenever the provider returns options, because the protocol has no field for it.
+        zero_or_max: The group scales only as a whole, to zero or to its maximum size.
     """
 
     utilization_threshold: float
@@ -145,7 +149,7 @@ class ProviderClient:
         return self._groups
 
     def group_of(self, node: JsonObject) -> NodeGroup | None:
-        """Return a node's group, or None. A group is cached until the next refresh, but None is never cached."""
+        """Return a node's group, or None. Only a found group is cached, until the next refresh."""
         key = f"{objects.name(node)}/{provider_id(node)}"
         if key not in self._group_by_node:
             request = pb.NodeGroupForNodeRequest(node=_node_message(node))
@@ -278,34 +282,34 @@ class ProviderClient:
         )
         durations = (options.unneeded_time, options.unready_time, options.provision_time)
         if self._options.generation.uses_old_fields:
-            old = (message.scaleDownUnneededTime, message.scaleDownUnreadyTime, message.MaxNodeProvisionTime)
-            for field, seconds in zip(old, durations, strict=True):
+            old_fields = (message.scaleDownUnneededTime, message.scaleDownUnreadyTime, message.MaxNodeProvisionTime)
+            for field, seconds in zip(old_fields, durations, strict=True):
                 field.duration = int(seconds * _NANOSECONDS_PER_SECOND)
         if self._options.generation.uses_new_fields:
-            new = (
+            new_fields = (
                 message.scaleDownUnneededDuration,
                 message.scaleDownUnreadyDuration,
                 message.MaxNodeProvisionDuration,
             )
-            for target, seconds in zip(new, durations, strict=True):
+            for target, seconds in zip(new_fields, durations, strict=True):
                 target.FromTimedelta(timedelta(seconds=seconds))
             message.zeroOrMaxNodeScaling = options.zero_or_max
             message.ignoreDaemonSetsUtilization = options.ignore_daemon_sets
         return message
 
     def _decode_options(self, group: str, message: pb.NodeGroupAutoscalingOptions) -> GroupOptions:
-        """Decode the provider's options. Every field is used as returned, including zeros."""
+        """Decode the provider's options. A zero is used as it is and does not fall back to the flag default."""
         generation = self._options.generation
         startup = 0.0 if generation.has_startup_time_per_group else self._options.times.max_node_startup_time
         return GroupOptions(
-            message.scaleDownUtilizationThreshold,
-            message.scaleDownGpuUtilizationThreshold,
-            self._read_duration(group, message, "scaleDownUnneededDuration", "scaleDownUnneededTime"),
-            self._read_duration(group, message, "scaleDownUnreadyDuration", "scaleDownUnreadyTime"),
-            self._read_duration(group, message, "MaxNodeProvisionDuration", "MaxNodeProvisionTime"),
-            startup,
-            message.zeroOrMaxNodeScaling,
-            message.ignoreDaemonSetsUtilization,
+            utilization_threshold=message.scaleDownUtilizationThreshold,
+            gpu_utilization_threshold=message.scaleDownGpuUtilizationThreshold,
+            unneeded_time=self._read_duration(group, message, "scaleDownUnneededDuration", "scaleDownUnneededTime"),
+            unready_time=self._read_duration(group, message, "scaleDownUnreadyDuration", "scaleDownUnreadyTime"),
+            provision_time=self._read_duration(group, message, "MaxNodeProvisionDuration", "MaxNodeProvisionTime"),
+            startup_time=startup,
+            zero_or_max=message.zeroOrMaxNodeScaling,
+            ignore_daemon_sets=message.ignoreDaemonSetsUtilization,
         )
 
     def _read_duration(
@@ -346,11 +350,12 @@ def decode_template(group: str, encoded: bytes) -> JsonObject:
     """Decode a protobuf template node into JSON.
 
     Raises:
-        CallError: The bytes are not a plain Node message, for example because they are wrapped in an envelope.
+        CallError: The bytes are not a plain Node message, for example because they start with the `k8s` prefix.
     """
     try:
         node = node_pb.Node.FromString(encoded)
     except Exception as error:
+        # The code is OK because the RPC itself succeeded.
         raise CallError("NodeGroupTemplateNodeInfo", grpc.StatusCode.OK, f"does not decode: {error}") from error
     return {
         "metadata": {"name": f"template-node-for-{group}", "labels": dict(node.metadata.labels)},

@@ -1,4 +1,8 @@
-"""Recovery from failed scale-ups: timeouts, creation errors, unregistered instances and wrong target sizes."""
+"""Recovery from failed scale-ups: timeouts, creation errors, unregistered instances and wrong target sizes.
+
+This is part of the simulated Cluster Autoscaler. The *provision time* is a group's `--max-node-provision-time`: how
+long an instance may take to register its node.
+"""
 
 from __future__ import annotations
 
@@ -72,14 +76,14 @@ class RecoveryStep(LoopStep):
                 if not to_delete:
                     continue
                 self._provider.delete(
-                    group_state.id, [fake_node(instance.id, "unregistered") for instance in to_delete]
+                    group_state.id, [fake_node(instance.id, reason="unregistered") for instance in to_delete]
                 )
             except CallError as error:
                 self.add_journal_entry("UnregisteredNotRemoved", group_state.id, str(error))
                 return removed
             for instance in to_delete:
                 self.add_journal_entry("UnregisteredRemoved", instance.id)
-            self._state.instances.pop(group_state.id, None)
+            self._state.instances.pop(group_state.id, None)  # The cached list is out of date.
             removed = True
         return removed
 
@@ -90,18 +94,18 @@ class RecoveryStep(LoopStep):
                 self._delete_failed(group_state)
 
     def _delete_failed(self, group_state: GroupState) -> None:
-        failed = group_state.errors
+        to_delete = group_state.errors
         reason = "create-error"
         try:
             if self._provider.group_options(group_state.id).zero_or_max:
                 # The group scales only as a whole, so delete its healthy instances too.
-                failed = self._provider.instances(group_state.id)
-                reason = ""
-            self._provider.delete(group_state.id, [fake_node(instance.id, reason) for instance in failed])
+                to_delete = self._provider.instances(group_state.id)
+                reason = ""  # Not all of them failed, so the placeholder nodes get no reason annotation.
+            self._provider.delete(group_state.id, [fake_node(instance.id, reason) for instance in to_delete])
         except CallError as error:
             self.add_journal_entry("CreateErrorNotCleaned", group_state.id, str(error))
         else:
-            self._state.instances.pop(group_state.id, None)
+            self._state.instances.pop(group_state.id, None)  # The cached list is out of date.
 
     def fix_target_sizes(self, snapshot: ClusterSnapshot) -> None:
         """Lower a target size that has exceeded the group's nodes and instances for the whole provision time.
@@ -112,9 +116,9 @@ class RecoveryStep(LoopStep):
         now = self._clock.monotonic()
         for group_state in snapshot.group_states.values():
             registered = len(group_state.registered) + len(group_state.deleted)
-            waiting = len(group_state.unregistered) + len(group_state.overdue)
-            difference = registered - group_state.target
-            if group_state.target <= registered + waiting or (registered == 0 and waiting == 0):
+            unregistered = len(group_state.unregistered) + len(group_state.overdue)
+            difference = registered - group_state.target  # Negative if the target is too high, as `decrease` expects.
+            if group_state.target <= registered + unregistered or (registered == 0 and unregistered == 0):
                 self._state.mismatch_since.pop(group_state.id, None)
                 continue
             previous_difference, since = self._state.mismatch_since.get(group_state.id, (difference, now))

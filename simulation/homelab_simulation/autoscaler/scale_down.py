@@ -1,4 +1,8 @@
-"""Scale-down: finds unneeded nodes, then taints, drains and deletes them."""
+"""Scale-down in the simulated Cluster Autoscaler: finds unneeded nodes, then taints, drains and deletes them.
+
+A node is unneeded while it passes `is_removable`. It first gets the deletion candidate taint (PreferNoSchedule), and
+the to-be-deleted taint (NoSchedule) once its deletion starts.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,10 @@ _MIRROR_ANNOTATION: Final = "kubernetes.io/config.mirror"
 
 
 def pods_to_move(node: JsonObject, pods: Sequence[JsonObject]) -> list[JsonObject]:
-    """Return the node's pods that would need another node. This excludes DaemonSet, static and ending pods."""
+    """Return the node's pods that would need another node.
+
+    This excludes DaemonSet pods, static pods, finished pods and pods that are being deleted.
+    """
     return [
         pod
         for pod in pods
@@ -89,6 +96,7 @@ def is_removable(
     if objects.annotations(node).get(SCALE_DOWN_DISABLED) == "true":
         return False
     used = utilization(node, pods, with_daemon_sets=not options.ignore_daemon_sets)
+    # A node without requests counts as underutilized even if the threshold is 0.
     if ready and used >= options.utilization_threshold and used > 0:
         return False
     moving = pods_to_move(node, pods)
@@ -163,6 +171,7 @@ class ScaleDownStep(LoopStep):
             *taints_except(node, DELETION_CANDIDATE_TAINT),
             self._new_taint(TO_BE_DELETED_TAINT, "NoSchedule"),
         ]
+        # This depends on the simulated release. None leaves an existing cordon unchanged.
         cordon = True if self._options.generation.cordons else None
         if not self._cluster.update_node(node, taints, unschedulable=cordon):
             return False
@@ -179,6 +188,7 @@ class ScaleDownStep(LoopStep):
             group_id = snapshot.group_of_node.get(name)
             if group_id is None or name in self._state.deletions:
                 continue
+            # A node that still exists long after the provider accepted its deletion can be scaled down again.
             deleted_at = self._state.deleted_at.get(name)
             taint_expired = deleted_at is not None and now - deleted_at >= self._times.deletion_taint_expiry
             if has_taint(node, TO_BE_DELETED_TAINT) and not taint_expired:
@@ -197,7 +207,10 @@ class ScaleDownStep(LoopStep):
         return sorted(unneeded, key=lambda name: (self._state.unneeded_since.get(name, now), name))
 
     def _update_candidate_taints(self, snapshot: ClusterSnapshot, unneeded: Sequence[str]) -> None:
-        """Add or remove the deletion candidate taint on a limited number of nodes, looking up their groups again."""
+        """Keep the deletion candidate taint on exactly the unneeded nodes, with at most `max_soft_taints` changes.
+
+        The provider is queried again for the group of each node to change, although the snapshot has it.
+        """
         changes = 0
         for node in snapshot.nodes:
             name = objects.name(node)
@@ -228,6 +241,7 @@ class ScaleDownStep(LoopStep):
                 self._drain(deletion, node, pods, now)
 
     def _drain(self, deletion: NodeDeletion, node: JsonObject, pods: Sequence[JsonObject], now: float) -> None:
+        """Evict the node's pods. Delete the node once they are gone or `max_graceful_termination` has passed."""
         remaining = [
             pod
             for pod in pods
@@ -272,7 +286,8 @@ class ScaleDownStep(LoopStep):
         self._state.unneeded_since.pop(deletion.node, None)
         self.add_journal_entry("NodeDeleted", deletion.node)
         if self._options.generation.queries_template_after_delete:
-            self._observer.provider_template(deletion.group)  # Only the call matters, not its result.
+            # The result is unused. The point is that the provider gets the same calls as from the real autoscaler.
+            self._observer.provider_template(deletion.group)
 
     def _abort_deletion(self, deletion: NodeDeletion, node: JsonObject, reason: str) -> None:
         """Abort a deletion, and remove the node's taint and cordon."""

@@ -1,4 +1,8 @@
-"""Scale-up: decides which group to grow for the unschedulable pods, and by how many nodes."""
+"""Scale-up: decides which group to grow for the unschedulable pods, and by how many nodes.
+
+As in Cluster Autoscaler, an expander is a strategy for choosing the group: `least-waste` or `price`. A template is a
+Node object that shows what a new node of a group would look like. Groups below their minimum size are also grown here.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ if TYPE_CHECKING:
 
 _WASTE_RESOURCES: Final = ("cpu", "memory")
 _PRICE_PERIOD: Final = 3600.0
-"""The price expander compares the cost of this many seconds."""
+"""The period, in seconds, for which prices are requested from the provider."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,13 +116,13 @@ class ScaleUpStep(LoopStep):
     """The step of the loop that adds nodes."""
 
     def scale_up(self, snapshot: ClusterSnapshot) -> bool:
-        """Request nodes for pods that fit on no existing or upcoming node. Return whether any pod is unschedulable."""
+        """Request nodes for pods that fit on no ready or requested node. Return whether any pod is unschedulable."""
         pods = unschedulable_pods(snapshot.pods, self._clock.now(), self._times.new_pod_delay)
         if not pods:
             return False
         unplaced = place_pods(pods, snapshot.schedulable_nodes())
         if not unplaced:
-            return True  # All pods fit on existing or upcoming nodes.
+            return True  # All pods fit on ready nodes, or on nodes that are already requested.
         candidates = self._expansion_options(snapshot, unplaced)
         if not candidates:
             for pod in unplaced:
@@ -157,19 +161,21 @@ class ScaleUpStep(LoopStep):
             candidate = estimate_nodes(group_id, template, pods, headroom)
             if candidate is None:
                 continue
-            if options.zero_or_max:
+            if options.zero_or_max:  # zeroOrMaxNodeScaling: the group can only grow to its maximum size.
                 candidate = ExpansionOption(group_id, headroom, candidate.pods, template)
             candidates.append(candidate)
         return candidates
 
     def _is_group_healthy(self, group_state: GroupState) -> bool:
+        """Return whether few enough nodes are unready. Nodes being added or deleted do not count."""
         request = self._state.scale_up_requests.get(group_state.id)
         expected = group_state.target - (request.increase if request else 0) - len(group_state.deleted)
         unready = expected - len(group_state.ready)
-        share = self._options.max_total_unready_percentage / 100
-        return unready <= self._options.ok_total_unready or unready <= max(expected, 0) * share
+        tolerated_fraction = self._options.max_total_unready_percentage / 100
+        return unready <= self._options.ok_total_unready or unready <= max(expected, 0) * tolerated_fraction
 
     def _best_option(self, candidates: Sequence[ExpansionOption]) -> ExpansionOption | None:
+        """Return the option that the configured expander prefers, or None if every price request failed."""
         if self._options.expander == "least-waste":
             return min(candidates, key=wasted_fraction)
         priced = []
@@ -197,7 +203,7 @@ class ScaleUpStep(LoopStep):
             self.record_failure(snapshot, group, str(error))
             return
         self._state.record_scale_up(group, count, self._clock.monotonic())
-        self._state.instances.pop(group, None)
+        self._state.instances.pop(group, None)  # The cached list lacks the new instances.
         self.add_journal_entry("ScaledUp", group, f"+{count}")
 
     def enforce_min_size(self, snapshot: ClusterSnapshot) -> None:

@@ -1,4 +1,4 @@
-"""The state that the autoscaler keeps between iterations. It is in memory only and is lost on restart."""
+"""The state that the simulated Cluster Autoscaler keeps in memory between iterations. It is lost on restart."""
 
 from __future__ import annotations
 
@@ -83,13 +83,18 @@ class AutoscalerState:
         scale_up_requests: Unfinished scale-ups, by group ID.
         backoffs: The latest backoff, by group ID.
         instances: The cached instances, by group ID.
+        instances_listed_at: When the cache of all groups' instances was last refreshed.
         unregistered_since: When an instance was first seen without a node, by instance ID.
-        mismatch_since: The node count minus the target size, and when that difference was first seen, by group ID.
+        mismatch_since: For each group with fewer nodes than its target size, a tuple of the node count minus the
+            target size and the time at which that difference was first seen.
         errors_seen: The IDs of the instances whose creation error has been handled.
         templates: Templates made from healthy nodes, by group ID.
         unneeded_since: When a node became removable, by node name.
         deletions: Deletions in progress, by node name.
         deleted_at: When the provider accepted a deletion, by node name.
+        last_failure_at: When a scale-up or a node deletion last failed. Scale-down pauses for a while after this time,
+            and after `last_scale_up_at` and `last_scale_down_at`.
+        old_taints_cleaned: Whether the deletion taints that an earlier process left behind have been removed.
     """
 
     scale_up_requests: dict[str, ScaleUpRequest] = field(default_factory=dict)

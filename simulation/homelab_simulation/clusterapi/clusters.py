@@ -30,7 +30,7 @@ def cluster_key(machine: JsonObject) -> ObjectKey:
 
 
 class ClusterController(Controller[ObjectKey]):
-    """Manages the finalizer of Clusters, and deletes their Machines when they are deleted."""
+    """Adds a finalizer to each Cluster. When a Cluster is deleted, deletes its Machines and then the finalizer."""
 
     component = "cluster-controller"
 

@@ -24,9 +24,9 @@ async def drain(client: ApiClient, node: str) -> list[str]:
     DaemonSet pods and mirror pods are skipped. A pod whose eviction a PodDisruptionBudget blocks is retried on the next
     call.
     """
-    target = resources.path(resources.NODES, name=node)
-    if not objects.spec(await client.get(target)).get("unschedulable"):
-        await client.patch(target, {"spec": {"unschedulable": True}})
+    node_path = resources.path(resources.NODES, name=node)
+    if not objects.spec(await client.get(node_path)).get("unschedulable"):
+        await client.patch(node_path, {"spec": {"unschedulable": True}})
     pods = (await client.list(resources.path(resources.PODS), fieldSelector=f"spec.nodeName={node}"))["items"]
     remaining = [pod for pod in pods if _needs_eviction(pod)]
     for pod in remaining:

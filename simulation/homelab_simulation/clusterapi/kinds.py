@@ -57,27 +57,28 @@ class ClusterApiKinds:
 
     def definitions(self) -> list[JsonObject]:
         """Return the CRDs of all four resources."""
-        cluster = _object(paused=_BOOLEAN, controlPlaneRef=_reference(v1beta1=self.is_v1beta1))
+        cluster_spec = _object(paused=_BOOLEAN, controlPlaneRef=_reference(v1beta1=self.is_v1beta1))
         return [
-            _crd(self.cluster, cluster, _object(phase=_STRING)),
+            _crd(self.cluster, spec=cluster_spec, status=_object(phase=_STRING)),
             _crd(
                 self.machine,
-                _machine_spec(v1beta1=self.is_v1beta1),
-                _machine_status(v1beta1=self.is_v1beta1),
+                spec=_machine_spec(v1beta1=self.is_v1beta1),
+                status=_machine_status(v1beta1=self.is_v1beta1),
                 Node=".status.nodeRef.name",
                 Phase=".status.phase",
             ),
-            _crd(self.bootstrap, _object(), _ready_status("dataSecretCreated", v1beta1=self.is_v1beta1)),
+            _crd(self.bootstrap, spec=_object(), status=_ready_status("dataSecretCreated", v1beta1=self.is_v1beta1)),
             _crd(
                 self.chassis,
-                _CHASSIS_SPEC,
-                _ready_status("provisioned", v1beta1=self.is_v1beta1),
+                spec=_CHASSIS_SPEC,
+                status=_ready_status("provisioned", v1beta1=self.is_v1beta1),
                 ProviderID=".spec.providerID",
             ),
         ]
 
 
 def _object(**properties: Any) -> JsonObject:
+    """Return the OpenAPI schema of an object with the given properties."""
     return {"type": "object", "properties": properties}
 
 
@@ -101,7 +102,7 @@ def _reference(*, v1beta1: bool) -> JsonObject:
 
 def _machine_spec(*, v1beta1: bool) -> JsonObject:
     timeouts = ("nodeDrainTimeout", "nodeVolumeDetachTimeout", "nodeDeletionTimeout")
-    limits: JsonObject = (
+    timeout_fields: JsonObject = (
         dict.fromkeys(timeouts, _STRING)
         if v1beta1
         else {"deletion": _object(**{f"{name}Seconds": _SECONDS for name in timeouts})}
@@ -112,7 +113,7 @@ def _machine_spec(*, v1beta1: bool) -> JsonObject:
         infrastructureRef=_reference(v1beta1=v1beta1),
         providerID=_STRING,
         version=_STRING,
-        **limits,
+        **timeout_fields,
     )
     return _with_required(spec, "clusterName", "bootstrap", "infrastructureRef")
 
@@ -157,6 +158,7 @@ def _conditions() -> JsonObject:
 
 
 def _crd(resource: ResourceInfo, spec: JsonObject, status: JsonObject, **columns: str) -> JsonObject:
+    """Build a CRD from the schemas of its spec and status. `columns` maps printer column names to JSONPaths."""
     names = {
         "kind": resource.kind,
         "listKind": f"{resource.kind}List",

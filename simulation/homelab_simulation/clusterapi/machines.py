@@ -1,7 +1,7 @@
 """Cluster API's Machine controller, as seen by a client that creates and deletes Machines.
 
 On creation, the Machine adopts its bootstrap and infrastructure objects and waits for both. It then waits for a node
-with its provider ID. The infrastructure object is a SimulatedChassis, so the code calls it `chassis`.
+with its provider ID. The infrastructure object is a SimulatedChassis, which the code calls `chassis`.
 
 On deletion, these steps run in order: drain the node, wait for volumes to detach, then delete the infrastructure
 object, the bootstrap object and the node. The Machine's timeouts limit the first two steps. A timeout that is 0 or
@@ -51,7 +51,7 @@ class MachineController(Controller[ObjectKey]):
     def __init__(
         self, client: ApiClient, clock: SandboxClock, informers: InformerSet, kinds: ClusterApiKinds, factor: float
     ) -> None:
-        """Create the controller. The retry interval is divided by `factor`."""
+        """Create the controller. `factor` is the speed-up of the simulation, which shortens the retry interval."""
         super().__init__(client, clock, informers)
         self._kinds = kinds
         self._requeue_seconds = _REQUEUE_SECONDS / factor
@@ -64,6 +64,7 @@ class MachineController(Controller[ObjectKey]):
         self._nodes.on_change(lambda _, new: self._node_changed(new))
 
     def _provider_object_changed(self, old: JsonObject | None, new: JsonObject | None) -> None:
+        """Queue the Machine of a bootstrap or infrastructure object."""
         obj = new or old or {}
         # An object that is not adopted yet is assumed to have the same name as its Machine.
         self.queue.add(owning_machine(obj) or objects.key(obj))
@@ -97,6 +98,7 @@ class MachineController(Controller[ObjectKey]):
         return await self._reconcile_normal(machine)
 
     async def _reconcile_normal(self, machine: JsonObject) -> float | None:
+        """Provision a Machine: adopt its bootstrap and infrastructure objects and copy what they report."""
         spec = objects.spec(machine)
         labels = {_CLUSTER_NAME_LABEL: spec["clusterName"]}
         is_labeled = objects.labels(machine).get(_CLUSTER_NAME_LABEL) == spec["clusterName"]
@@ -113,18 +115,18 @@ class MachineController(Controller[ObjectKey]):
             await self._patch_status(machine, {"phase": "Pending"})
             return self._requeue_seconds
         spec_patch: JsonObject = {}
-        secret = objects.status(bootstrap).get("dataSecretName")
-        if secret and spec["bootstrap"].get("dataSecretName") != secret:
-            spec_patch["bootstrap"] = {"dataSecretName": secret}
+        secret_name = objects.status(bootstrap).get("dataSecretName")
+        if secret_name and spec["bootstrap"].get("dataSecretName") != secret_name:
+            spec_patch["bootstrap"] = {"dataSecretName": secret_name}
         provider_id = objects.spec(chassis).get("providerID")
         if provider_id and spec.get("providerID") != provider_id:
             spec_patch["providerID"] = provider_id
         if spec_patch:
             machine = await self._patch(machine, {"spec": spec_patch})
-        await self._patch_status(machine, self._status(chassis, secret, provider_id))
+        await self._patch_status(machine, self._status(chassis, secret_name, provider_id))
         return None
 
-    def _status(self, chassis: JsonObject, secret: str | None, provider_id: str | None) -> JsonObject:
+    def _status(self, chassis: JsonObject, secret_name: str | None, provider_id: str | None) -> JsonObject:
         chassis_status = objects.status(chassis)
         failure = _failure_fields(chassis)
         provisioned = bool(
@@ -140,16 +142,16 @@ class MachineController(Controller[ObjectKey]):
             phase = "Running"
         elif provisioned:
             phase = "Provisioned"
-        elif secret:
+        elif secret_name:
             phase = "Provisioning"
         else:
             phase = "Pending"
         status: JsonObject = {"phase": phase}
         if self._kinds.is_v1beta1:
-            status |= {"bootstrapReady": bool(secret), "infrastructureReady": provisioned, **failure}
+            status |= {"bootstrapReady": bool(secret_name), "infrastructureReady": provisioned, **failure}
         else:
             status["initialization"] = {
-                "bootstrapDataSecretCreated": bool(secret),
+                "bootstrapDataSecretCreated": bool(secret_name),
                 "infrastructureProvisioned": provisioned,
             }
             if failure:
@@ -191,10 +193,14 @@ class MachineController(Controller[ObjectKey]):
         return await self.client.patch(target, {"metadata": metadata})
 
     async def _reconcile_delete(self, machine: JsonObject, *, has_control_plane: bool) -> float | None:
-        node = (objects.status(machine).get("nodeRef") or {}).get("name") if has_control_plane else None
-        if node and await ignore_not_found(self.client.get(resources.path(resources.NODES, name=node))) is None:
-            node = None
-        pending = await self._drain_and_detach(machine, node) if node else None
+        """Run the deletion steps as far as possible. Return the seconds until the next try, or None when done."""
+        node_name = (objects.status(machine).get("nodeRef") or {}).get("name") if has_control_plane else None
+        if (
+            node_name
+            and await ignore_not_found(self.client.get(resources.path(resources.NODES, name=node_name))) is None
+        ):
+            node_name = None
+        pending = await self._drain_and_detach(machine, node_name) if node_name else None
         if pending is not None:
             await self._set_deleting_condition(machine, pending)
             return self._requeue_seconds
@@ -207,24 +213,24 @@ class MachineController(Controller[ObjectKey]):
             if reference is not None and not await self._ensure_deleted(machine, resource, reference):
                 await self._set_deleting_condition(machine, f"{resource.kind} {reference['name']} is being deleted")
                 return self._requeue_seconds
-        if node:
-            await ignore_not_found(self.client.delete(resources.path(resources.NODES, name=node)))
+        if node_name:
+            await ignore_not_found(self.client.delete(resources.path(resources.NODES, name=node_name)))
         await remove_finalizer(self.client, resources.path(self._kinds.machine, *objects.key(machine)), FINALIZER)
         return None
 
-    async def _drain_and_detach(self, machine: JsonObject, node: str) -> str | None:
+    async def _drain_and_detach(self, machine: JsonObject, node_name: str) -> str | None:
         """Drain the node and check its volumes. Return a message about what is pending, or None when done."""
         machine_annotations = objects.annotations(machine)
         drain_fields = ("nodeDrainTimeout", "nodeDrainStartTime")
         if SKIP_DRAIN not in machine_annotations and not await self._has_timed_out(machine, *drain_fields):
-            remaining = await drain(self.client, node)
+            remaining = await drain(self.client, node_name)
             if remaining:
-                return f"drain of node {node} is not completed: {', '.join(remaining)}"
+                return f"drain of node {node_name} is not completed: {', '.join(remaining)}"
         detach_fields = ("nodeVolumeDetachTimeout", "waitForNodeVolumeDetachStartTime")
         if SKIP_DETACH not in machine_annotations and not await self._has_timed_out(machine, *detach_fields):
-            volumes = await volume_attachments(self.client, node)
+            volumes = await volume_attachments(self.client, node_name)
             if volumes:
-                return f"volumes are attached to node {node}: {', '.join(volumes)}"
+                return f"volumes are attached to node {node_name}: {', '.join(volumes)}"
         return None
 
     async def _has_timed_out(self, machine: JsonObject, timeout_field: str, start_field: str) -> bool:
@@ -238,6 +244,7 @@ class MachineController(Controller[ObjectKey]):
         return bool(timeout) and self.clock.now() >= started_at + timeout
 
     def _timeout(self, machine: JsonObject, name: str) -> timedelta:
+        """Return a deletion timeout by its v1beta1 field name, or zero if it is unset."""
         spec = objects.spec(machine)
         if self._kinds.is_v1beta1:
             return parse_duration(spec.get(name) or "0s")
@@ -270,7 +277,7 @@ class MachineController(Controller[ObjectKey]):
 
 
 def _failure_fields(chassis: JsonObject) -> JsonObject:
-    """Return the `failureReason` and `failureMessage` that a Machine takes over from its infrastructure object."""
+    """Return the `failureReason` and `failureMessage` that a Machine copies from its infrastructure object."""
     status = objects.status(chassis)
     failure = {key: status[key] for key in ("failureReason", "failureMessage") if status.get(key)}
     if "failureMessage" in failure:

@@ -1,4 +1,8 @@
-"""The bootstrap and infrastructure controllers of a simulated Cluster API provider."""
+"""The bootstrap and infrastructure controllers of a simulated Cluster API provider.
+
+SimulatedBootstrap is the provider's bootstrap config, like KubeadmConfig. SimulatedChassis is its infrastructure
+machine, like AWSMachine.
+"""
 
 from __future__ import annotations
 
@@ -88,6 +92,7 @@ class ChassisController(Controller[ObjectKey]):
         self._chassis = self.informer(kinds.chassis)
         self._machines = self.informer(kinds.machine)
         self._chassis.on_change(self._chassis_changed)
+        # This assumes that a Machine has the same name as its SimulatedChassis.
         self._machines.on_change(lambda _, new: self.queue.add(objects.key(new)) if new is not None else None)
 
     def _chassis_changed(self, old: JsonObject | None, new: JsonObject | None) -> None:
@@ -113,10 +118,11 @@ class ChassisController(Controller[ObjectKey]):
         owner = owning_machine(chassis)
         machine = self._machines.get(owner) if owner is not None else None
         if machine is None or not (objects.spec(machine).get("bootstrap") or {}).get("dataSecretName"):
-            return None
+            return None  # A machine can only boot after its bootstrap data is available.
         return await self._boot(chassis)
 
     async def _boot(self, chassis: JsonObject) -> float | None:
+        """Start the kubelet `bootSeconds` after the chassis was created. Until then, return the seconds that remain."""
         key, spec = objects.key(chassis), objects.spec(chassis)
         match spec.get("fault"):
             case "Fails":
@@ -134,7 +140,7 @@ class ChassisController(Controller[ObjectKey]):
         namespace, name = key
         provider_id = f"simulated://{namespace}/{name}"
         if spec.get("fault") != "NoNode" and objects.uid(chassis) not in self._kubelet_tasks:
-            kubelet = self._kubelet(NodeSpec(name, provider_id=provider_id))
+            kubelet = self._new_kubelet(NodeSpec(name, provider_id=provider_id))
             task = asyncio.get_running_loop().create_task(kubelet.run(), name=f"kubelet {name}")
             self._kubelet_tasks[objects.uid(chassis)] = task
         if spec.get("providerID") != provider_id:
@@ -156,10 +162,14 @@ class ChassisController(Controller[ObjectKey]):
         await remove_finalizer(self.client, resources.path(self._kinds.chassis, *objects.key(chassis)), _FINALIZER)
         return None
 
-    def _kubelet(self, node: NodeSpec) -> Kubelet:
+    def _new_kubelet(self, node: NodeSpec) -> Kubelet:
         client = self._clients(f"system:node:{node.name}")
         return Kubelet(
-            client, self.clock, node, SimulatedRuntime(self.clock, 1.0 / self._timings.factor), self._timings.kubelet
+            client,
+            self.clock,
+            node,
+            SimulatedRuntime(self.clock, pause=1.0 / self._timings.factor),
+            self._timings.kubelet,
         )
 
     def _stop_kubelet(self, uid: str) -> None:

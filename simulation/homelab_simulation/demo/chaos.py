@@ -16,9 +16,12 @@ if TYPE_CHECKING:
     from homelab_simulation.demo.screen import Screen
 
 LEASE_FLAGS: Final = ("--lease-duration=3s", "--renew-deadline=2s", "--retry-period=400ms")
-"""A new manager must wait for the old Lease to expire. A short Lease lets ten kills fit into a minute."""
-_POLL_INTERVAL: Final = 0.1
-_TICK: Final = 0.02
+"""Leader election flags for the manager.
+
+A new manager must wait for the old Lease to expire. A short Lease lets ten kills fit into a minute.
+"""
+_LEADER_POLL_INTERVAL: Final = 0.1
+_COUNTDOWN_TICK: Final = 0.02
 _IDLE_SPEED: Final = 0.03
 """The speed of the countdown while the pool is idle, relative to real time."""
 
@@ -49,24 +52,26 @@ class ManagerKiller:
             holder: Returns the identity of the current leader. It may raise ApiError.
             busy: Returns whether any machine is booting or shutting down.
             kills: The number of kills.
-            length: The total length of the countdowns is at most this many seconds.
+            length: The kill times are drawn from this many seconds of countdown at full speed.
             seed: The random seed for the kill times, or None to pick one.
         """
         self.seed = random.randrange(10**6) if seed is None else seed  # noqa: S311 - not used for security
         rng = random.Random(self.seed)  # noqa: S311 - not used for security
         moments = sorted(rng.uniform(0, length) for _ in range(kills))
-        self._gaps = [later - earlier for earlier, later in pairwise([0.0, *moments])]
+        self._countdowns = [later - earlier for earlier, later in pairwise([0.0, *moments])]
         self._children = children
         self._screen = screen
-        self._holder = holder
-        self._busy = busy
+        self._get_leader = holder
+        self._is_busy = busy
         self._stop = threading.Event()
         self._done = threading.Event()
         self._thread = threading.Thread(target=self._run, name="killer", daemon=True)
 
     def __enter__(self) -> Self:
-        if self._gaps:
-            self._screen.info(f"the manager will be killed {len(self._gaps)} times (moments from seed {self.seed})")
+        if self._countdowns:
+            self._screen.info(
+                f"the manager will be killed {len(self._countdowns)} times (moments from seed {self.seed})"
+            )
         self._thread.start()
         return self
 
@@ -80,24 +85,24 @@ class ManagerKiller:
         return self._done.is_set()
 
     def _run(self) -> None:
-        for number, gap in enumerate(self._gaps, start=1):
-            remaining = gap
+        for number, countdown in enumerate(self._countdowns, start=1):
+            remaining = countdown
             while remaining > 0:
-                if self._stop.wait(_TICK):
+                if self._stop.wait(_COUNTDOWN_TICK):
                     return
-                speed = 1.0 if self._busy() else _IDLE_SPEED
-                remaining -= _TICK * speed
+                speed = 1.0 if self._is_busy() else _IDLE_SPEED
+                remaining -= _COUNTDOWN_TICK * speed
             victim = self._children.named("manager")
             old_leader = self._leader()
             victim.process.kill()
-            self._screen.info(f"kill {number} of {len(self._gaps)}: pid {victim.pid}")
+            self._screen.info(f"kill {number} of {len(self._countdowns)}: pid {victim.pid}")
             while self._leader() in ("", old_leader):  # Wait for a new leader.
-                if self._stop.wait(_POLL_INTERVAL):
+                if self._stop.wait(_LEADER_POLL_INTERVAL):
                     return
         self._done.set()
 
     def _leader(self) -> str:
         try:
-            return self._holder()
+            return self._get_leader()
         except ApiError:
             return ""

@@ -1,4 +1,7 @@
-"""Manifests for the autoscaling scenario: a pool, its slots, and pods that each need a machine."""
+"""Manifests for the autoscaling scenario: a pool, its slots, and pods that each need a machine.
+
+The other scenarios reuse some of them, and the definitions of the simulated machines.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,7 @@ def machines(names: Iterable[str]) -> list[JsonObject]:
 
 
 def group(machines: int, time_factor: float) -> JsonObject:
-    """Return the pool's Group.
+    """Return the Group for a pool of `machines` machines. Its drain timeout is divided by `time_factor`.
 
     It sets no autoscaler options on purpose. From 1.35 on, Cluster Autoscaler uses a node startup time of zero for a
     group with options. It then requests an extra machine if it sees a node that is registered but not yet ready.
@@ -55,7 +58,7 @@ def group(machines: int, time_factor: float) -> JsonObject:
 
 
 def slot(number: int, bmc: str) -> JsonObject:
-    """Return a slot whose power Jobs run as local processes and call the simulated BMC over Redfish."""
+    """Return a slot whose lifecycle Jobs call the simulated BMC over Redfish. `bmc` is the BMC's URL."""
     name = slot_name(number)
     return {
         "apiVersion": API_VERSION,

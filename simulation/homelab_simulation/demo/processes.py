@@ -57,8 +57,8 @@ class ChildProcess:
 class ChildProcesses:
     """A context manager for the processes that run as long as the demo.
 
-    Leaving the context stops them all, unless `keep` was called. They keep running if this process is killed with
-    SIGKILL.
+    Leaving the context stops them all, unless `keep` was called. They also keep running if the demo itself is killed
+    with SIGKILL.
     """
 
     def __init__(self, directory: Path) -> None:
@@ -93,7 +93,7 @@ class ChildProcesses:
         return self.run(name, (sys.executable, "-m", module, *arguments), restart_on_exit=restart_on_exit)
 
     def run(self, name: str, command: Sequence[str], *, restart_on_exit: bool = False) -> ChildProcess:
-        """Start any command. `name` and `restart_on_exit` work as in `start`."""
+        """Start any command in the background. `name` and `restart_on_exit` work as in `start`."""
         child = self._launch(name, tuple(command), restart_on_exit=restart_on_exit)
         self._children.append(child)
         return child
@@ -107,7 +107,7 @@ class ChildProcesses:
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=subprocess.STDOUT,
-                start_new_session=True,  # Keeps Ctrl-C from the children, so that `stop` ends them in order.
+                start_new_session=True,  # Ctrl-C must not reach the children, so that `stop` can end them in order.
             )
         return ChildProcess(name, process, log, started_at, command, restart_on_exit)
 
@@ -132,7 +132,7 @@ class ChildProcesses:
         """Check that all processes are running, and restart those that were started with `restart_on_exit`.
 
         Raises:
-            CommandError: Another process has exited. The message includes the end of its log.
+            CommandError: A process without `restart_on_exit` has exited. The message includes the end of its log.
         """
         for index, child in enumerate(self._children):
             code = child.process.poll()

@@ -17,7 +17,7 @@ LoggedWrite = dict[str, Any]
 """An entry of the write log, with these keys:
 
 * `time`, `verb`, `group`, `resource`, `namespace` and `name` describe the request.
-* `agent` is the client's HTTP User-Agent.
+* `agent` is the client's HTTP User-Agent up to the first slash. It can be any client, not only the reclaim agent.
 * `fields` lists the paths of the changed fields.
 * `type` is the resulting watch event. A graceful pod deletion is `MODIFIED` first, and `DELETED` once the pod is gone.
 """
@@ -79,7 +79,7 @@ def _step_for_write(write: LoggedWrite) -> ReclaimStep | None:
 
 
 def _pod_step_times(writes: Iterable[LoggedWrite]) -> dict[ReclaimStep, float]:
-    """Return when the manager deleted its last pod and, if all of those pods are gone, when the last one went."""
+    """Return when the manager deleted its last pod and, if all of those pods are gone, when the last disappeared."""
     delete_requested_at: dict[str, float] = {}
     gone_at: dict[str, float] = {}
     for write in writes:

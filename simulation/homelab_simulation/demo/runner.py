@@ -36,7 +36,7 @@ def run_demo(
 
     Args:
         scenario_factory: Creates the scenario from a directory, the child processes and a screen.
-        time_factor: The scenario's time factor, which is shown in the title.
+        time_factor: How many times faster than real time the scenario runs. It is only used for the title.
         keep: Leave all processes running at the end.
         data_dir: The directory for the demo's files, or None for a new temporary directory.
 
@@ -51,7 +51,8 @@ def run_demo(
     screen = LiveScreen(console, started, title) if console.is_terminal else PlainScreen(console, started)
     if not console.is_terminal:
         console.print(title, highlight=False)
-    for signal_number in (signal.SIGINT, signal.SIGTERM):  # Shells start background jobs with SIGINT ignored.
+    # Python's default SIGINT handler is not enough, because shells start background jobs with SIGINT ignored.
+    for signal_number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(signal_number, _interrupt)
     directory = _prepare_directory(data_dir)
     finished = False
@@ -95,9 +96,11 @@ def _print_keep_instructions(
 ) -> None:
     pids = " ".join(str(child.pid) for child in reversed(children))
     console.print("\nEverything is still running. Look at it with kubectl:")
-    # `make demo` uses a virtual environment that is not activated. It also contains kubectl.
-    path = () if shutil.which("homelab-autoscaler") else (f'export PATH="$PATH:{sysconfig.get_path("scripts")}"',)
-    for line in (f"export KUBECONFIG={outcome.endpoints.kubeconfig}", *path, *commands):
+    # `make demo` does not activate its virtual environment, so homelab-autoscaler and kubectl may not be on the PATH.
+    path_export = (
+        () if shutil.which("homelab-autoscaler") else (f'export PATH="$PATH:{sysconfig.get_path("scripts")}"',)
+    )
+    for line in (f"export KUBECONFIG={outcome.endpoints.kubeconfig}", *path_export, *commands):
         console.print(f"  {line}", soft_wrap=True, highlight=False)
     console.print(f"Or in a browser: {outcome.web_url}", soft_wrap=True, highlight=False)
     console.print(f"Logs are in {directory}. Stop it with:\n  kill {pids}", soft_wrap=True, highlight=False)

@@ -56,13 +56,13 @@ class SlotChangeTracker:
     def update(self, snapshot: PoolSnapshot) -> list[str]:
         """Return one line for each slot that changed since the previous call."""
         lines = []
-        for view in summarize_slots(snapshot):
-            before = self._last.get(view.slot)
-            self._last[view.slot] = view
-            if before is None or (before.phase, before.power) != (view.phase, view.power):
-                previous_state = f"{_phase_and_power(before)} -> " if before else ""
-                claim = f"  {view.claim}" if view.claim else ""
-                lines.append(f"{view.slot}: {previous_state}{_phase_and_power(view)}{claim}  ({view.reason})")
+        for current in summarize_slots(snapshot):
+            previous = self._last.get(current.slot)
+            self._last[current.slot] = current
+            if previous is None or (previous.phase, previous.power) != (current.phase, current.power):
+                previous_state = f"{_phase_and_power(previous)} -> " if previous else ""
+                claim = f"  {current.claim}" if current.claim else ""
+                lines.append(f"{current.slot}: {previous_state}{_phase_and_power(current)}{claim}  ({current.reason})")
         return lines
 
 

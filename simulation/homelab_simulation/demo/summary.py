@@ -72,16 +72,16 @@ def phase_spans(slot: Node, end: datetime) -> list[PhaseSpan]:
     ]
 
 
-def timeline_bar(periods: Sequence[PhaseSpan], start: datetime, end: datetime, width: int = _BAR_WIDTH) -> Text:
-    """Draw the phases to scale as a bar. Every phase gets at least one character."""
+def timeline_bar(spans: Sequence[PhaseSpan], start: datetime, end: datetime, width: int = _BAR_WIDTH) -> Text:
+    """Draw the phases to scale as a bar. If several phases fall on one character, the last one is shown."""
     total = max((end - start).total_seconds(), 1e-9)  # Avoids a division by zero.
     cells = ["off"] * width
-    for period in periods:
-        first = int((period.start - start).total_seconds() / total * width)
-        stop = int((period.end - start).total_seconds() / total * width)
+    for span in spans:
+        first = int((span.start - start).total_seconds() / total * width)
+        stop = int((span.end - start).total_seconds() / total * width)
         stop = max(stop, first + 1)
         for index in range(max(0, min(first, width - 1)), min(stop, width)):
-            cells[index] = period.phase
+            cells[index] = span.phase
     text = Text()
     for phase in cells:
         text.append(_PHASE_CHARACTERS.get(phase, "?"), style=PHASE_STYLES.get(phase, ""))
@@ -89,7 +89,7 @@ def timeline_bar(periods: Sequence[PhaseSpan], start: datetime, end: datetime, w
 
 
 def parse_ledger(lines: str) -> list[PowerCommand]:
-    """Parse the power ledger from JSON lines."""
+    """Parse the power ledger, the log of all power commands that the simulated machines received, from JSON lines."""
     return [
         PowerCommand(
             datetime.fromisoformat(entry["time"]), entry["machine"], entry["command"], entry["sender"], entry["result"]
@@ -137,7 +137,7 @@ def autoscaling_report(outcome: ScenarioResult, time_factor: float) -> Renderabl
 
 
 def energy_summary(snapshot: PoolSnapshot, time_factor: float) -> Text:
-    """Return the energy use recorded on the slots, multiplied by the time factor."""
+    """Return the energy use recorded on the slots, multiplied by the time factor to undo the demo's speed-up."""
     pools = {group.name: group for group in snapshot.groups}
     energy = sum_energy([slot_energy(slot, pools.get(slot.group), snapshot.at) for slot in snapshot.slots])
     used = energy.periods[EnergyPeriod.WEEK]  # Not the daily total, because the demo may run past midnight.
@@ -177,13 +177,13 @@ def timeline(slots: Sequence[Node]) -> Table:
         return table
     start, end = min(times), max(times)
     for slot in sorted(slots, key=lambda slot: slot.name):
-        periods = phase_spans(slot, end)
+        spans = phase_spans(slot, end)
         durations = Text(" ").join(
-            Text(f"{period.phase} {period.seconds:.1f}s", style=PHASE_STYLES.get(period.phase, ""))
-            for period in periods
-            if period.seconds > 0
+            Text(f"{span.phase} {span.seconds:.1f}s", style=PHASE_STYLES.get(span.phase, ""))
+            for span in spans
+            if span.seconds > 0
         )
-        table.add_row(slot.name, timeline_bar(periods, start, end), durations)
+        table.add_row(slot.name, timeline_bar(spans, start, end), durations)
     return table
 
 

@@ -6,7 +6,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import GROUP as SCHEDULES
+from homelab_api.fivespot.v1alpha1 import GROUP as SCHEDULE_API_GROUP
 from homelab_api.meta import KubeObject, ResourceInfo
 from homelab_autoscaler import zones
 from homelab_simulation.demo import pool
@@ -24,7 +24,7 @@ WINDOW_START_HOUR: Final = 19
 WINDOW_LENGTH: Final = timedelta(hours=12)
 """The length of the window. The demo uses a Tuesday night, which has no daylight saving change."""
 WORKLOAD_NAME: Final = "night-shift"
-_GROUP: Final = "desks"
+_POOL_NAME: Final = "desks"
 _TUESDAY: Final = 1
 _MIN_LEAD_TIME: Final = timedelta(hours=1)
 
@@ -51,7 +51,7 @@ def group() -> JsonObject:
     return {
         "apiVersion": pool.API_VERSION,
         "kind": "Group",
-        "metadata": {"name": _GROUP, "namespace": pool.NAMESPACE},
+        "metadata": {"name": _POOL_NAME, "namespace": pool.NAMESPACE},
         "spec": {
             "minSize": 0,
             "maxSize": 1,
@@ -62,11 +62,11 @@ def group() -> JsonObject:
 
 
 def slot(bmc: str) -> JsonObject:
-    """Return the workstation's slot."""
+    """Return the workstation's slot. `bmc` is the URL of the simulated BMC."""
     return {
         "apiVersion": pool.API_VERSION,
         "kind": "Node",
-        "metadata": {"name": NAME, "namespace": pool.NAMESPACE, "labels": {names.LABEL_GROUP: _GROUP}},
+        "metadata": {"name": NAME, "namespace": pool.NAMESPACE, "labels": {names.LABEL_GROUP: _POOL_NAME}},
         "spec": {
             "kubernetesNodeName": NAME,
             "power": pool.power(NAME, bmc),
@@ -76,7 +76,7 @@ def slot(bmc: str) -> JsonObject:
 
 
 def nightly_schedule(first_day: date, time_factor: float) -> JsonObject:
-    """Return a ScheduledMachine that runs every night and on weekends, with an exception for one day."""
+    """Return a ScheduledMachine that runs every night and on weekends, with an exception 3 days after `first_day`."""
     return _scheduled_machine(
         schedule={
             "timezone": str(ZONE),
@@ -86,7 +86,7 @@ def nightly_schedule(first_day: date, time_factor: float) -> JsonObject:
             ],
             "exceptions": [{"from": str(first_day + timedelta(days=3)), "reason": "release day"}],
         },
-        # Schedule durations are whole seconds, and the manager does not apply the time factor to them.
+        # The demo runs `time_factor` times faster, but the manager does not scale these. They must be whole seconds.
         gracefulShutdownTimeout=f"{max(1, round(100 / time_factor))}s",
         nodeDrainTimeout=f"{max(10, round(300 / time_factor))}s",
     )
@@ -102,7 +102,7 @@ def always_on_schedule(program: str) -> JsonObject:
 
 def _scheduled_machine(**spec: object) -> JsonObject:
     return {
-        "apiVersion": f"{SCHEDULES}/v1alpha1",
+        "apiVersion": f"{SCHEDULE_API_GROUP}/v1alpha1",
         "kind": "ScheduledMachine",
         "metadata": {"name": NAME, "namespace": pool.NAMESPACE},
         "spec": {"slotRef": {"name": NAME}, **spec},
@@ -122,7 +122,7 @@ def workload(pods: int = 1) -> JsonObject:
             "template": {
                 "metadata": {"labels": labels},
                 "spec": {
-                    "nodeSelector": {names.LABEL_GROUP: _GROUP},
+                    "nodeSelector": {names.LABEL_GROUP: _POOL_NAME},
                     "terminationGracePeriodSeconds": 1,
                     "containers": [{"name": "work", "image": "local/work", "command": ["sleep", "infinity"]}],
                 },

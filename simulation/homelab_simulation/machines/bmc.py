@@ -1,10 +1,13 @@
-"""The simulated BMC: an HTTP API for sending power commands, injecting faults and reading the power ledger.
+"""The simulated BMC (baseboard management controller). One server controls all simulated machines.
+
+Its HTTP API accepts power commands, injects faults and serves the power ledger, which is the log of those commands.
 
 * `GET /machines` and `GET /machines/<name>` return power state, behaviour and history.
 * `POST /machines` adds a machine. `machine_from_json` describes the body.
 * `POST /machines/<name>/power` takes `{"command": "on" or "off", "sender": "<name>"}`. It returns `{"result": ...}`, or
   502 if the firmware rejects the command or its response is lost.
 * `POST /machines/<name>/events` takes `{"event": "press", "cut", "crash" or "reboot"}` and returns the machine.
+  The events simulate a press of the power button, a power loss, a kernel panic and a reboot.
 * `PATCH /machines/<name>/behaviour` takes fields of `Behaviour` and returns the machine.
 * `/redfish/v1/Systems` serves the same machines over Redfish.
 * `GET /ledger` returns JSON lines, optionally filtered with `?machine=` and `?command=`.
@@ -43,7 +46,7 @@ class BmcServer:
         self._runner: web.AppRunner | None = None
         self._listeners: list[socket.socket] = []
         self.app = web.Application(client_max_size=_MAX_BODY_BYTES, middlewares=[_json_errors])
-        """The aiohttp application, for callers that serve requests without a socket."""
+        """The aiohttp application, for callers that serve requests without a socket. `start` adds its routes."""
         self.url = ""
 
     async def start(self, host: str = "127.0.0.1", port: int = 0) -> str:
@@ -60,7 +63,7 @@ class BmcServer:
         app.router.add_post("/machines/{name}/events", self._post_event)
         app.router.add_patch("/machines/{name}/behaviour", self._patch_behaviour)
         app.router.add_get("/ledger", self._get_ledger)
-        RedfishService(lambda: list(self._fleet), self._find_machine, _json_body).add_to(app)
+        RedfishService(machines=lambda: list(self._fleet), find=self._find_machine, body=_json_body).add_to(app)
         self._runner = web.AppRunner(app, access_log=None, shutdown_timeout=0.1)
         await self._runner.setup()
         self._listeners = listen(host, port)

@@ -44,7 +44,7 @@ class MachineRoom:
         """Define the machines. Nothing runs until the cluster starts.
 
         Args:
-            machines: The initial machines. Their delays are divided by the cluster's time factor.
+            machines: The initial machines. Their delays are divided by the cluster's time factor (its speed-up).
             ledger_path: A file to which the power ledger is also written.
             host: The address that the BMC server listens on.
             port: The BMC server's port, or 0 to pick a free one.
@@ -66,7 +66,7 @@ class MachineRoom:
         return self.fleet.ledger
 
     async def start(self, cluster: companions.CompanionContext) -> Mapping[str, str]:
-        """Start the machines and the BMC server. Jobs get the server's URL in `SANDBOX_BMC`."""
+        """Start the machines and the BMC server. Jobs get the server's URL in the variable `SANDBOX_BMC`."""
         ledger = PowerLedger(cluster.clock.now, self._ledger_path)
         timings = cluster.timings
         context = MachineContext(

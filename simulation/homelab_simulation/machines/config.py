@@ -62,7 +62,7 @@ def machine_from_json(entry: object, location: str) -> MachineSpec:
     if not isinstance(taints, list) or not all(isinstance(item, dict) and item.get("key") for item in taints):
         raise ValueError(f"{location}.taints: must be a list of taints with key and effect")
     # Without a capacity, NodeSpec uses its default. 110 is the kubelet's default pod limit.
-    overrides: JsonObject = {"capacity": {"pods": "110", **capacity}} if capacity else {}
+    capacity_argument: JsonObject = {"capacity": {"pods": "110", **capacity}} if capacity else {}
     node = NodeSpec(
         str(entry.get("nodeName") or name),
         labels=_string_map(entry, "labels", location),
@@ -71,7 +71,7 @@ def machine_from_json(entry: object, location: str) -> MachineSpec:
         provider_id=str(entry.get("providerID") or ""),
         system_uuid=str(entry.get("systemUUID") or ""),
         machine_id=str(entry.get("machineID") or ""),
-        **overrides,
+        **capacity_argument,
     )
     try:
         behaviour = Behaviour().changed(entry.get("behaviour") or {})

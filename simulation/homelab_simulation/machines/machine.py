@@ -1,4 +1,8 @@
-"""One simulated machine: its power state, its response to power commands, and its kubelet."""
+"""One simulated machine: its power state, its response to power commands, and its kubelet.
+
+Power commands arrive through a simulated BMC (baseboard management controller). The ledger is a log of these commands
+that tests assert on. The machine's delays and faults are the fields of `Behaviour` in `spec.py`.
+"""
 
 from __future__ import annotations
 
@@ -44,8 +48,8 @@ class MachineContext:
         client: Returns an API client for a user name.
         timings: The kubelets' delays.
         factor: The sandbox's time factor, by which simulated delays are divided.
-        processes: Given a node's client and name, returns the runtime for its Job pods. If it is None, Job pods are
-            simulated like all others.
+        processes: Given a node's client and name, returns the runtime that runs its Job pods as local processes. If
+            `processes` is None, Job pods are simulated like all others.
     """
 
     clock: SandboxClock
@@ -61,7 +65,7 @@ class CommandResult:
     """The outcome of a power command.
 
     Attributes:
-        result: The result as recorded in the ledger.
+        result: `accepted`, `unchanged`, `ignored` or `refused`, as recorded in the ledger.
         acknowledged: Whether the sender receives a success response.
     """
 
@@ -158,15 +162,15 @@ class Machine:
         firmware = self.behaviour.power_on if command == "on" else self.behaviour.power_off
         if firmware is Firmware.REFUSE:
             return CommandResult("refused", acknowledged=False)
-        if firmware is Firmware.LIE:
+        if firmware is Firmware.LIE:  # Reports success but does nothing.
             return CommandResult("ignored", acknowledged=True)
-        acknowledged = firmware is not Firmware.LATE
-        if self._pending_command == command or self._is_already(command):
+        acknowledged = firmware is not Firmware.LATE  # LATE executes the command, but its response is lost.
+        if self._pending_command == command or self._is_in_commanded_state(command):
             return CommandResult("unchanged", acknowledged)
         self._start_transition(command, self._power_on() if command == "on" else self._power_off())
         return CommandResult("accepted", acknowledged)
 
-    def _is_already(self, command: str) -> bool:
+    def _is_in_commanded_state(self, command: str) -> bool:
         """Return whether the machine is already in the commanded state, with no transition in progress."""
         return self._pending_command is None and self.is_on == (command == "on")
 
@@ -196,6 +200,7 @@ class Machine:
         """Replace the machine's behaviour. A delay that is already running keeps its original length."""
         self.behaviour = behaviour
         if self._kubelet is not None and not self._suspended:
+            # A kubelet that cannot join is simulated as one that hangs before it registers its node.
             if behaviour.kubelet_hung or (behaviour.join_refused and not self._kubelet.agent.registered):
                 self._kubelet.hang()
             else:
@@ -210,6 +215,7 @@ class Machine:
         self._clear_runtime_state()
 
     def _start_transition(self, command: str, transition: Coroutine[None, None, None]) -> None:
+        """Run a change of power state in the background, and cancel the change that is in progress."""
         if self._transition is not None:
             self._transition.cancel()
         self._pending_command = command
@@ -248,7 +254,7 @@ class Machine:
         if self._suspended:
             await self._resume()
             return
-        self._stop_os()
+        self._stop_os()  # The kubelet is still running if this `on` interrupted a shutdown.
         await self._boot()
 
     async def _resume(self) -> None:
@@ -301,7 +307,7 @@ class Machine:
         node = self.spec.node_spec
         behaviour = self.behaviour
         tainted_node = replace(node, taints=(*node.taints, *behaviour.startup_taints))
-        simulated = SimulatedRuntime(context.clock, 1.0 / context.factor)
+        simulated = SimulatedRuntime(context.clock, pause=1.0 / context.factor)
         client = context.client(f"system:node:{node.name}")
         processes = context.processes(client, node.name) if context.processes is not None else None
         self._runtime = MachineRuntime(simulated, processes)

@@ -4,8 +4,8 @@
 * `POST /redfish/v1/Systems/<name>/Actions/ComputerSystem.Reset`, with a `ResetType` of `On`, `GracefulShutdown` or
   `ForceOff`
 
-Redfish has no field for the sender, so it is read from the User-Agent comment: `program (sender)`. Any username and
-password are accepted.
+A machine records the sender of each power command for tests to assert on. Redfish has no field for the sender, so it is
+read from the User-Agent comment: `program (sender)`. Any username and password are accepted.
 """
 
 from __future__ import annotations
@@ -66,9 +66,9 @@ class RedfishService:
         find: Callable[[web.Request], RedfishSystem],
         body: Callable[[web.Request], Awaitable[JsonObject]],
     ) -> None:
-        self._machines = machines
-        self._find = find
-        self._body = body
+        self._list_machines = machines
+        self._find_machine = find
+        self._read_body = body
 
     def add_to(self, app: web.Application) -> None:
         """Register the Redfish routes on an application."""
@@ -77,11 +77,11 @@ class RedfishService:
         app.router.add_post(f"{_SYSTEMS_PATH}/{{name}}/{_RESET_ACTION}", self._reset)
 
     async def _list_systems(self, _request: web.Request) -> web.Response:
-        members = [{"@odata.id": f"{_SYSTEMS_PATH}/{machine.name}"} for machine in self._machines()]
+        members = [{"@odata.id": f"{_SYSTEMS_PATH}/{machine.name}"} for machine in self._list_machines()]
         return web.json_response({"Members": members, "Members@odata.count": len(members)})
 
     async def _get_system(self, request: web.Request) -> web.Response:
-        machine = self._find(request)
+        machine = self._find_machine(request)
         reset: dict[str, Any] = {
             "target": f"{_SYSTEMS_PATH}/{machine.name}/{_RESET_ACTION}",
             "ResetType@Redfish.AllowableValues": list(_COMMANDS),
@@ -91,8 +91,8 @@ class RedfishService:
         return web.json_response({"Id": machine.name, "PowerState": state, "Actions": actions})
 
     async def _reset(self, request: web.Request) -> web.Response:
-        machine = self._find(request)
-        reset_type = str((await self._body(request)).get("ResetType"))
+        machine = self._find_machine(request)
+        reset_type = str((await self._read_body(request)).get("ResetType"))
         if reset_type not in _COMMANDS:
             return web.json_response({"error": {"message": f"ResetType {reset_type} is not supported"}}, status=400)
         sender_match = _SENDER_PATTERN.search(request.headers.get("User-Agent", ""))

@@ -1,8 +1,8 @@
 """The container runtime of a simulated machine. Job pods run as local processes, and all other pods are simulated.
 
-A Job's pod may be scheduled onto a machine. Its command must run there just as on the host node, and must die when the
-machine loses power. This lets tests detect a power Job that runs on the machine it shuts down. Other pods are simulated
-because their images are not available.
+A Job's pod may be scheduled onto a machine. Its command must really run, and must die when the machine loses power.
+This lets tests detect a shutdown Job that runs on the machine it shuts down. Other pods are simulated because their
+images are not available.
 """
 
 from __future__ import annotations

@@ -55,11 +55,11 @@ class Behaviour:
         join_refused: The kubelet starts but cannot register, as with an expired token.
         kubelet_hung: The machine is on, but its kubelet makes no API calls.
         announce_shutdown: On `off`, the kubelet first posts Ready=False (graceful node shutdown).
-        suspends: `off` suspends to RAM. The kubelet freezes without notifying the cluster, and continues after `on` and
-            the boot time.
+        suspends: `off` suspends to RAM. The kubelet freezes without notifying the cluster. After `on`, it continues
+            once `boot_seconds` have passed.
         restarts_kubelet: After a suspend, the kubelet restarts and registers again.
         clock_skew: How far the machine's clock is ahead. Negative values mean behind.
-        startup_taints: Taints that the node registers with and that a node agent, such as a network plugin, removes.
+        startup_taints: Taints that the node registers with. On a real node, a network plugin or similar removes them.
         startup_taints_clear: Time from Ready until the startup taints are removed, or None for never.
     """
 

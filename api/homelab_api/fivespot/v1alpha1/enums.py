@@ -43,6 +43,7 @@ class Mode(StrEnum):
 class MachineCondition(ConditionType):
     """Condition types of a ScheduledMachine."""
 
+    # The polarity says whether a status is normal, worth a notice, or a problem.
     READY = "Ready", Polarity.NEUTRAL
     """The schedule is active and the machine is ready."""
     SCHEDULED = "Scheduled", Polarity.NEUTRAL

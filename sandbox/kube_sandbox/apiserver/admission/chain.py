@@ -1,4 +1,4 @@
-"""The admission chain. As in kube-apiserver, the server runs policies first and webhooks second."""
+"""The admission chain. As in kube-apiserver, ValidatingAdmissionPolicies run first and webhooks second."""
 
 from __future__ import annotations
 

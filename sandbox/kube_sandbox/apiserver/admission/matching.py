@@ -66,16 +66,17 @@ def matches_selectors(
 ) -> bool:
     """Return whether the `objectSelector` and `namespaceSelector` in `config` match the request."""
     bodies = [body for body in (new, old) if body is not None]
-    selector = label_selector_from_json(config.get("objectSelector") or {})
-    if selector and not any(selector.matches(body["metadata"].get("labels") or {}) for body in bodies):
+    object_selector = label_selector_from_json(config.get("objectSelector") or {})
+    if object_selector and not any(object_selector.matches(body["metadata"].get("labels") or {}) for body in bodies):
         return False
-    selector = label_selector_from_json(config.get("namespaceSelector") or {})
-    if selector:
+    namespace_selector = label_selector_from_json(config.get("namespaceSelector") or {})
+    if namespace_selector:
         if call.resource.collection == "/namespaces":
-            return any(selector.matches(body["metadata"].get("labels") or {}) for body in bodies)
+            # A Namespace is matched by its own labels.
+            return any(namespace_selector.matches(body["metadata"].get("labels") or {}) for body in bodies)
         if call.target.namespace:
             namespace = store.collection("/namespaces").get(Key("", call.target.namespace))
-            return namespace is not None and selector.matches(namespace.labels)
+            return namespace is not None and namespace_selector.matches(namespace.labels)
     return True
 
 

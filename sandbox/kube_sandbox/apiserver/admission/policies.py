@@ -36,7 +36,7 @@ _BINDINGS: Final = "admissionregistration.k8s.io/validatingadmissionpolicybindin
 # Policies and bindings are exempt, so that a broken policy can always be fixed.
 _EXEMPT_COLLECTIONS: Final = {_POLICIES, _BINDINGS}
 _CODES_BY_REASON: Final = {"Forbidden": 403, "RequestEntityTooLarge": 413}
-_INVALID: Final = 422
+_DEFAULT_DENIAL_CODE: Final = 422
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,6 +77,7 @@ class PolicyAdmission:
         store.listeners.append(self._on_change)
 
     def _on_change(self, change: Change) -> None:
+        """Drop the cached policies when a policy or binding changes."""
         if change.collection in _EXEMPT_COLLECTIONS:
             self._policies = None
 
@@ -168,13 +169,13 @@ class PolicyAdmission:
             raise _ParametersError(
                 "cannot use namespaced paramRef in policy binding that matches cluster-scoped resources"
             )
-        stored = self._store.collection(resource.collection)
+        collection = self._store.collection(resource.collection)
         if param_ref.get("name"):
-            named = stored.get(Key(namespace, param_ref["name"]))
+            named = collection.get(Key(namespace, param_ref["name"]))
             params = [] if named is None else [named]
         else:
             selector = label_selector_from_json(param_ref["selector"])
-            in_namespace = (entry for entry in stored.items() if entry.key.namespace == namespace)
+            in_namespace = (entry for entry in collection.items() if entry.key.namespace == namespace)
             params = [entry for entry in in_namespace if selector is None or selector.matches(entry.labels)]
         if not params and param_ref["parameterNotFoundAction"] == "Deny":
             raise _ParametersError("no params found for policy binding with `Deny` parameterNotFoundAction")
@@ -214,6 +215,7 @@ def _evaluate_policy(policy: _Policy, variables: JsonObject) -> Iterator[_Violat
         if not ignores_errors:
             yield _Violation(str(error))
         return
+    # CEL expressions read the policy's own `spec.variables` as `variables.<name>`.
     all_variables = {**variables, "variables": _evaluate_variables(policy, variables)}
     for rule in policy.spec.get("validations") or ():
         try:
@@ -238,6 +240,7 @@ def _evaluate_variables(policy: _Policy, variables: JsonObject) -> JsonObject:
 
 
 def _violation_message(rule: JsonObject, variables: JsonObject) -> str:
+    """Return the result of `messageExpression` if it is one non-empty line, otherwise `message` or a default."""
     if rule.get("messageExpression"):
         try:
             message = cel.run(rule["messageExpression"], variables)
@@ -270,5 +273,5 @@ def _denied_error(
     text = f"{prefix}: {violation.message}"
     details = {**details_of(resource.plural, resource.group, name), "causes": [{"message": text}]}
     subject = qualified(resource.plural, resource.group) + (f' "{name}"' if name else "")
-    code = _CODES_BY_REASON.get(violation.reason, _INVALID)
+    code = _CODES_BY_REASON.get(violation.reason, _DEFAULT_DENIAL_CODE)
     return failure(code, violation.reason, f"{subject} is forbidden: {text}", details)

@@ -1,4 +1,7 @@
-"""The admission plugin that calls validating webhooks."""
+"""The admission plugin that calls validating webhooks, and resolves their addresses.
+
+Error messages imitate those of kube-apiserver, including the ones from Go's HTTP client.
+"""
 
 from __future__ import annotations
 
@@ -29,10 +32,10 @@ if TYPE_CHECKING:
     from kube_sandbox.apiserver.handlers.context import ApiCall
     from kube_sandbox.apiserver.store import Change, Store
 
-_COLLECTION = "admissionregistration.k8s.io/validatingwebhookconfigurations"
+_CONFIGURATIONS_COLLECTION = "admissionregistration.k8s.io/validatingwebhookconfigurations"
 # Admission configuration is exempt from webhooks. Otherwise a broken webhook could never be removed.
 _EXEMPT_COLLECTIONS = {
-    _COLLECTION,
+    _CONFIGURATIONS_COLLECTION,
     "admissionregistration.k8s.io/mutatingwebhookconfigurations",
     "admissionregistration.k8s.io/validatingadmissionpolicies",
     "admissionregistration.k8s.io/validatingadmissionpolicybindings",
@@ -68,13 +71,13 @@ class WebhookAdmission:
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self._hooks: list[WebhookEntry] | None = None
+        self._hooks: list[WebhookEntry] | None = None  # A cache. None means that it must be loaded again.
         self._session: aiohttp.ClientSession | None = None
         self._tls_contexts: dict[str, ssl.SSLContext] = {}
         store.listeners.append(self._on_change)
 
     def _on_change(self, change: Change) -> None:
-        if change.collection == _COLLECTION:
+        if change.collection == _CONFIGURATIONS_COLLECTION:
             self._hooks = None
 
     async def close(self) -> None:
@@ -87,7 +90,7 @@ class WebhookAdmission:
         if self._hooks is None:
             self._hooks = [
                 WebhookEntry(entry.get("name", ""), entry)
-                for stored in self._store.collection(_COLLECTION).items()
+                for stored in self._store.collection(_CONFIGURATIONS_COLLECTION).items()
                 for entry in stored.load().get("webhooks") or ()
             ]
         return self._hooks
@@ -118,21 +121,22 @@ class WebhookAdmission:
             ApiStatusError: A webhook denied the request, or 500 if a call failed and its failurePolicy is Fail.
         """
         subresource = call.target.subresource
-        objects = {"object": new, "oldObject": old}
-        request = {**build_admission_request(call, operation, options, name=name, dry_run=dry_run), **objects}
+        new_and_old = {"object": new, "oldObject": old}
+        request = {**build_admission_request(call, operation, options, name=name, dry_run=dry_run), **new_and_old}
         candidates = [
             hook
             for hook in self._load_hooks()
             if matches_rules(hook.body.get("rules"), call, operation, subresource)
             and matches_selectors(hook.body, call, new, old, self._store)
         ]
-        matching = [hook for hook in candidates if _matches_hook_conditions(hook, {"request": request, **objects})]
+        matching = [hook for hook in candidates if _matches_hook_conditions(hook, {"request": request, **new_and_old})]
         results = await asyncio.gather(*(self._call_webhook(hook, call, request) for hook in matching))
         for error in results:
             if error is not None:
                 raise error
 
     async def _call_webhook(self, hook: WebhookEntry, call: ApiCall, request: JsonObject) -> ApiStatusError | None:
+        """Return the error that rejects the request, or None if this webhook admits it."""
         if request["dryRun"] and hook.body.get("sideEffects") not in {"None", "NoneOnDryRun"}:
             return failure(400, "BadRequest", f'admission webhook "{hook.name}" does not support dry run')
         try:
@@ -253,7 +257,7 @@ def _denied_error(hook: WebhookEntry, status: JsonObject) -> ApiStatusError:
     return failure(code, reason, text, status.get("details") or None)
 
 
-_SERVICES = "/services"
+_SERVICES_COLLECTION = "/services"  # GROUP/PLURAL. The core group is empty.
 
 
 class ServiceResolutionError(Exception):
@@ -294,7 +298,7 @@ def resolve_address(client_config: JsonObject, store: Store) -> WebhookAddress:
         return WebhookAddress(str(client_config["url"]), str(client_config["url"]))
     reference = client_config.get("service") or {}
     namespace, name = reference.get("namespace", ""), reference.get("name", "")
-    stored = store.collection(_SERVICES).get(Key(namespace, name))
+    stored = store.collection(_SERVICES_COLLECTION).get(Key(namespace, name))
     if stored is None:
         raise ServiceResolutionError(f'service "{name}" not found')
     spec = stored.load().get("spec") or {}

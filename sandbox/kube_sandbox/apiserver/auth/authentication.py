@@ -1,7 +1,7 @@
 """Authentication with bearer tokens, and impersonation.
 
-Intended for loopback use only. A request without a token is anonymous if RBAC is enabled. Otherwise it has
-administrator permissions.
+Intended for loopback use only. A request without a token is anonymous if RBAC is enabled, and has administrator
+permissions if RBAC is disabled.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _SERVICE_ACCOUNT_PREFIX = "system:serviceaccount:"
 def authenticated_user(
     name: str, groups: Iterable[str] = (), uid: str = "", extra: Mapping[str, tuple[str, ...]] | None = None
 ) -> User:
-    """Return a user with `system:authenticated` and, for a ServiceAccount, its virtual groups added."""
+    """Return a user with the implicit groups added: `system:authenticated`, and those of a ServiceAccount."""
     all_groups = list(groups)
     if name.startswith(_SERVICE_ACCOUNT_PREFIX):
         namespace = name.removeprefix(_SERVICE_ACCOUNT_PREFIX).partition(":")[0]
@@ -98,7 +98,7 @@ class Authenticator:
                 return user
             if self._authorizer.enabled or self._tokens:
                 raise unauthorized()
-            return ADMIN
+            return ADMIN  # Without RBAC and without issued or static tokens, any token is accepted.
         return ANONYMOUS if self._authorizer.enabled else ADMIN
 
     def _impersonate(self, request: ApiRequest, user: User) -> User:
@@ -112,6 +112,7 @@ class Authenticator:
         }
         if not name:
             if groups or uid or extra:
+                # The other impersonation headers require Impersonate-User. The error imitates kube-apiserver.
                 raise failure(
                     500,
                     "InternalError",
@@ -122,12 +123,19 @@ class Authenticator:
         if name.startswith(_SERVICE_ACCOUNT_PREFIX) and name.count(":") == 3:
             _, _, namespace, account = name.split(":")
             self._authorizer.check(
-                user, AuthorizationAttributes("impersonate", "", "v1", "serviceaccounts", "", namespace, account)
+                user,
+                AuthorizationAttributes(
+                    "impersonate", version="v1", resource="serviceaccounts", namespace=namespace, name=account
+                ),
             )
         else:
-            self._authorizer.check(user, AuthorizationAttributes("impersonate", "", "v1", "users", name=name))
+            self._authorizer.check(
+                user, AuthorizationAttributes("impersonate", version="v1", resource="users", name=name)
+            )
         for group in groups:
-            self._authorizer.check(user, AuthorizationAttributes("impersonate", "", "v1", "groups", name=group))
+            self._authorizer.check(
+                user, AuthorizationAttributes("impersonate", version="v1", resource="groups", name=group)
+            )
         impersonated = authenticated_user(name, groups, uid)
         if name == ANONYMOUS.name:
             impersonated = User(name, (*groups, "system:unauthenticated"))

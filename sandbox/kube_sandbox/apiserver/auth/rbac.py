@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 _GROUP = "rbac.authorization.k8s.io"
 _COLLECTIONS = {f"{_GROUP}/{name}" for name in ("roles", "clusterroles", "rolebindings", "clusterrolebindings")}
-_MASTERS = "system:masters"
+_MASTERS = "system:masters"  # Members of this group may do everything.
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +46,10 @@ class AuthorizationAttributes:
 
 @dataclass(frozen=True, slots=True)
 class PolicyRule:
-    """A rule of a Role or ClusterRole."""
+    """A rule of a Role or ClusterRole.
+
+    `groups` holds its apiGroups, `names` its resourceNames and `paths` its nonResourceURLs.
+    """
 
     verbs: tuple[str, ...]
     groups: tuple[str, ...] = ()
@@ -98,14 +101,16 @@ class PolicyRule:
         """Split the rule into rules with one verb and either one path or one group, resource and name."""
         for verb in self.verbs:
             for path in self.paths:
-                yield PolicyRule((verb,), paths=(path,))
+                yield PolicyRule(verbs=(verb,), paths=(path,))
             for group in self.groups:
                 for resource in self.resources:
                     for name in self.names or ("",):
-                        yield PolicyRule((verb,), (group,), (resource,), (name,) if name else ())
+                        yield PolicyRule(
+                            verbs=(verb,), groups=(group,), resources=(resource,), names=(name,) if name else ()
+                        )
 
     def covers(self, single: PolicyRule) -> bool:
-        """Return whether this rule grants everything that a rule from `split` grants."""
+        """Return whether this rule grants everything that `single`, one of the rules from `split`, grants."""
         verb = single.verbs[0]
         if "*" not in self.verbs and verb not in self.verbs:
             return False
@@ -115,10 +120,10 @@ class PolicyRule:
                 for item in self.paths
             )
         resource = single.resources[0]
-        _, slash, sub = resource.partition("/")
+        _, slash, subresource = resource.partition("/")
         return (
             ("*" in self.groups or single.groups[0] in self.groups)
-            and any(item in {"*", resource} or (slash != "" and item == f"*/{sub}") for item in self.resources)
+            and any(item in {"*", resource} or (slash != "" and item == f"*/{subresource}") for item in self.resources)
             and (not self.names or (bool(single.names) and single.names[0] in self.names))
         )
 
@@ -175,8 +180,8 @@ class Authorizer:
     def rules(self, user: User, namespace: str) -> Iterator[PolicyRule]:
         """Yield a user's rules in a namespace, or only the cluster-wide rules if `namespace` is empty."""
         if _MASTERS in user.groups:
-            yield PolicyRule(("*",), ("*",), ("*",))
-            yield PolicyRule(("*",), paths=("*",))
+            yield PolicyRule(verbs=("*",), groups=("*",), resources=("*",))
+            yield PolicyRule(verbs=("*",), paths=("*",))
             return
         bindings = self._bindings_by_subject()
         for subject in (f"User:{user.name}", *(f"Group:{group}" for group in user.groups)):
@@ -198,9 +203,9 @@ class Authorizer:
         aggregation = (role.get("aggregationRule") or {}).get("clusterRoleSelectors") or ()
         if aggregation:
             for selector in aggregation:
-                labels = label_selector_from_json(selector)
+                label_selector = label_selector_from_json(selector)
                 for stored in self._collection("clusterroles").items():
-                    if labels is not None and labels.matches(stored.labels):
+                    if label_selector is not None and label_selector.matches(stored.labels):
                         yield from (PolicyRule.from_json(rule) for rule in stored.load().get("rules") or ())
         yield from (PolicyRule.from_json(rule) for rule in role.get("rules") or ())
 
@@ -231,7 +236,8 @@ class Authorizer:
         if not self.enabled or _MASTERS in user.groups:
             return
         name = role["metadata"].get("name", "")
-        if self.is_allowed(user, AuthorizationAttributes("escalate", _GROUP, "v1", plural, "", namespace, name)):
+        escalate = AuthorizationAttributes("escalate", _GROUP, "v1", resource=plural, namespace=namespace, name=name)
+        if self.is_allowed(user, escalate):
             return
         granted = [PolicyRule.from_json(rule) for rule in role.get("rules") or ()]
         self._check_covered(user, granted, namespace, plural=plural, name=name)
@@ -245,10 +251,11 @@ class Authorizer:
         if not self.enabled or _MASTERS in user.groups:
             return
         reference = binding.get("roleRef") or {}
-        kind = "roles" if reference.get("kind") == "Role" else "clusterroles"
-        if self.is_allowed(
-            user, AuthorizationAttributes("bind", _GROUP, "v1", kind, "", namespace, reference.get("name", ""))
-        ):
+        role_plural = "roles" if reference.get("kind") == "Role" else "clusterroles"
+        bind = AuthorizationAttributes(
+            "bind", _GROUP, "v1", resource=role_plural, namespace=namespace, name=reference.get("name", "")
+        )
+        if self.is_allowed(user, bind):
             return
         granted = list(self._role_rules(reference, namespace))
         self._check_covered(user, granted, namespace, plural=plural, name=binding["metadata"].get("name", ""))
@@ -256,6 +263,7 @@ class Authorizer:
     def _check_covered(
         self, user: User, granted: Iterable[PolicyRule], namespace: str, *, plural: str, name: str
     ) -> None:
+        """Raise a 403 for the object `plural`/`name` unless the user already has every permission in `granted`."""
         user_rules = list(self.rules(user, namespace))
         missing = [
             single
@@ -276,6 +284,7 @@ class Authorizer:
 
 
 def _subject_key(subject: JsonObject, namespace: str) -> str:
+    """Return `User:<name>` or `Group:<name>`. A ServiceAccount defaults to `namespace`, that of its binding."""
     kind, name = subject.get("kind", ""), subject.get("name", "")
     if kind == "ServiceAccount":
         return f"User:system:serviceaccount:{subject.get('namespace') or namespace}:{name}"
@@ -285,7 +294,9 @@ def _subject_key(subject: JsonObject, namespace: str) -> str:
 def forbidden_error(user: User, action: AuthorizationAttributes) -> ApiStatusError:
     """Return the 403 error for a denied action, with kube-apiserver's message."""
     if action.path:
-        return failure(403, "Forbidden", f'forbidden: User "{user.name}" cannot {action.verb} path "{action.path}"', {})
+        return failure(
+            403, "Forbidden", f'forbidden: User "{user.name}" cannot {action.verb} path "{action.path}"', details={}
+        )
     scope = f'in the namespace "{action.namespace}"' if action.namespace else "at the cluster scope"
     message = (
         f'User "{user.name}" cannot {action.verb} resource "{action.full_resource}" in API group "{action.group}" '

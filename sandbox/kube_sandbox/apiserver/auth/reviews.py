@@ -49,7 +49,7 @@ class ReviewHandler:
             body["status"] = {"authenticated": True, "user": user_info(user)} if user else {"user": {}}
         elif kind == "SelfSubjectRulesReview":
             body["status"] = self._rules_review_status(call.user, (body.get("spec") or {}).get("namespace", ""))
-        else:
+        else:  # SubjectAccessReview, LocalSubjectAccessReview or SelfSubjectAccessReview.
             spec = body.get("spec") or {}
             _validate_access_review(kind, spec)
             is_self_review = kind == "SelfSubjectAccessReview"
@@ -83,7 +83,7 @@ def _validate_access_review(kind: str, spec: JsonObject) -> None:
     if kind != "SelfSubjectAccessReview" and not spec.get("user") and not spec.get("groups"):
         problems.append(invalid_value("spec.user", "", "at least one of user or group must be specified"))
     if problems:
-        raise invalid("", "authorization.k8s.io", "", problems)
+        raise invalid(kind="", group="authorization.k8s.io", name="", causes=problems)
 
 
 def _parse_attributes(call: ApiCall, spec: JsonObject) -> AuthorizationAttributes:
@@ -92,6 +92,7 @@ def _parse_attributes(call: ApiCall, spec: JsonObject) -> AuthorizationAttribute
         return AuthorizationAttributes(non_resource.get("verb", ""), path=non_resource.get("path", ""))
     resource: JsonObject = spec["resourceAttributes"]
     attributes = AuthorizationAttributes(**{field: resource.get(field, "") for field in _RESOURCE_ATTRIBUTE_FIELDS})
+    # LocalSubjectAccessReview is the only namespaced review.
     if call.resource.namespaced and attributes.namespace != call.target.namespace:
         raise bad_request("spec.resourceAttributes.namespace must match the namespace of the path")
     return attributes

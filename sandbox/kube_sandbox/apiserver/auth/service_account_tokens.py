@@ -52,7 +52,8 @@ class _Token:
     user: User
     expires_at: datetime
     audiences: tuple[str, ...]
-    # The (collection, key, uid) of each object that must still exist for the token to be valid.
+    # The (collection, key, uid) of each object that must still exist for the token to be valid: the ServiceAccount,
+    # then the bound object if there is one. A collection is a resource's name in the store, for example "/pods".
     required_objects: tuple[tuple[str, Key, str], ...]
 
 
@@ -82,14 +83,14 @@ class ServiceAccountTokens:
             ApiStatusError: 400 for a malformed body, 404 if the ServiceAccount does not exist, 422 for an invalid
                 expiration or name.
         """
-        parse_write_options(call.request, "CreateOptions")
+        parse_write_options(call.request, "CreateOptions")  # Only to reject invalid query parameters.
         stored = self._state.collection(call.resource).get(call.key)
         if stored is None:
             raise not_found("serviceaccounts", "", call.target.name)
         content_type = call.request.headers.get("content-type", "")
         body = bodies.parse_object(call.request.body, content_type, _API_VERSION, "TokenRequest")
         try:
-            body = decode(body, shape_of("authentication.v1.TokenRequest"), "", [])
+            body = decode(body, shape_of("authentication.v1.TokenRequest"), path="", unknown=[])
         except DecodeError as error:
             raise bad_request(f'TokenRequest in version "v1" cannot be handled as a TokenRequest: {error}') from None
         spec = body["spec"]
@@ -103,7 +104,7 @@ class ServiceAccountTokens:
         required_objects = [("/serviceaccounts", call.key, stored.uid)]
         if bound := spec.get("boundObjectRef"):
             required_objects.append(self._resolve_bound_object(call, bound))
-        extra = self._user_extra(required_objects[1:])
+        extra = self._user_extra(bound_objects=required_objects[1:])
         now = self._state.clock.now()
         expires_at = now + timedelta(seconds=seconds)
         token = self._issue(
@@ -140,10 +141,10 @@ class ServiceAccountTokens:
             )
         return f"/{plural}", key, stored.uid
 
-    def _user_extra(self, bound: list[tuple[str, Key, str]]) -> dict[str, tuple[str, ...]]:
+    def _user_extra(self, bound_objects: list[tuple[str, Key, str]]) -> dict[str, tuple[str, ...]]:
         """Return the user's extra attributes for the bound Pod and Node. The Node of a Pod need not exist."""
         extra: dict[str, tuple[str, ...]] = {}
-        for collection, key, uid in bound:
+        for collection, key, uid in bound_objects:
             if collection == "/pods":
                 extra |= {_POD_NAME: (key.name,), _POD_UID: (uid,)}
                 pod = self._state.store.collection(collection).get(key)
@@ -160,18 +161,23 @@ class ServiceAccountTokens:
     def _issue(
         self,
         account: Key,
-        uid: str,
+        account_uid: str,
         now: datetime,
         expires_at: datetime,
         audiences: tuple[str, ...],
         required_objects: tuple[tuple[str, Key, str], ...],
         extra: dict[str, tuple[str, ...]],
     ) -> str:
+        """Sign a token and store it. `user_for_token` looks tokens up and does not verify their signature."""
         token_id = str(uuid.uuid4())
         name = f"system:serviceaccount:{account.namespace}:{account.name}"
-        bound = {collection[1:-1]: {"name": key.name, "uid": value} for collection, key, value in required_objects[1:]}
+        bound_objects = required_objects[1:]
+        # The claim is named after the singular of the collection, so "/pods" becomes "pod".
+        bound_claims = {
+            collection[1:-1]: {"name": key.name, "uid": bound_uid} for collection, key, bound_uid in bound_objects
+        }
         if _NODE_NAME in extra:
-            bound["node"] = {
+            bound_claims["node"] = {
                 "name": extra[_NODE_NAME][0],
                 **({"uid": extra[_NODE_UID][0]} if _NODE_UID in extra else {}),
             }
@@ -183,8 +189,8 @@ class ServiceAccountTokens:
             "jti": token_id,
             "kubernetes.io": {
                 "namespace": account.namespace,
-                "serviceaccount": {"name": account.name, "uid": uid},
-                **bound,
+                "serviceaccount": {"name": account.name, "uid": account_uid},
+                **bound_claims,
             },
             "nbf": int(now.timestamp()),
             "sub": name,
@@ -193,7 +199,7 @@ class ServiceAccountTokens:
         token = f"{signing_input}.{_base64url(hmac.digest(self._secret, signing_input.encode(), hashlib.sha256))}"
         user_extra = {_CREDENTIAL_ID: (f"JTI={token_id}",), **extra}
         self._tokens[token] = _Token(
-            authenticated_user(name, uid=uid, extra=user_extra), expires_at, audiences, required_objects
+            authenticated_user(name, uid=account_uid, extra=user_extra), expires_at, audiences, required_objects
         )
         return token
 
@@ -213,4 +219,4 @@ def _validate_expiration(seconds: int) -> None:
             invalid_value("spec.expirationSeconds", seconds, "may not specify a duration larger than 2^32 seconds")
         )
     if problems:
-        raise invalid("TokenRequest", _GROUP, "", problems)
+        raise invalid("TokenRequest", _GROUP, name="", causes=problems)

@@ -28,32 +28,34 @@ from kube_sandbox.apiserver.registry.resources import ALL_VERBS, Resource, Strat
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-_STATUS_VERBS = ("get", "patch", "update")
+_GET_AND_MODIFY = ("get", "patch", "update")
 _CREATE = ("create",)
 
 
 def _status_subresource(kind: str) -> Subresource:
-    return Subresource("status", kind, _STATUS_VERBS)
+    return Subresource("status", kind, _GET_AND_MODIFY)
 
 
 def _scale_subresource() -> Subresource:
-    return Subresource("scale", "Scale", _STATUS_VERBS, "autoscaling", "v1")
+    return Subresource("scale", "Scale", _GET_AND_MODIFY, group="autoscaling", version="v1")
 
 
 _POD_SUBRESOURCES = (
     _status_subresource("Pod"),
     Subresource("binding", "Binding", _CREATE),
-    Subresource("eviction", "Eviction", _CREATE, "policy", "v1"),
+    Subresource("eviction", "Eviction", _CREATE, group="policy", version="v1"),
     Subresource("log", "Pod", ("get",)),
     Subresource("exec", "PodExecOptions", ("create", "get")),
     Subresource("attach", "PodAttachOptions", ("create", "get")),
     Subresource("portforward", "PodPortForwardOptions", ("create", "get")),
     Subresource("proxy", "PodProxyOptions", ("create", "delete", "get", "patch", "update")),
-    Subresource("ephemeralcontainers", "Pod", _STATUS_VERBS),
+    Subresource("ephemeralcontainers", "Pod", _GET_AND_MODIFY),
 )
 _SCALE_PATHS = {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"}
 
-# Columns: API group, package in types.json, kind, plural, short names, namespaced, has status, strategy.
+# Each entry is (API group, package, kind, plural, short names, namespaced, has a status subresource, strategy).
+# The package is the prefix of the kind's name in the generated types.json, and ends with the API version.
+# The strategy holds the kind's defaulting and validation. `Strategy()` adds none of its own.
 _STORED_KINDS: list[tuple[str, str, str, str, tuple[str, ...], bool, bool, Strategy]] = [
     ("", "core.v1", "Namespace", "namespaces", ("ns",), False, True, basic.NAMESPACE),
     ("", "core.v1", "Node", "nodes", ("no",), False, True, nodes.NODE),
@@ -228,6 +230,7 @@ _CONVERSIONS = {
     ("autoscaling", "v1"): (autoscaling.v1_to_v2, autoscaling.v2_to_v1),
 }
 # Review resources support only `create` and are never stored.
+# Each entry is (API group, package, kind, plural, namespaced).
 _REVIEWS = [
     ("authorization.k8s.io", "authorization.v1", "SelfSubjectAccessReview", "selfsubjectaccessreviews", False),
     ("authorization.k8s.io", "authorization.v1", "SubjectAccessReview", "subjectaccessreviews", False),
@@ -236,6 +239,7 @@ _REVIEWS = [
     ("authentication.k8s.io", "authentication.v1", "SelfSubjectReview", "selfsubjectreviews", False),
     ("authentication.k8s.io", "authentication.v1", "TokenReview", "tokenreviews", False),
 ]
+# The resources that `kubectl get all` lists.
 _CATEGORY_ALL = {
     "pods", "services", "deployments", "replicasets", "replicationcontrollers", "daemonsets", "statefulsets", "jobs",
     "cronjobs", "horizontalpodautoscalers",
@@ -243,12 +247,12 @@ _CATEGORY_ALL = {
 _SCALABLE = {"deployments", "replicasets", "replicationcontrollers", "statefulsets"}
 
 
-def _subresources(kind: str, plural: str, *, status: bool) -> dict[str, Subresource]:
-    subresources: Iterable[Subresource] = (_status_subresource(kind),) if status else ()
+def _subresources(kind: str, plural: str, *, has_status: bool) -> dict[str, Subresource]:
+    subresources: Iterable[Subresource] = (_status_subresource(kind),) if has_status else ()
     if plural == "pods":
         subresources = _POD_SUBRESOURCES
     elif plural == "serviceaccounts":
-        subresources = (Subresource("token", "TokenRequest", _CREATE, "authentication.k8s.io", "v1"),)
+        subresources = (Subresource("token", "TokenRequest", _CREATE, group="authentication.k8s.io", version="v1"),)
     elif plural == "namespaces":
         subresources = (*subresources, Subresource("finalize", kind, ("update",)))
     elif plural in _SCALABLE:
@@ -265,7 +269,7 @@ def _categories(plural: str) -> tuple[str, ...]:
 def builtin_resources() -> list[Resource]:
     """Return a new `Resource` for every built-in resource."""
     resources = []
-    for group, package, kind, plural, short_names, namespaced, status, strategy in _STORED_KINDS:
+    for group, package, kind, plural, short_names, namespaced, has_status, strategy in _STORED_KINDS:
         version = package.rpartition(".")[2]
         to_storage, from_storage = _CONVERSIONS.get((group, version), (None, None))
         resources.append(
@@ -277,10 +281,11 @@ def builtin_resources() -> list[Resource]:
                 kind=kind,
                 namespaced=namespaced,
                 shape=shape_of(f"{package}.{kind}"),
+                # Events of both API groups are stored in the collection of the core group.
                 collection="/events" if plural == "events" else f"{group}/{plural}",
                 short_names=short_names,
                 categories=_categories(plural),
-                subresources=_subresources(kind, plural, status=status),
+                subresources=_subresources(kind, plural, has_status=has_status),
                 strategy=strategy,
                 selectable_fields=selectable_fields.SELECTABLE.get((group, plural), {}),
                 columns=columns.COLUMNS.get(plural, cells.DEFAULT_COLUMNS),

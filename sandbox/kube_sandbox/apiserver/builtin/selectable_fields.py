@@ -10,6 +10,7 @@ if TYPE_CHECKING:
 
 
 def _field_getter(path: str, default: str = "") -> FieldGetter:
+    """Return a function that reads the field at a dotted path as a string, or `default` if the field is unset."""
     keys = path.split(".")
 
     def get(body: JsonObject) -> str:
@@ -30,6 +31,7 @@ def _core_event_source(body: JsonObject) -> str:
 
 
 def _events_v1_source(body: JsonObject) -> str:
+    """Return `deprecatedSource.component` of an events.k8s.io Event, falling back to `reportingController`."""
     reporter: str = (body.get("deprecatedSource") or {}).get("component") or body.get("reportingController", "")
     return reporter
 
@@ -42,12 +44,12 @@ SELECTABLE: dict[tuple[str, str], dict[str, FieldGetter]] = {
         "spec.restartPolicy": _field_getter("spec.restartPolicy"),
         "spec.schedulerName": _field_getter("spec.schedulerName"),
         "spec.serviceAccountName": _field_getter("spec.serviceAccountName"),
-        "spec.hostNetwork": _field_getter("spec.hostNetwork", "false"),
+        "spec.hostNetwork": _field_getter("spec.hostNetwork", default="false"),
         "status.phase": _field_getter("status.phase"),
         "status.podIP": _field_getter("status.podIP"),
         "status.nominatedNodeName": _field_getter("status.nominatedNodeName"),
     },
-    ("", "nodes"): {"spec.unschedulable": _field_getter("spec.unschedulable", "false")},
+    ("", "nodes"): {"spec.unschedulable": _field_getter("spec.unschedulable", default="false")},
     ("", "namespaces"): {"status.phase": _field_getter("status.phase"), "name": _field_getter("metadata.name")},
     ("", "secrets"): {"type": _field_getter("type")},
     ("", "services"): {"spec.clusterIP": _field_getter("spec.clusterIP"), "spec.type": _field_getter("spec.type")},
@@ -64,6 +66,7 @@ SELECTABLE: dict[tuple[str, str], dict[str, FieldGetter]] = {
         "reportingController": _events_v1_source,
         "type": _field_getter("type"),
     },
-    ("batch", "jobs"): {"status.successful": _field_getter("status.succeeded", "0")},
-    ("apps", "replicasets"): {"status.replicas": _field_getter("status.replicas", "0")},
+    # As in kube-apiserver, the selector's name differs from the field's name.
+    ("batch", "jobs"): {"status.successful": _field_getter("status.succeeded", default="0")},
+    ("apps", "replicasets"): {"status.replicas": _field_getter("status.replicas", default="0")},
 }

@@ -2,7 +2,8 @@
 
 A set is a tree of dictionaries. A key is `f:NAME` for a field, `k:{...}` for an item of a map-type list, or `v:VALUE`
 for an item of a set-type list. A node is a member of the set if it is empty or has the key `.`. Other nodes are only
-ancestors of members. No function modifies its arguments.
+ancestors of members. Because `{}` is a member, `difference` and `intersection` return None for "no fields".
+No public function modifies its arguments.
 """
 
 from __future__ import annotations
@@ -35,12 +36,11 @@ def _is_associative(value: Any, shape: Shape | None) -> bool:
 def item_key(item: Any, shape: Shape) -> str:
     """Return the `k:` or `v:` key of a list item."""
     if shape.keys:
-        # A missing `protocol` key of a port defaults to TCP.
         identity = {}
         for key in sorted(shape.keys):
             if isinstance(item, dict) and key in item:
                 identity[key] = item[key]
-            elif key == "protocol":
+            elif key == "protocol":  # The protocol of a port defaults to TCP.
                 identity[key] = "TCP"
         return "k:" + orjson.dumps(identity).decode()
     return "v:" + orjson.dumps(item).decode()
@@ -52,7 +52,8 @@ def fields_of(value: Any, shape: Shape | None, *, containers: bool = False) -> F
     Args:
         value: The parsed JSON value.
         shape: The shape of the value, or None if it is unknown.
-        containers: Also make non-empty maps and lists members, as Update operations do.
+        containers: Whether a non-empty map or list is itself a member, in addition to its contents. This is the case
+            for Update operations, but not for Apply.
     """
     if _is_granular(value, shape):
         result: FieldSet = {}
@@ -110,6 +111,7 @@ def compare(old: Any, new: Any, shape: Shape | None) -> tuple[FieldSet, FieldSet
 
 
 def _compare_into(old: Any, new: Any, shape: Shape | None, key: str, changed: FieldSet, removed: FieldSet) -> None:
+    """Compare the old and new value of one child, and add the differences to `changed` and `removed` under `key`."""
     if json_equal(old, new):
         return
     if (_is_granular(old, shape) and _is_granular(new, shape)) or (
@@ -133,6 +135,7 @@ def union(first: FieldSet, second: FieldSet) -> FieldSet:
     """Return the union of two sets."""
     if not first and not second:
         return {}
+    # An empty node is a member. It needs the explicit "." to remain one when it gains children.
     result = dict(first) if first else {".": {}}
     for key, node in (second or {".": {}}).items():
         result[key] = union(result[key], node) if key in result and key != "." else node

@@ -1,4 +1,8 @@
-"""The field manager: tracks field ownership in managedFields and implements server-side apply."""
+"""The field manager: tracks field ownership in managedFields and implements server-side apply.
+
+A `FieldSet` is a tree in the FieldsV1 format, in which the key `f:NAME` is a field and the key `.` stands for the
+enclosing map or list itself. A `Shape` is the schema of a value, including how its maps and lists are merged.
+"""
 
 from __future__ import annotations
 
@@ -99,6 +103,7 @@ def write(metadata: JsonObject, owners: FieldOwners) -> None:
 def ownable_fields(fields: FieldSet, ignored: Iterable[tuple[str, ...]] = ()) -> FieldSet:
     """Return a field set without the fields that cannot be owned and without the `ignored` subtrees."""
     result = fieldset.without(fields, *_UNOWNED, *ignored)
+    # The object as a whole and its metadata map have no owner either.
     result.pop(".", None)
     metadata = result.get("f:metadata")
     if metadata is not None:
@@ -140,14 +145,15 @@ def after_update(
         changed, removed = ownable_fields(changed, ignored), ownable_fields(removed, ignored)
     if not changed and not removed:
         return owners
+    # The checks before `union` matter: it reads an empty set as "the enclosing object itself", not as "no fields".
     touched = fieldset.union(changed, removed) if changed and removed else changed or removed
     result: FieldOwners = {}
-    for key, entry in owners.items():
-        if key == manager:
+    for owner, entry in owners.items():
+        if owner == manager:
             continue
         remaining = fieldset.difference(entry.fields, touched)
         if remaining:
-            result[key] = entry if remaining == entry.fields else replace(entry, fields=remaining)
+            result[owner] = entry if remaining == entry.fields else replace(entry, fields=remaining)
     previous = owners.get(manager)
     fields: FieldSet | None = changed
     if previous is not None:
@@ -199,21 +205,21 @@ def apply(
         changed, _ = fieldset.compare(live, merged, shape)
         contested = fieldset.intersection(applied, ownable_fields(changed, ignored)) if changed else None
         if contested:
-            result = _resolve_conflicts(
-                owners, manager, contested, _client_side_applied_fields(live, shape, manager), force=force
-            )
+            exempt = _client_side_applied_fields(live, shape, manager)
+            result = _resolve_conflicts(owners, manager, contested, exempt, force=force)
     previous = owners.get(manager)
-    last = previous.fields if previous is not None else {}
+    last_applied = previous.fields if previous is not None else {}
     result.pop(manager, None)
     if applied:
         result[manager] = ManagedFieldsEntry(
             manager, api_version, previous.time if previous is not None else "", applied
         )
-    if last:
-        kept: FieldSet = {}
+    if last_applied:
+        # Delete the fields that this manager no longer applies, unless another manager owns them.
+        still_owned: FieldSet = {}
         for entry in result.values():
-            kept = fieldset.union(kept, entry.fields) if kept else entry.fields
-        _prune(merged, last, kept, shape)
+            still_owned = fieldset.union(still_owned, entry.fields) if still_owned else entry.fields
+        _prune(merged, last_applied, still_owned, shape)
     if applied and merged != live:
         result[manager] = replace(result[manager], time=now)
     return merged, result
@@ -230,13 +236,13 @@ def _client_side_applied_fields(live: JsonObject, shape: Shape, manager: FieldMa
     if not text:
         return {}
     try:
-        last = orjson.loads(text)
+        last_applied = orjson.loads(text)
     except orjson.JSONDecodeError:
         return {}
-    if not isinstance(last, dict):
+    if not isinstance(last_applied, dict):
         return {}
-    changed, _ = fieldset.compare(last, live, shape)
-    return fieldset.difference(ownable_fields(fieldset.fields_of(last, shape)), ownable_fields(changed)) or {}
+    changed, _ = fieldset.compare(last_applied, live, shape)
+    return fieldset.difference(ownable_fields(fieldset.fields_of(last_applied, shape)), ownable_fields(changed)) or {}
 
 
 def _resolve_conflicts(
@@ -245,20 +251,20 @@ def _resolve_conflicts(
     """Remove the contested fields from other managers. Without `force`, raise 409 unless they are all `exempt`."""
     conflicts: list[tuple[ManagedFieldsEntry, list[str]]] = []
     result: FieldOwners = {}
-    for key, entry in owners.items():
-        if key == manager:
-            result[key] = entry
+    for owner, entry in owners.items():
+        if owner == manager:
+            result[owner] = entry
             continue
         common = fieldset.intersection(entry.fields, contested)
         if not common:
-            result[key] = entry
+            result[owner] = entry
             continue
         conflicting = fieldset.difference(common, exempt) if exempt else common
         if conflicting:
             conflicts.append((entry, [fieldset.format_path(path) for path in fieldset.member_paths(conflicting)]))
         remaining = fieldset.difference(entry.fields, common)
         if remaining:
-            result[key] = replace(entry, fields=remaining)
+            result[owner] = replace(entry, fields=remaining)
     if conflicts and not force:
         raise _conflict_error(conflicts)
     return result
@@ -287,7 +293,10 @@ def _conflict_error(conflicts: list[tuple[ManagedFieldsEntry, list[str]]]) -> Ap
 
 
 def _merge(live: Any, config: Any, shape: Shape | None) -> Any:
-    """Merge a configuration into a live value. Granular maps and associative lists merge, the rest is replaced."""
+    """Merge a configuration into a live value.
+
+    Maps that are not atomic, and lists of the list type `map` or `set`, are merged. Any other value is replaced.
+    """
     if isinstance(config, dict) and isinstance(live, dict) and (shape is None or not shape.atomic):
         merged = dict(live)
         for key, value in config.items():
@@ -308,21 +317,21 @@ def _merge(live: Any, config: Any, shape: Shape | None) -> Any:
     return config
 
 
-def _prune(value: Any, last: FieldSet, kept: FieldSet, shape: Shape | None) -> None:
-    """Remove the fields in `last`, the previously applied set, that are not in `kept`, the set still owned."""
+def _prune(value: Any, last_applied: FieldSet, still_owned: FieldSet, shape: Shape | None) -> None:
+    """Delete from `value`, in place, the previously applied fields that no manager owns any more."""
     if isinstance(value, dict):
-        for key in list(last):
-            name = key[2:]
+        for key in list(last_applied):
+            name = key[2:]  # Without the prefix "f:".
             if not key.startswith("f:") or name not in value:
                 continue
             child = shape.field(name) if shape else None
-            if key not in kept:
-                if _prune_child(value[name], last[key], {}, child, is_owned=False):
+            if key not in still_owned:
+                if _prune_child(value[name], last_applied[key], still_owned={}, shape=child, is_owned=False):
                     del value[name]
-            elif last[key]:
-                _prune_child(value[name], last[key], kept[key], child, is_owned=True)
+            elif last_applied[key]:
+                _prune_child(value[name], last_applied[key], still_owned[key], child, is_owned=True)
     elif isinstance(value, list) and shape is not None:
-        for key in list(last):
+        for key in list(last_applied):
             if key == ".":
                 continue
             index = next(
@@ -330,17 +339,19 @@ def _prune(value: Any, last: FieldSet, kept: FieldSet, shape: Shape | None) -> N
             )
             if index is None:
                 continue
-            if key not in kept:
+            if key not in still_owned:
                 del value[index]
-            elif last[key]:
-                _prune(value[index], last[key], kept[key], shape.items)
+            elif last_applied[key]:
+                _prune(value[index], last_applied[key], still_owned[key], shape.items)
 
 
-def _prune_child(value: Any, last: FieldSet, kept: FieldSet, shape: Shape | None, *, is_owned: bool) -> bool:
-    """Prune inside a field. Return True if the field is unowned and is a leaf or now empty, so it should be removed."""
-    if not last:
+def _prune_child(
+    value: Any, last_applied: FieldSet, still_owned: FieldSet, shape: Shape | None, *, is_owned: bool
+) -> bool:
+    """Prune inside a field, and return whether to delete the field itself: it is unowned, and a leaf or now empty."""
+    if not last_applied:
         return not is_owned
-    _prune(value, last, kept, shape)
+    _prune(value, last_applied, still_owned, shape)
     return not is_owned and not value
 
 

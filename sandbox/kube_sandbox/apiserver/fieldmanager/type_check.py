@@ -11,7 +11,8 @@ if TYPE_CHECKING:
 
     from kube_sandbox.apiserver.schema.shape import Shape
 
-# The Python types and error wording for scalars. Times, quantities and int-or-string accept any scalar.
+# For each scalar kind, the accepted Python types and the type name in errors. The kinds that are not listed (times,
+# quantities and int-or-string) accept any scalar.
 _SCALARS: dict[str, tuple[type | tuple[type, ...], str]] = {
     "string": (str, "string"),
     "bytes": (str, "string"),
@@ -28,7 +29,7 @@ def find_type_errors(value: Any, shape: Shape, path: str) -> Iterator[str]:
     Args:
         value: The parsed JSON value.
         shape: The expected shape.
-        path: The field path of the value, for example `.spec.parts[0]`.
+        path: The field path of the value, for example `.spec.ports[0]`. Empty for the whole object.
     """
     kind = shape.kind
     if value is None or kind == "any":
@@ -42,6 +43,7 @@ def find_type_errors(value: Any, shape: Shape, path: str) -> Iterator[str]:
             if child is not None:
                 yield from find_type_errors(item, child, f"{path}.{key}")
             elif not shape.preserve and (path or key not in {"apiVersion", "kind"}):
+                # Unknown fields are errors unless the schema preserves them. Top-level apiVersion and kind are exempt.
                 yield f"{path}.{key}: field not declared in schema"
     elif kind == "list":
         if not isinstance(value, list):
@@ -54,6 +56,7 @@ def find_type_errors(value: Any, shape: Shape, path: str) -> Iterator[str]:
                 yield from find_type_errors(item, shape.items, f"{path}[{index}]")
     elif kind in _SCALARS:
         python_types, type_name = _SCALARS[kind]
+        # In Python, a bool is also an int.
         if not isinstance(value, python_types) or (isinstance(value, bool) and kind != "boolean"):
             yield f"{path}: expected {type_name}"
     elif isinstance(value, dict | list):

@@ -76,6 +76,7 @@ class AdmissionPlugin(Protocol):
 
 
 LogProvider: TypeAlias = "Callable[[JsonObject, str, Mapping[str, str]], Awaitable[AsyncIterator[bytes]]]"
+"""Takes a Pod, a container name and the query parameters of a log request, and returns the log stream."""
 
 
 @dataclass(slots=True)
@@ -83,6 +84,7 @@ class ServerState:
     """The state that the handlers of one API server share.
 
     Attributes:
+        writes: The log of committed writes, which tests inspect.
         admission: The validating admission chain.
         log_provider: The source of container logs. None until a simulated kubelet registers one.
     """
@@ -117,7 +119,10 @@ class ServerState:
         return body
 
     def remove(self, call: ApiCall, key: Key, last: JsonObject | None = None) -> JsonObject:
-        """Commit and log a deletion and return the final state. `last` overrides the stored state, if given."""
+        """Commit and log a deletion and return the object's final state.
+
+        Pass `last` if that state differs from the stored one, as when an update removes the last finalizer.
+        """
         resource = call.resource
         if last is not None and resource.to_storage:
             last = resource.to_storage(last)

@@ -61,14 +61,14 @@ class DeleteHandler:
         query_options = parse_list_options(call.request)
         selection = SelectionPredicate.from_request(call, query_options)
         items, metadata = self._reader.list_page(selection, query_options)
-        removed = []
+        previous_states = []
         for item in items:
             current = self._state.collection(call.resource).get(item.key)
             if current is not None and current.uid == item.uid:
                 before = self._state.load(call.resource, current)
                 await self.remove(call, item.key, options, name="")
-                removed.append(before)
-        return removed, metadata
+                previous_states.append(before)
+        return previous_states, metadata
 
     async def remove(self, call: ApiCall, key: Key, options: DeleteOptions, *, name: str) -> tuple[JsonObject, bool]:
         """Run admission, then remove an object or start its graceful deletion.
@@ -90,14 +90,15 @@ class DeleteHandler:
                 raise not_found(resource.plural, resource.group, key.name)
             _check_preconditions(resource, key, options, stored)
             old = state.load(resource, stored)
+            # Of the system namespaces, only the last one, kube-node-lease, may be deleted.
             if resource.collection == "/namespaces" and key.name in SYSTEM_NAMESPACES[:3]:
                 raise forbidden("namespaces", "", key.name, "this namespace may not be deleted")
-            if state.admission.handles(call, "DELETE", ""):
+            if state.admission.handles(call, "DELETE", subresource=""):
                 await state.admission.review(
-                    call, "DELETE", None, old, options.to_json(), name=name, dry_run=options.dry_run
+                    call, "DELETE", new=None, old=old, options=options.to_json(), name=name, dry_run=options.dry_run
                 )
                 if state.collection(resource).get(key) is not stored:
-                    continue
+                    continue  # The object changed during admission, so check the new version.
             return self._remove_or_start_deletion(call, key, old, options)
         raise stale(resource.plural, resource.group, key.name)
 
@@ -175,10 +176,10 @@ def _set_finalizers(resource: Resource, meta: JsonObject, options: DeleteOptions
     finalizers = list(meta.get("finalizers") or [])
     policy = options.propagation if resource.strategy.garbage_collected else ""
     if not policy and resource.strategy.garbage_collected:
-        if options.orphan is not None:
+        if options.orphan is not None:  # The deprecated orphanDependents option.
             policy = "Orphan" if options.orphan else "Background"
         elif ORPHAN_FINALIZER in finalizers or FOREGROUND_FINALIZER in finalizers:
-            policy = ""
+            policy = ""  # Keep the finalizer that the object already has instead of applying the default.
         elif resource.strategy.orphans_by_default:
             policy = "Orphan"
     if policy:

@@ -50,7 +50,7 @@ class EvictionHandler:
         options = self._parse_delete_options(body, dry_run=request_options.dry_run)
         stored = self._state.collection(call.resource).get(call.key)
         if stored is None:
-            raise not_found("pods", "", call.target.name)
+            raise not_found("pods", group="", name=call.target.name)
         if self._is_subject_to_pdb(stored):
             self._check_and_decrement(stored, options)
         await self._deleter.remove(call, call.key, options, name=call.target.name)
@@ -60,7 +60,7 @@ class EvictionHandler:
     def _parse_delete_options(body: JsonObject, *, dry_run: bool) -> DeleteOptions:
         raw = body.get("deleteOptions") or {}
         try:
-            raw = decode(raw, DELETE_OPTIONS, "deleteOptions", [], "Eviction.deleteOptions")
+            raw = decode(raw, DELETE_OPTIONS, path="deleteOptions", unknown=[], go_field="Eviction.deleteOptions")
         except DecodeError as error:
             raise bad_request(f'Eviction in version "v1" cannot be handled as a Eviction: {error}') from None
         for key in ("kind", "apiVersion"):
@@ -88,7 +88,7 @@ class EvictionHandler:
         if len(budgets) > 1:
             raise failure(
                 500,
-                "",
+                "",  # The Status has no reason.
                 "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.",
             )
         budget = budgets[0].load()
@@ -112,6 +112,7 @@ class EvictionHandler:
             raise _blocked_error(message)
         if options.dry_run:
             return
+        # `status` is part of `budget`, so storing the budget saves both changes.
         status["disruptionsAllowed"] = allowed - 1
         status.setdefault("disruptedPods", {})[stored.key.name] = self._state.now()
         self._state.store.put(_PDB_COLLECTION, Key(stored.key.namespace, name), budget)

@@ -59,6 +59,8 @@ class WriteOptions:
 def parse_write_options(request: ApiRequest, kind: str, *, apply: bool = False) -> WriteOptions:
     """Parse the query parameters of a create, update or patch request.
 
+    `kind` is as in `WriteOptions`. `apply` is true for server-side apply.
+
     Raises:
         ApiStatusError: 422 for invalid values.
     """
@@ -81,13 +83,23 @@ def parse_write_options(request: ApiRequest, kind: str, *, apply: bool = False) 
     if validation not in _FIELD_VALIDATION:
         problems.append(unsupported_value("fieldValidation", validation, _FIELD_VALIDATION))
     if problems:
-        raise invalid(kind, _META_GROUP, "", problems)
+        raise invalid(kind, _META_GROUP, name="", causes=problems)
     return WriteOptions(kind, bool(dry_run), manager, validation or "Warn", force)
 
 
 @dataclass(frozen=True, slots=True)
 class DeleteOptions:
-    """The options of a delete or deletecollection request. Unset values are None or empty."""
+    """The options of a delete or deletecollection request. Unset values are None or empty.
+
+    Attributes:
+        dry_run: Process the request without storing the result.
+        propagation: The propagationPolicy.
+        orphan: The deprecated orphanDependents option.
+        grace_period: The gracePeriodSeconds.
+        uid: A precondition: the UID that the object must have.
+        resource_version: A precondition: the resourceVersion that the object must have.
+        raw: All options under their JSON names.
+    """
 
     dry_run: bool = False
     propagation: str = ""
@@ -114,7 +126,7 @@ def parse_delete_options(request: ApiRequest, body: JsonObject | None) -> Delete
     if body is not None:
         raw = {key: value for key, value in body.items() if key not in {"kind", "apiVersion"}}
         try:
-            raw = decode(raw, DELETE_OPTIONS, "", [])
+            raw = decode(raw, DELETE_OPTIONS, path="", unknown=[])
         except DecodeError as error:
             raise bad_request(f'DeleteOptions in version "v1" cannot be handled as a DeleteOptions: {error}') from None
     else:
@@ -151,16 +163,16 @@ def validate_delete_options(raw: JsonObject) -> DeleteOptions:
     if any(value != "All" for value in dry_run):
         problems.append(unsupported_value("dryRun", dry_run, ["All"]))
     if problems:
-        raise invalid("DeleteOptions", _META_GROUP, "", problems)
+        raise invalid("DeleteOptions", _META_GROUP, name="", causes=problems)
     preconditions = raw.get("preconditions") or {}
     return DeleteOptions(
-        bool(dry_run),
-        policy,
-        raw.get("orphanDependents"),
-        grace,
-        preconditions.get("uid", ""),
-        preconditions.get("resourceVersion", ""),
-        raw,
+        dry_run=bool(dry_run),
+        propagation=policy,
+        orphan=raw.get("orphanDependents"),
+        grace_period=grace,
+        uid=preconditions.get("uid", ""),
+        resource_version=preconditions.get("resourceVersion", ""),
+        raw=raw,
     )
 
 
@@ -189,16 +201,16 @@ def parse_list_options(request: ApiRequest) -> ListOptions:
     limit = parse_integer(request.parameter("limit", "0"))
     timeout = request.parameter("timeoutSeconds", "0")
     options = ListOptions(
-        request.parameter("labelSelector"),
-        request.parameter("fieldSelector"),
-        max(0, limit),
-        request.parameter("continue"),
-        request.parameter("resourceVersion"),
-        request.parameter("resourceVersionMatch"),
-        bool_parameter(request, "watch"),
-        bool_parameter(request, "allowWatchBookmarks"),
-        float(parse_integer(timeout)) or None,
-        bool_parameter(request, "sendInitialEvents") if "sendInitialEvents" in request.query else None,
+        labels=request.parameter("labelSelector"),
+        fields=request.parameter("fieldSelector"),
+        limit=max(0, limit),
+        continue_token=request.parameter("continue"),
+        resource_version=request.parameter("resourceVersion"),
+        resource_version_match=request.parameter("resourceVersionMatch"),
+        watch=bool_parameter(request, "watch"),
+        bookmarks=bool_parameter(request, "allowWatchBookmarks"),
+        timeout=float(parse_integer(timeout)) or None,
+        initial_events=bool_parameter(request, "sendInitialEvents") if "sendInitialEvents" in request.query else None,
     )
     _validate_list_options(options)
     return options
@@ -248,7 +260,7 @@ def _validate_list_options(options: ListOptions) -> None:
         if options.initial_events is not None:
             problems.append(forbidden_field("sendInitialEvents", "sendInitialEvents is forbidden for list"))
     if problems:
-        raise invalid("ListOptions", _META_GROUP, "", problems)
+        raise invalid("ListOptions", _META_GROUP, name="", causes=problems)
 
 
 def bool_parameter(request: ApiRequest, name: str) -> bool:
@@ -282,5 +294,5 @@ def parse_resource_version(text: str, *, watching: bool = False) -> int:
     quoted = orjson.dumps(text).decode()
     problem = f"resourceVersion: Invalid value: {quoted}: strconv.ParseUint: parsing {quoted}: invalid syntax"
     if watching:
-        raise failure(500, "", problem)
+        raise failure(500, reason="", message=problem)
     raise bad_request(f"invalid resource version: {problem}")

@@ -1,4 +1,10 @@
-"""The patch verb: builds the update function for JSON, merge, strategic merge and apply patches."""
+"""The patch verb: builds the update function for JSON, merge, strategic merge and apply patches.
+
+An update function receives the stored object, or None if there is none. It returns the new object and its field owners.
+Only server-side apply computes the owners. The other patch types return None and leave that to the write handler.
+
+The errors imitate those of kube-apiserver, which is why some of them name Go types.
+"""
 
 from __future__ import annotations
 
@@ -51,16 +57,18 @@ def patch_type(call: ApiCall) -> str:
         if call.resource.custom
         else [JSON_PATCH, MERGE_PATCH, STRATEGIC_MERGE_PATCH, APPLY_PATCH]
     )
-    kind = bodies.media_type(call.request.headers.get("content-type", ""))
-    if kind not in accepted:
+    media_type = bodies.media_type(call.request.headers.get("content-type", ""))
+    if media_type not in accepted:
         raise unsupported_media_type(accepted)
     if len(call.request.body) > bodies.MAX_BYTES:
         raise bodies.too_large()
-    return kind
+    return media_type
 
 
 def patch_update_func(call: ApiCall, kind: str, options: WriteOptions) -> UpdateFunc:
     """Return the function that applies a JSON, merge or strategic merge patch to the stored object.
+
+    `kind` is the media type that `patch_type` returned.
 
     Raises:
         ApiStatusError: 400 if the patch is malformed.
@@ -81,13 +89,13 @@ def patch_update_func(call: ApiCall, kind: str, options: WriteOptions) -> Update
     def update(old: JsonObject | None) -> tuple[JsonObject, FieldOwners | None]:
         if old is None:
             raise not_found(resource.plural, resource.group, call.target.name)
-        patched = _apply_patch(kind, old, patch, resource)
+        patched = _patch_object(kind, old, patch, resource)
         patched_json = request_object.to_compact_json(patched)
         try:
             _check_top_level_types(patched)
             if kind != STRATEGIC_MERGE_PATCH:
                 _check_kind(call, patched, strict=options.field_validation == "Strict")
-            return request_object.decode_and_check_fields(call, patched, options.field_validation, []), None
+            return request_object.decode_and_check_fields(call, patched, options.field_validation, duplicates=[]), None
         except request_object.UnknownFieldsError as error:
             raise _invalid_patch_error(
                 request_object.to_compact_json(patch), f"strict decoding error: {error}"
@@ -100,25 +108,28 @@ def patch_update_func(call: ApiCall, kind: str, options: WriteOptions) -> Update
 
 def _invalid_patch_error(value: str, message: str) -> ApiStatusError:
     """Return the 422 error for a patch whose result cannot be decoded."""
-    return invalid("", "", "", [Cause("FieldValueInvalid", f"Invalid value: {value}: {message}", "patch")])
+    cause = Cause("FieldValueInvalid", f"Invalid value: {value}: {message}", field="patch")
+    return invalid(kind="", group="", name="", causes=[cause])
 
 
-def _apply_patch(kind: str, old: JsonObject, patch: Any, resource: Resource) -> JsonObject:
+def _patch_object(media_type: str, old: JsonObject, patch: Any, resource: Resource) -> JsonObject:
     try:
-        if kind == JSON_PATCH:
+        if media_type == JSON_PATCH:
             patched = json_patch.apply(old, patch)
-        elif kind == MERGE_PATCH:
+        elif media_type == MERGE_PATCH:
             patched = merge_patch.merge(old, patch)
         else:
             patched = strategic_patch.apply(old, patch, resource.shape)
     except json_patch.JsonPatchError:
-        raise failure(422, "Invalid", "the server rejected our request due to an error in our request", {}) from None
+        raise failure(
+            422, "Invalid", "the server rejected our request due to an error in our request", details={}
+        ) from None
     except strategic_patch.MissingMergeKeyError as error:
-        raise failure(500, "", str(error), {}) from None
+        raise failure(500, reason="", message=str(error), details={}) from None
     except strategic_patch.StrategicPatchError as error:
         raise bad_request(str(error)) from None
     if not isinstance(patched, dict):
-        raise failure(422, "Invalid", "the server rejected our request due to an error in our request", {})
+        raise failure(422, "Invalid", "the server rejected our request due to an error in our request", details={})
     return patched
 
 
@@ -128,6 +139,7 @@ def _check_kind(call: ApiCall, body: JsonObject, *, strict: bool) -> None:
     if not resource.custom:
         if not version and not strict:
             # kube-apiserver decodes an object without apiVersion as empty and then reports the missing name.
+            # This call always raises that error.
             request_object.check_name(call, {"metadata": {}})
         if kind not in {"", resource.kind} or version != resource.api_version:
             raise DecodeError(f'no kind "{kind}" is registered for version "{version}"')
@@ -142,15 +154,15 @@ def _check_kind(call: ApiCall, body: JsonObject, *, strict: bool) -> None:
 
 
 def _check_top_level_types(body: JsonObject) -> None:
-    for field, kind, expected in (
+    for field, python_type, go_type in (
         ("apiVersion", str, "string"),
         ("kind", str, "string"),
         ("metadata", dict, "v1.ObjectMeta"),
     ):
         value = body.get(field)
-        if value is not None and not isinstance(value, kind):
+        if value is not None and not isinstance(value, python_type):
             raise DecodeError(
-                f"json: cannot unmarshal {json_type(value)} into Go struct field .{field} of type {expected}"
+                f"json: cannot unmarshal {json_type(value)} into Go struct field .{field} of type {go_type}"
             )
 
 
@@ -169,6 +181,7 @@ def apply_update_func(call: ApiCall, options: WriteOptions, state: ServerState) 
     last_applied = _last_applied(config) if options.field_manager == _KUBECTL else ""
     subresource = call.target.subresource
     manager = FieldManager(options.field_manager, "Apply", subresource)
+    # The subtrees that this request cannot write. `f:NAME` is the notation for a field in managedFields.
     ignored: list[tuple[str, ...]] = []
     if subresource == "status":
         ignored = [("f:spec",), ("f:metadata",)] if resource.custom else [("f:spec",)]
@@ -220,6 +233,7 @@ def _last_applied(config: JsonObject) -> str:
     stripped = _copy(config)
     (stripped["metadata"].get("annotations") or {}).pop(managed_fields.LAST_APPLIED_ANNOTATION, None)
     text = orjson.dumps(stripped, option=orjson.OPT_SORT_KEYS).decode()
+    # Escape the same characters as Go's JSON encoder.
     for char in "<>&\u2028\u2029":
         text = text.replace(char, f"\\u{ord(char):04x}")
     return f"{text}\n"
@@ -228,34 +242,36 @@ def _last_applied(config: JsonObject) -> str:
 def _decode_copy(call: ApiCall, body: JsonObject, shape: Shape | None = None) -> JsonObject:
     """Return a decoded and pruned copy of `body`."""
     try:
-        return request_object.decode_object(call.resource, _copy(body), [], shape)
+        return request_object.decode_object(call.resource, _copy(body), unknown=[], shape=shape)
     except DecodeError as error:
-        raise _typed_patch_error(call, "", str(error)) from None
+        raise _typed_patch_error(call, object_key="", problems=str(error)) from None
 
 
 def _copy(config: JsonObject) -> JsonObject:
     """Return a deep copy."""
-    copied: JsonObject = bodies.parse_json(request_object.to_compact_json(config).encode(), "")
+    copied: JsonObject = bodies.parse_json(request_object.to_compact_json(config).encode(), prefix="")
     return copied
 
 
-def _drop_system_fields(config: JsonObject, meta: JsonObject) -> None:
+def _drop_system_fields(config: JsonObject, sent_metadata: JsonObject) -> None:
+    """Remove the metadata that the server sets. Keep a resourceVersion that the client sent as a precondition."""
     for key in ("creationTimestamp", "generation", "deletionTimestamp", "selfLink", "managedFields"):
         config["metadata"].pop(key, None)
-    if not meta.get("resourceVersion"):
+    if not sent_metadata.get("resourceVersion"):
         config["metadata"].pop("resourceVersion", None)
 
 
 def _check_config(call: ApiCall, config: JsonObject) -> None:
+    """Validate the body of a server-side apply request, and fill in a missing `metadata.name` from the URL."""
     resource = call.resource
     if not config.get("kind") or not config.get("apiVersion"):
         raise bad_request("invalid object type: apiVersion and kind must be set")
     request_object.check_kind(call, config)
     meta = config["metadata"] = {} if config.get("metadata") is None else config["metadata"]
     if not isinstance(meta, dict):
-        raise _typed_patch_error(call, "", ".metadata: expected map")
+        raise _typed_patch_error(call, object_key="", problems=".metadata: expected map")
     if not isinstance(meta.get("name", ""), str):
-        raise _typed_patch_error(call, "", ".metadata.name: expected string")
+        raise _typed_patch_error(call, object_key="", problems=".metadata.name: expected string")
     if meta.get("managedFields"):
         raise bad_request("metadata.managedFields must be nil")
     meta.setdefault("name", call.target.name)
@@ -264,7 +280,7 @@ def _check_config(call: ApiCall, config: JsonObject) -> None:
             f"the name of the object ({meta['name']}) does not match the name on the URL ({call.target.name})"
         )
     object_key = f"{meta.get('namespace', '')}/{call.target.name}"
-    problems = list(find_type_errors(config, resource.shape_without_defaults(), ""))
+    problems = list(find_type_errors(config, resource.shape_without_defaults(), path=""))
     if problems:
         raise _typed_patch_error(call, object_key, "\n".join(problems))
 
@@ -273,4 +289,4 @@ def _typed_patch_error(call: ApiCall, object_key: str, problems: str) -> ApiStat
     """Return the 500 error that kube-apiserver returns for a configuration that violates the schema."""
     resource = call.resource
     subject = f"({object_key or '/'}; {resource.api_version}, Kind={resource.kind})"
-    return failure(500, "", f"failed to create typed patch object {subject}: {problems}")
+    return failure(500, reason="", message=f"failed to create typed patch object {subject}: {problems}")

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from kube_sandbox.apiserver.registry.resources import Resource
 
 _UNESCAPED = re.compile(r"[A-Za-z][A-Za-z0-9_.-]*")
+"""Selector values that need no escaping, and so appear unchanged in an object's JSON."""
 _CONTINUE_EXPIRED = (
     "The provided continue parameter is too old to display a consistent list result. You can start a new list without "
     "the continue parameter, or use the continue token in this response to retrieve the remainder of the results. "
@@ -57,17 +58,17 @@ class SelectionPredicate:
         """Whether the request has no label or field selector."""
         return not self.labels and not self.fields
 
-    def filter(self, states: list[StoredObject]) -> list[StoredObject]:
-        """Return the objects that match the selectors. `states` must already be limited to the namespace."""
+    def filter(self, candidates: list[StoredObject]) -> list[StoredObject]:
+        """Return the objects that match the selectors. `candidates` must already be limited to the namespace."""
         if self.is_unfiltered:
-            return states
+            return candidates
         if self.resource.custom and self.resource.from_storage is None:
             # Optimization: skip parsing objects whose JSON does not contain the selected value.
             for _, equal, value in self.fields.terms:
                 if equal and _UNESCAPED.fullmatch(value):
                     encoded = value.encode()
-                    states = [item for item in states if encoded in item.raw]
-        return [item for item in states if self.matches(item)]
+                    candidates = [item for item in candidates if encoded in item.raw]
+        return [item for item in candidates if self.matches(item)]
 
     def matches(self, stored: StoredObject) -> bool:
         """Return whether an object matches the namespace and the selectors."""
@@ -96,7 +97,7 @@ class ReadHandler:
 
         Args:
             call: The request.
-            at_revision: An older revision to read from, set by a stale-read fault.
+            at_revision: An older revision to read from, to simulate a stale cache (see `faults.py`).
 
         Raises:
             ApiStatusError: 404 if the object does not exist.
@@ -119,8 +120,8 @@ class ReadHandler:
 
     def _get_at_revision(self, resource: Resource, key: Key, at_revision: int) -> StoredObject | None:
         at_revision = max(at_revision, self._state.store.oldest)
-        states = self._state.store.snapshot(resource.collection, at_revision, key.namespace)
-        return next((stored for stored in states if stored.key == key), None)
+        stored_objects = self._state.store.snapshot(resource.collection, at_revision, key.namespace)
+        return next((stored for stored in stored_objects if stored.key == key), None)
 
     def list_(self, call: ApiCall, options: ListOptions | None = None, at_revision: int | None = None) -> ApiResponse:
         """Return the response to a list request.
@@ -128,7 +129,7 @@ class ReadHandler:
         Args:
             call: The request.
             options: The list options. None parses them from the request.
-            at_revision: An older revision to read from, set by a stale-read fault.
+            at_revision: An older revision to read from, to simulate a stale cache (see `faults.py`).
 
         Raises:
             ApiStatusError: 400 or 422 for invalid options, 410 for an expired resourceVersion, 504 for a future one.
@@ -139,6 +140,7 @@ class ReadHandler:
         representation = negotiate(call.request.headers.get("accept", ""))
         items, metadata = self.list_page(selection, options, at_revision)
         if resource.custom:
+            # Lists of custom resources have `continue` even if it is empty, except in a Table or metadata list.
             metadata.setdefault("continue", "")
         if representation == PLAIN_JSON and resource.from_storage is None:
             return ApiResponse(200, encode_stored_list(resource, items, metadata))
@@ -152,15 +154,15 @@ class ReadHandler:
         self, selection: SelectionPredicate, options: ListOptions, at_revision: int | None = None
     ) -> tuple[list[StoredObject], JsonObject]:
         """Return one page of matching objects and the list metadata."""
-        states, version, start = self._read_candidates(selection, options, at_revision)
+        candidates, revision, start = self._read_candidates(selection, options, at_revision)
         if start is not None:
-            states = [item for item in states if item.key >= start]
-        items = selection.filter(states)
-        metadata: JsonObject = {"resourceVersion": str(version)}
+            candidates = [item for item in candidates if item.key >= start]
+        items = selection.filter(candidates)
+        metadata: JsonObject = {"resourceVersion": str(revision)}
         if options.limit and len(items) > options.limit:
             remaining = len(items) - options.limit
             items = items[: options.limit]
-            metadata["continue"] = _encode_continue_token(version, items[-1].key, selection.namespace)
+            metadata["continue"] = _encode_continue_token(revision, items[-1].key, selection.namespace)
             if selection.is_unfiltered:
                 metadata["remainingItemCount"] = remaining
         return items, metadata
@@ -170,33 +172,34 @@ class ReadHandler:
     ) -> tuple[list[StoredObject], int, Key | None]:
         """Return the candidate objects, the revision they were read at, and the start key of a continued list."""
         store = self._state.store
-        name = selection.resource.collection
+        collection_name = selection.resource.collection
         if options.continue_token:
             if options.resource_version and options.resource_version != "0":
                 raise bad_request("specifying resource version is not allowed when using continue")
-            version, start = _decode_continue_token(options.continue_token, selection.namespace)
-            if version < 0:
-                version = store.revision
+            revision, start = _decode_continue_token(options.continue_token, selection.namespace)
+            if revision < 0:  # The token comes from `_continue_expired_error`.
+                revision = store.revision
             try:
-                return store.snapshot(name, version, selection.namespace), version, start
+                return store.snapshot(collection_name, revision, selection.namespace), revision, start
             except ExpiredRevisionError:
                 raise _continue_expired_error(start, selection.namespace) from None
         if at_revision is not None:
             at_revision = max(at_revision, store.oldest)
-            return store.snapshot(name, at_revision, selection.namespace), at_revision, None
+            return store.snapshot(collection_name, at_revision, selection.namespace), at_revision, None
         if options.resource_version and options.resource_version != "0":
             requested = parse_resource_version(options.resource_version)
             self.check_not_newer(requested)
+            # A limit without resourceVersionMatch also means an exact match. Otherwise, the latest revision will do.
             if options.resource_version_match == "Exact" or (options.limit and not options.resource_version_match):
                 try:
-                    return store.snapshot(name, requested, selection.namespace), requested, None
+                    return store.snapshot(collection_name, requested, selection.namespace), requested, None
                 except ExpiredRevisionError as error:
                     raise expired_error(error) from None
         selected_name = selection.fields.name()
         if selected_name is not None and selection.namespace is not None:
-            stored = store.collection(name).get(Key(selection.namespace, selected_name))
+            stored = store.collection(collection_name).get(Key(selection.namespace, selected_name))
             return [stored] if stored else [], store.revision, None
-        return store.collection(name).items(selection.namespace), store.revision, None
+        return store.collection(collection_name).items(selection.namespace), store.revision, None
 
     def check_not_newer(self, requested: int) -> None:
         """Reject a resourceVersion that is newer than the store's revision.
@@ -216,9 +219,10 @@ def expired_error(error: ExpiredRevisionError) -> ApiStatusError:
     return failure(410, "Expired", f"too old resource version: {error.wanted} ({error.oldest})")
 
 
-def _encode_continue_token(version: int, last: Key, namespace: str | None) -> str:
+def _encode_continue_token(revision: int, last: Key, namespace: str | None) -> str:
+    # Appending NUL gives the smallest key that sorts after `last`.
     start = f"{last.name}\0" if namespace is not None or not last.namespace else f"{last.namespace}/{last.name}\0"
-    raw = orjson.dumps({"v": "meta.k8s.io/v1", "rv": version, "start": start})
+    raw = orjson.dumps({"v": "meta.k8s.io/v1", "rv": revision, "start": start})
     return base64.urlsafe_b64encode(raw).decode().rstrip("=")
 
 
@@ -230,6 +234,7 @@ def _decode_continue_token(token: str, namespace: str | None) -> tuple[int, Key]
     try:
         value = dict(orjson.loads(raw))
     except (ValueError, TypeError):
+        # Imitate the message of Go's JSON parser.
         first = raw[:1].decode("latin-1")
         char = first if first.isprintable() and first.isascii() else f"\\u{ord(first or chr(0)):04x}"
         raise bad_request(
@@ -240,20 +245,21 @@ def _decode_continue_token(token: str, namespace: str | None) -> tuple[int, Key]
         raise bad_request(
             "invalid continue token: continue key is not valid: server does not recognize this encoded version"
         )
-    version, start = value.get("rv"), value.get("start")
+    revision, start = value.get("rv"), value.get("start")
     if (
-        not isinstance(version, int)
-        or isinstance(version, bool)
+        not isinstance(revision, int)
+        or isinstance(revision, bool)
         or not isinstance(start, str)
         or not start
-        or version == 0
+        or revision == 0
     ):
         raise bad_request("invalid continue token: continue key is not valid: incorrect encoded start resourceVersion")
     key_namespace, slash, name = start.rpartition("/")
-    return version, Key(key_namespace if slash else (namespace or ""), name)
+    return revision, Key(key_namespace if slash else (namespace or ""), name)
 
 
 def _continue_expired_error(start: Key | None, namespace: str | None) -> ApiStatusError:
+    """Return a 410 error with a new token that continues at `start`. Its revision of -1 stands for the latest."""
     error = failure(410, "Expired", _CONTINUE_EXPIRED)
     if start is not None:
         key = Key(start.namespace, start.name.removesuffix("\0"))

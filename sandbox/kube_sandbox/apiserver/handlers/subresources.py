@@ -33,7 +33,12 @@ if TYPE_CHECKING:
 
 
 class SubresourceHandler:
-    """Handles the subresources other than status, eviction, token and ephemeralcontainers."""
+    """Handles the subresources other than status, eviction, token and ephemeralcontainers.
+
+    A write changes the parent object. Each handler passes an `update` function to `WriteHandler.update`, with
+    `patching=True` so that no resourceVersion is required. The function returns the new object and None for the field
+    owners, which only server-side apply provides.
+    """
 
     def __init__(self, state: ServerState, writer: WriteHandler) -> None:
         self._state = state
@@ -48,26 +53,28 @@ class SubresourceHandler:
     async def scale(self, call: ApiCall) -> ApiResponse:
         """Handle GET, PUT and PATCH of /scale, which maps to the replicas field of the object."""
         representation = negotiate(call.request.headers.get("accept", ""))
-        body = self._load_object(call)
+        parent = self._load_object(call)
         if call.verb == "get":
-            return make_response(self._to_scale(call, body), 200, representation)
+            return make_response(self._to_scale(call, parent), 200, representation)
         options = parse_write_options(call.request, "UpdateOptions" if call.verb == "update" else "PatchOptions")
         if call.verb == "update":
             content_type = call.request.headers.get("content-type", "")
             requested = bodies.parse_object(call.request.body, content_type, "autoscaling/v1", "Scale")
         else:
-            kind = patch_type(call)
+            patch_format = patch_type(call)
             patch = bodies.parse_json(call.request.body, "error decoding patch: ")
-            current = self._to_scale(call, body)
+            current = self._to_scale(call, parent)
             try:
                 requested = (
-                    json_patch.apply(current, patch) if kind == JSON_PATCH else merge_patch.merge(current, patch)
+                    json_patch.apply(current, patch)
+                    if patch_format == JSON_PATCH
+                    else merge_patch.merge(current, patch)
                 )
             except json_patch.JsonPatchError:
                 raise failure(
                     422, "Invalid", "the server rejected our request due to an error in our request", {}
                 ) from None
-        replicas = self._requested_replicas(call, requested, body)
+        replicas = self._requested_replicas(call, requested, parent)
 
         def update(old: JsonObject | None) -> tuple[JsonObject, FieldOwners | None]:
             if old is None:
@@ -76,15 +83,15 @@ class SubresourceHandler:
             return old, None
 
         # A Scale is not stored. The update applies to the parent object.
-        changed, _ = await self._writer.update(call, update, options, patching=True)
-        return make_response(self._to_scale(call, changed), 200, representation)
+        updated, _ = await self._writer.update(call, update, options, patching=True)
+        return make_response(self._to_scale(call, updated), 200, representation)
 
     @staticmethod
-    def _requested_replicas(call: ApiCall, requested: Any, body: JsonObject) -> int:
+    def _requested_replicas(call: ApiCall, requested: Any, parent: JsonObject) -> int:
         if not isinstance(requested, dict) or requested.get("kind", "Scale") != "Scale":
             raise bad_request("the body is no autoscaling/v1 Scale")
         version = (requested.get("metadata") or {}).get("resourceVersion")
-        if version and version != body["metadata"]["resourceVersion"]:
+        if version and version != parent["metadata"]["resourceVersion"]:
             raise stale(call.resource.plural, call.resource.group, call.target.name)
         replicas = (requested.get("spec") or {}).get("replicas", 0)
         if isinstance(replicas, bool) or not isinstance(replicas, int):
@@ -95,22 +102,22 @@ class SubresourceHandler:
         return replicas
 
     @staticmethod
-    def _to_scale(call: ApiCall, body: JsonObject) -> JsonObject:
+    def _to_scale(call: ApiCall, parent: JsonObject) -> JsonObject:
         paths = call.resource.scale or {}
-        meta = body["metadata"]
+        meta = parent["metadata"]
         scale_metadata = {
             key: meta[key]
             for key in ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
             if key in meta
         }
-        status: JsonObject = {"replicas": _first_integer(find(body, paths["statusReplicasPath"]))}
-        if selector := _scale_selector(call, body):
+        status: JsonObject = {"replicas": _first_integer(find(parent, paths["statusReplicasPath"]))}
+        if selector := _scale_selector(call, parent):
             status["selector"] = selector
         return {
             "kind": "Scale",
             "apiVersion": "autoscaling/v1",
             "metadata": scale_metadata,
-            "spec": {"replicas": _first_integer(find(body, paths["specReplicasPath"]))},
+            "spec": {"replicas": _first_integer(find(parent, paths["specReplicasPath"]))},
             "status": status,
         }
 
@@ -170,8 +177,8 @@ class SubresourceHandler:
             old["spec"] = {"finalizers": finalizers} if finalizers else {}
             return old, None
 
-        changed, _ = await self._writer.update(call, update, options, patching=True)
-        return make_response(changed, 200)
+        updated, _ = await self._writer.update(call, update, options, patching=True)
+        return make_response(updated, 200)
 
     async def reject_connect(self, call: ApiCall) -> NoReturn:
         """Reject exec, attach, portforward and proxy, because sandbox Pods do not run in containers.
@@ -183,8 +190,10 @@ class SubresourceHandler:
         if admission.handles(call, "CONNECT", subresource):
             kind = call.resource.subresources[subresource].kind
             connect_options = {"apiVersion": "v1", "kind": kind}
-            await admission.review(call, "CONNECT", connect_options, None, {}, name=call.target.name, dry_run=False)
-        self._load_object(call)
+            await admission.review(
+                call, "CONNECT", new=connect_options, old=None, options={}, name=call.target.name, dry_run=False
+            )
+        self._load_object(call)  # Raises 404 if the Pod does not exist.
         raise bad_request(f"pods of this sandbox run in no containers: {call.target.subresource} is not possible")
 
     async def log(self, call: ApiCall) -> ApiResponse:
@@ -209,19 +218,19 @@ class SubresourceHandler:
         return ApiResponse(200, content_type="text/plain", stream=stream)
 
 
-def _scale_selector(call: ApiCall, body: JsonObject) -> str:
+def _scale_selector(call: ApiCall, parent: JsonObject) -> str:
     """Return `status.selector` of a Scale. The selector of a built-in kind is a LabelSelector or a label map."""
     if not call.resource.custom:
-        selector = body["spec"].get("selector") or {}
-        return format_label_selector(
-            selector if selector.keys() <= {"matchLabels", "matchExpressions"} else {"matchLabels": selector}
-        )
+        selector = parent["spec"].get("selector") or {}
+        is_label_selector = selector.keys() <= {"matchLabels", "matchExpressions"}
+        return format_label_selector(selector if is_label_selector else {"matchLabels": selector})
     path = (call.resource.scale or {}).get("labelSelectorPath")
-    values = find(body, path) if path else []
+    values = find(parent, path) if path else []
     return values[0] if values and isinstance(values[0], str) else ""
 
 
 def _first_integer(values: list[Any]) -> int:
+    """Return the first match of a JSONPath as an integer, or 0 if it is missing or not a number."""
     value = values[0] if values else 0
     return int(value) if isinstance(value, int | float) and not isinstance(value, bool) else 0
 

@@ -1,4 +1,7 @@
-"""The watch verb: streams changes from a given resourceVersion, with optional bookmarks."""
+"""The watch verb: streams changes from a given resourceVersion, with optional bookmarks.
+
+As in etcd, a revision is a resourceVersion as an integer.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ if TYPE_CHECKING:
     from kube_sandbox.apiserver.handlers.context import ApiCall, ServerState
     from kube_sandbox.apiserver.registry.resources import Resource
 
-# Without timeoutSeconds, kube-apiserver ends a watch after a random time of 30 to 60 minutes.
+# Without timeoutSeconds, kube-apiserver ends a watch after a random 30 to 60 minutes. The sandbox always uses 60.
 _DEFAULT_TIMEOUT = 3600.0
 _BOOKMARK_PERIOD = 60.0
 # Send a final bookmark this many seconds before the timeout, so that the client resumes from a recent revision.
@@ -68,32 +71,35 @@ class WatchHandler:
         store = self._state.store
         # Do not await between here and registering the watcher, or a change could be missed.
         initial_events: list[bytes] = []
-        failed = False
+        expired = False
+        # `options.initial_events` is the parameter sendInitialEvents, or None if the client did not set it.
         if start is None or options.initial_events:
+            # Start at the current revision, and first send the existing objects unless the client declined them.
             if start is not None and start > store.revision:
                 start = None
             if options.initial_events is not False:
-                states = store.collection(call.resource.collection).items(selection.namespace)
-                initial_events = [encoder.encode_initial(item) for item in states if selection.matches(item)]
+                existing = store.collection(call.resource.collection).items(selection.namespace)
+                initial_events = [encoder.encode_initial(item) for item in existing if selection.matches(item)]
             start = store.revision
             if options.initial_events:
                 initial_events.append(encoder.encode_bookmark(start, initial=True))
         else:
+            # Resume after the client's revision, and first send the changes that the client missed.
             try:
                 missed = store.changes_since(call.resource.collection, start)
                 initial_events = encoder.encode_changes(missed, selection)
             except ExpiredRevisionError as error:
                 initial_events = [_encode_event("ERROR", expired_error(error).status)]
-                failed = True
+                expired = True
             else:
                 start = max(start, store.revision)
         watcher = Watcher()
-        if not failed:
+        if not expired:
             store.watch(call.resource.collection, watcher)
             self._watchers.add(watcher)
         collection = call.resource.collection
-        lines = self._stream_events(watcher, options, selection, encoder, initial_events, failed=failed)
-        return ApiResponse(200, stream=_WatchStream(lines, lambda: self._unregister(collection, watcher)))
+        chunks = self._stream_events(watcher, options, selection, encoder, initial_events, expired=expired)
+        return ApiResponse(200, stream=_WatchStream(chunks, on_close=lambda: self._unregister(collection, watcher)))
 
     def _unregister(self, collection: str, watcher: Watcher) -> None:
         self._state.store.unwatch(collection, watcher)
@@ -107,11 +113,15 @@ class WatchHandler:
         encoder: _EventEncoder,
         initial_events: list[bytes],
         *,
-        failed: bool,
+        expired: bool,
     ) -> AsyncGenerator[bytes, None]:
+        """Yield the initial events, then changes and bookmarks until the watch ends.
+
+        If `expired`, the requested revision is too old and the only event is the error.
+        """
         for offset in range(0, len(initial_events), _MAX_BATCH_SIZE):
             yield b"".join(initial_events[offset : offset + _MAX_BATCH_SIZE])
-        if failed:
+        if expired:
             return
         timeout = options.timeout if options.timeout is not None else _DEFAULT_TIMEOUT
         deadline = time.monotonic() + timeout
@@ -141,6 +151,7 @@ class WatchHandler:
 
     @staticmethod
     def _next_bookmark_time(deadline: float) -> float:
+        """Return when the next bookmark is due, or a time after the deadline if it is too late for another one."""
         now = time.monotonic()
         before_end = deadline - _BOOKMARK_BEFORE_END
         if before_end > now + 0.05:
@@ -175,18 +186,21 @@ class _WatchStream:
 class _EventEncoder:
     """Encodes the events of one watch in the requested representation."""
 
-    def __init__(self, resource: Resource, representation: Representation, include: str, state: ServerState) -> None:
+    def __init__(
+        self, resource: Resource, representation: Representation, include_object: str, state: ServerState
+    ) -> None:
         self._resource = resource
         self._form = representation.form
-        self._include = include
+        self._include_object = include_object
         self._state = state
-        self._headings = True
+        self._needs_headings = True
         self._cache_key = (resource.api_version, self._form)
-        self._plain = not self._form and resource.from_storage is None
+        # The stored JSON can be sent as is if the client wants whole objects and they need no version conversion.
+        self._sends_stored_json = not self._form and resource.from_storage is None
 
     def encode_initial(self, stored: StoredObject) -> bytes:
         """Encode the initial ADDED event for an existing object."""
-        if self._plain:
+        if self._sends_stored_json:
             return b'{"type":"ADDED","object":' + stored.raw + b"}\n"
         return self._encode("ADDED", self._state.load(self._resource, stored))
 
@@ -213,8 +227,9 @@ class _EventEncoder:
                 elif not matches_now and change.previous is not None:
                     return self._encode_no_longer_matching(change.previous, change.revision)
         if self._form == "Table":
+            # Tables are not cached, because their headings, ages and included objects differ between watches.
             return self._encode(event_type, self._state.load(self._resource, stored))
-        if self._plain:
+        if self._sends_stored_json:
             # Concatenation is cheap, so do not cache the result in the change log.
             return b'{"type":"' + event_type.encode() + b'","object":' + stored.raw + b"}\n"
         key = (event_type, *self._cache_key)
@@ -223,10 +238,10 @@ class _EventEncoder:
             line = change.encoded_events[key] = self._encode(event_type, self._state.load(self._resource, stored))
         return line
 
-    def _encode_no_longer_matching(self, previous: StoredObject, version: int) -> bytes:
+    def _encode_no_longer_matching(self, previous: StoredObject, revision: int) -> bytes:
         """Encode a DELETED event for an object that no longer matches: its previous state with the new revision."""
         body = self._state.load(self._resource, previous)
-        body["metadata"]["resourceVersion"] = str(version)
+        body["metadata"]["resourceVersion"] = str(revision)
         return self._encode("DELETED", body)
 
     def _encode(self, event_type: str, body: JsonObject) -> bytes:
@@ -237,17 +252,17 @@ class _EventEncoder:
                 [body],
                 metadata,
                 self._state.clock.now(),
-                self._include,
-                headings=self._headings,
+                self._include_object,
+                headings=self._needs_headings,
             )
-            self._headings = False
+            self._needs_headings = False
         elif self._form:
             body = to_partial_metadata(body)
         return _encode_event(event_type, body)
 
-    def encode_bookmark(self, version: int, *, initial: bool = False) -> bytes:
+    def encode_bookmark(self, revision: int, *, initial: bool = False) -> bytes:
         """Encode a BOOKMARK event. `initial` marks the end of the initial events."""
-        metadata: JsonObject = {"resourceVersion": str(version), "creationTimestamp": None}
+        metadata: JsonObject = {"resourceVersion": str(revision), "creationTimestamp": None}
         if initial:
             metadata["annotations"] = {"k8s.io/initial-events-end": "true"}
         object_kind, api_version = self._resource.kind, self._resource.api_version
@@ -255,7 +270,7 @@ class _EventEncoder:
             empty_table: JsonObject = {
                 "kind": "Table",
                 "apiVersion": "meta.k8s.io/v1",
-                "metadata": {"resourceVersion": str(version)},
+                "metadata": {"resourceVersion": str(revision)},
                 "columnDefinitions": None,
                 "rows": [],
             }

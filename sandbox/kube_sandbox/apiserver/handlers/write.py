@@ -43,8 +43,8 @@ _MAX_ATTEMPTS = 6
 # The top-level keys whose changes never increment the generation.
 _META_KEYS = {"apiVersion", "kind", "metadata"}
 
-# Computes the new object from the stored one, which is None if it does not exist. It may raise `ApiStatusError`.
-# Server-side apply also returns the field owners.
+# Computes the new object from the stored one, which is None if it does not exist. It may modify its argument and may
+# raise `ApiStatusError`. The second result is the field owners for server-side apply, and None for any other write.
 UpdateFunc: TypeAlias = "Callable[[JsonObject | None], tuple[JsonObject, FieldOwners | None]]"
 
 
@@ -73,8 +73,8 @@ class WriteHandler:
         meta = body["metadata"]
         namespace = call.target.namespace or ""
         self._check_namespace(call, meta, namespace)
-        if not options.dry_run and _is_revision(meta.get("resourceVersion", "")):
-            raise failure(500, "", "resourceVersion should not be set on objects to be created")
+        if not options.dry_run and _is_nonzero_number(meta.get("resourceVersion", "")):
+            raise failure(500, reason="", message="resourceVersion should not be set on objects to be created")
         if not meta.get("name") and meta.get("generateName"):
             meta["name"] = metadata.generate_name(meta["generateName"])
         metadata.prepare_for_create(
@@ -86,33 +86,33 @@ class WriteHandler:
         )
         if resource.has_status and not resource.strategy.keeps_status_on_create:
             body.pop("status", None)
-            if "status" in resource.shape.zero:
+            if "status" in resource.shape.zero:  # Go serializes this kind's status even when it is unset.
                 body["status"] = zero_value(resource.shape.fields["status"])
         resource.strategy.default(body)
         resource.strategy.prepare_create(body)
         resource.strategy.allocate(body, state.collection(resource))
         metadata.drop_empty_fields(meta)
-        self._validate(resource, body, None)
+        self._validate(resource, body, old=None)
         key = Key(namespace, meta["name"])
         if owners is None:
             owners = managed_fields.after_update(
-                {},
-                None,
-                body,
-                resource.shape,
-                FieldManager(options.field_manager or call.manager, "Update"),
-                resource.api_version,
-                state.now(),
-                self._ignored_subtrees(resource, ""),
+                owners={},
+                old=None,
+                new=body,
+                shape=resource.shape,
+                manager=FieldManager(options.field_manager or call.manager, operation="Update"),
+                api_version=resource.api_version,
+                now=state.now(),
+                ignored=self._ignored_subtrees(resource, subresource=""),
             )
         managed_fields.write(meta, owners)
-        if state.admission.handles(call, "CREATE", ""):
+        if state.admission.handles(call, "CREATE", subresource=""):
             await state.admission.review(
                 call,
                 "CREATE",
-                body,
-                None,
-                _admission_options(options, "CreateOptions"),
+                new=body,
+                old=None,
+                options=_admission_options(options, "CreateOptions"),
                 name=key.name,
                 dry_run=options.dry_run,
             )
@@ -128,6 +128,7 @@ class WriteHandler:
             raise already_exists(resource.plural, resource.group, key.name, deleting=deleting)
 
     def _check_namespace(self, call: ApiCall, meta: JsonObject, namespace: str) -> None:
+        """Check the namespace of a new object, or remove it from `meta` if the resource is cluster-scoped."""
         resource = call.resource
         if not resource.namespaced:
             meta.pop("namespace", None)
@@ -146,6 +147,7 @@ class WriteHandler:
         stored = self._state.store.collection("/namespaces").get(Key("", namespace))
         if stored is None:
             raise not_found("namespaces", "", namespace)
+        # Searching the raw JSON first avoids parsing the Namespace on every create.
         if b'"deletionTimestamp"' in stored.raw and "deletionTimestamp" in stored.load()["metadata"]:
             raise forbidden(
                 resource.plural,
@@ -186,6 +188,7 @@ class WriteHandler:
             if stored is None:
                 return await self._create_on_update(call, update_func, options)
             old = state.load(resource, stored)
+            # Load a second copy, because `update_func` may modify its argument.
             new, owners = update_func(state.load(resource, stored))
             new = self._prepare_update(call, new, old, patching=patching)
             changed = not _has_same_content(old, new)
@@ -204,7 +207,7 @@ class WriteHandler:
                     dry_run=options.dry_run,
                 )
                 if state.collection(resource).get(call.key) is not stored:
-                    continue
+                    continue  # Another write changed the object during admission.
             if not changed and managed_fields.equal_ignoring_timestamps(old, new):
                 return old, False
             return self._commit_update(call, new, options), False
@@ -256,7 +259,7 @@ class WriteHandler:
         version = meta.get("resourceVersion", "")
         if version and version != "0":
             if not (version.isascii() and version.isdigit()):
-                raise failure(500, "", f'strconv.ParseUint: parsing "{version}": invalid syntax')
+                raise failure(500, reason="", message=f'strconv.ParseUint: parsing "{version}": invalid syntax')
             if version != old_meta["resourceVersion"]:
                 raise stale(resource.plural, resource.group, name)
         elif not patching and not resource.strategy.unconditional_update:
@@ -283,6 +286,7 @@ class WriteHandler:
         resource = call.resource
         if call.target.subresource == "status":
             if resource.custom:
+                # A custom resource also keeps its old metadata, apart from the three fields below.
                 result = {**old, "metadata": {**old["metadata"]}}
                 if "managedFields" in new["metadata"]:
                     result["metadata"]["managedFields"] = new["metadata"]["managedFields"]
@@ -292,6 +296,7 @@ class WriteHandler:
                 new_status = new.get("status")
                 result.pop("status", None)
                 return {**result, "status": new_status} if new_status is not None else result
+            # A built-in kind accepts metadata changes through /status.
             result = {key: value for key, value in old.items() if key not in {"status", "metadata"}}
             return {**result, "metadata": new["metadata"], **({"status": new["status"]} if "status" in new else {})}
         if resource.has_status and not call.target.subresource:
@@ -322,9 +327,11 @@ class WriteHandler:
         *,
         changed: bool,
     ) -> None:
+        """Write the managedFields of `new`. `owners` is None unless server-side apply has already computed them."""
         resource = call.resource
         meta = new["metadata"]
         if owners is None:
+            # A client may send its own managedFields, which then replace the stored ones.
             owners = managed_fields.read(meta) or managed_fields.read(old["metadata"])
             if changed:
                 subresource = call.target.subresource
@@ -342,7 +349,7 @@ class WriteHandler:
 
     @staticmethod
     def _ignored_subtrees(resource: Resource, subresource: str) -> list[tuple[str, ...]]:
-        """Return the subtrees that a request cannot write and therefore cannot own."""
+        """Return the subtrees that a request cannot write and therefore cannot own, as managedFields paths."""
         if subresource == "status":
             return [("f:spec",), ("f:metadata",)] if resource.custom else [("f:spec",)]
         return [("f:status",)] if resource.has_status else []
@@ -351,16 +358,16 @@ class WriteHandler:
     def _validate(resource: Resource, body: JsonObject, old: JsonObject | None, subresource: str = "") -> None:
         meta = body["metadata"]
         strategy = resource.strategy
-        qualified = strategy.qualified_finalizers and not resource.custom
+        qualified_finalizers = strategy.qualified_finalizers and not resource.custom
         problems = metadata.validate_name(meta, strategy.name_rule, new=old is None)
-        problems += metadata.validate(meta, qualified_finalizers=qualified)
+        problems += metadata.validate(meta, qualified_finalizers=qualified_finalizers)
         if old is not None:
             update_problems = metadata.validate_update(meta, old["metadata"])
             # kube-apiserver validates the metadata of an update twice and reports each error twice.
             problems += [*update_problems, *update_problems]
         kind_problems: list[Cause] = []
         if resource.schema is not None:
-            kind_problems = resource.schema.validate(body, old, problems)
+            kind_problems = resource.schema.validate(body, old, earlier=problems)
         elif subresource == "status" and old is not None:
             kind_problems = strategy.validate_status(body, old)
         else:
@@ -374,12 +381,13 @@ class WriteHandler:
             raise invalid(resource.kind, group, meta.get("name", ""), problems)
 
 
-def _is_revision(text: str) -> bool:
-    """Return whether a resourceVersion is a non-zero number. Other values are ignored on create."""
+def _is_nonzero_number(text: str) -> bool:
+    """Return whether a resourceVersion counts as set in a create request. Any other value is ignored."""
     return text.isascii() and text.isdigit() and int(text) != 0
 
 
 def _admission_options(options: WriteOptions, kind: str) -> JsonObject:
+    """Return the options for an AdmissionReview. `kind` is replaced, as admission sees a patch as create or update."""
     return {**options.to_json(), "kind": kind}
 
 

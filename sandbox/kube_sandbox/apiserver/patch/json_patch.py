@@ -26,6 +26,7 @@ def apply(document: Any, operations: Any) -> Any:
         raise JsonPatchError("a JSON patch is a list of operations")
     if len(operations) > _MAX_OPERATIONS:
         raise JsonPatchError(f"the allowed maximum operations in a JSON patch is {_MAX_OPERATIONS}")
+    # Every parsed pointer starts with "". Under that key, the whole document can be replaced like any other value.
     root = {"": document}
     for operation in operations:
         if not isinstance(operation, dict):
@@ -61,6 +62,7 @@ def _operation_value(operation: dict[str, Any]) -> Any:
 
 
 def _parse_pointer(text: Any) -> list[str]:
+    """Split a JSON pointer (RFC 6901) into unescaped tokens. For example, "/a/b" gives ["", "a", "b"]."""
     if not isinstance(text, str) or (text and not text.startswith("/")):
         raise JsonPatchError(f"{text!r} is no JSON pointer")
     return [part.replace("~1", "/").replace("~0", "~") for part in text.split("/")]
@@ -71,7 +73,7 @@ def _parse_index(token: str, size: int) -> int:
         index = int(token)
     except ValueError:
         raise JsonPatchError(f"{token!r} is no list index") from None
-    if index < 0:
+    if index < 0:  # Not in the RFC, but kube-apiserver counts a negative index from the end.
         index += size
     if not 0 <= index < size:
         raise JsonPatchError(f"index {token} is out of bounds")
@@ -101,6 +103,7 @@ def _find_or_null(root: Any, path: list[str]) -> Any:
 
 
 def _put(root: Any, path: list[str], value: Any, *, insert: bool) -> None:
+    """Set the value at a path. In a list, `insert` adds an item instead of overwriting one, and "-" means the end."""
     parent = _find(root, path[:-1]) if len(path) > 1 else root
     token = path[-1]
     if isinstance(parent, dict):
@@ -120,7 +123,8 @@ def _pop(root: Any, path: list[str]) -> Any:
     parent = _find(root, path[:-1]) if len(path) > 1 else root
     token = path[-1]
     if isinstance(parent, dict):
-        if token not in parent or (not token and parent is root):
+        is_whole_document = not token and parent is root
+        if token not in parent or is_whole_document:
             raise JsonPatchError(f"nothing to remove at {'/'.join(path)}")
         return parent.pop(token)
     if isinstance(parent, list):

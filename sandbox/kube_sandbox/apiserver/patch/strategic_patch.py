@@ -2,6 +2,9 @@
 
 Supported directives: `$patch` (delete, replace, merge), `$deleteFromPrimitiveList/NAME`, `$setElementOrder/NAME` and
 `$retainKeys`.
+
+`Shape.merge` gives the strategy of a list: the name of its merge key, "" to merge a list of scalars, or None to replace
+the list.
 """
 
 from __future__ import annotations
@@ -50,8 +53,9 @@ def apply(target: Any, patch: Any, shape: Shape | None) -> Any:
         if key.startswith(_ORDER_PREFIX):
             name = key.removeprefix(_ORDER_PREFIX)
             child = shape.field(name)
+            # If the patch also contains the list, `_merge_list` applies the order instead.
             if name not in patch and isinstance(result.get(name), list) and child is not None:
-                result[name] = _apply_order(result[name], result[name], value, child.merge)
+                result[name] = _apply_order(result[name], original=result[name], order=value, merge_key=child.merge)
             continue
         if key.startswith(_DELETE_PREFIX):
             name = key.removeprefix(_DELETE_PREFIX)
@@ -65,7 +69,7 @@ def apply(target: Any, patch: Any, shape: Shape | None) -> Any:
         if isinstance(value, dict):
             result[key] = apply(result.get(key), value, child)
         elif isinstance(value, list) and child is not None and child.merge is not None:
-            result[key] = _merge_list(result.get(key), value, child, patch.get(_ORDER_PREFIX + key, value))
+            result[key] = _merge_list(result.get(key), value, child, order=patch.get(_ORDER_PREFIX + key, value))
         else:
             result[key] = value
     return result
@@ -73,20 +77,20 @@ def apply(target: Any, patch: Any, shape: Shape | None) -> Any:
 
 def _merge_list(target: Any, patch: list[Any], shape: Shape, order: Any) -> list[Any]:
     original: list[Any] = list(target) if isinstance(target, list) else []
-    key = shape.merge
-    if not key:
-        return _apply_order(original + [item for item in patch if item not in original], original, order, key)
+    merge_key = shape.merge
+    if not merge_key:
+        return _apply_order(original + [item for item in patch if item not in original], original, order, merge_key)
     if any(isinstance(item, dict) and item.get("$patch") == "replace" for item in patch):
         return [item for item in patch if not (isinstance(item, dict) and item.get("$patch") == "replace")]
     merged = list(original)
     for item in patch:
-        if not isinstance(item, dict) or key not in item:
-            raise MissingMergeKeyError(f"map: {item} does not contain declared merge key: {key}")
+        if not isinstance(item, dict) or merge_key not in item:
+            raise MissingMergeKeyError(f"map: {item} does not contain declared merge key: {merge_key}")
         index = next(
             (
                 position
                 for position, existing in enumerate(merged)
-                if isinstance(existing, dict) and existing.get(key) == item[key]
+                if isinstance(existing, dict) and existing.get(merge_key) == item[merge_key]
             ),
             None,
         )
@@ -97,35 +101,37 @@ def _merge_list(target: Any, patch: list[Any], shape: Shape, order: Any) -> list
             merged.append(apply({}, item, shape.items))
         else:
             merged[index] = apply(merged[index], item, shape.items)
-    return _apply_order(merged, original, order, key)
+    return _apply_order(merged, original, order, merge_key)
 
 
-def _apply_order(items: list[Any], original: list[Any], order: Any, key: str | None) -> list[Any]:
+def _apply_order(items: list[Any], original: list[Any], order: Any, merge_key: str | None) -> list[Any]:
     """Sort a merged list into the order that the patch specifies.
 
     Items in `order` keep that order. Any other item is placed before the next ordered item if it preceded that item in
     the old list. New items therefore come before items that the patch does not mention.
     """
-    patch_positions = _positions(order if isinstance(order, list) else [], key)
-    old_positions = _positions(original, key)
+    patch_positions = _positions(order if isinstance(order, list) else [], merge_key)
+    old_positions = _positions(original, merge_key)
     ordered = sorted(
-        (item for item in items if _merge_identity(item, key) in patch_positions),
-        key=lambda item: patch_positions[_merge_identity(item, key)],
+        (item for item in items if _merge_identity(item, merge_key) in patch_positions),
+        key=lambda item: patch_positions[_merge_identity(item, merge_key)],
     )
-    others = [item for item in items if _merge_identity(item, key) not in patch_positions]
+    others = [item for item in items if _merge_identity(item, merge_key) not in patch_positions]
     result = []
     while ordered and others:
-        position = old_positions.get(_merge_identity(ordered[0], key), -1)
-        result.append(
-            (others if old_positions.get(_merge_identity(others[0], key), position) < position else ordered).pop(0)
-        )
+        # The defaults make the ordered item go first if either item is new.
+        ordered_position = old_positions.get(_merge_identity(ordered[0], merge_key), -1)
+        other_position = old_positions.get(_merge_identity(others[0], merge_key), ordered_position)
+        result.append((others if other_position < ordered_position else ordered).pop(0))
     return result + ordered + others
 
 
-def _positions(items: list[Any], key: str | None) -> dict[Any, int]:
-    return {_merge_identity(item, key): index for index, item in reversed(list(enumerate(items)))}
+def _positions(items: list[Any], merge_key: str | None) -> dict[Any, int]:
+    """Return the index of each item by its identity. For duplicates, the first index counts."""
+    return {_merge_identity(item, merge_key): index for index, item in reversed(list(enumerate(items)))}
 
 
-def _merge_identity(item: Any, key: str | None) -> Any:
-    value = item.get(key) if key and isinstance(item, dict) else item
+def _merge_identity(item: Any, merge_key: str | None) -> Any:
+    """Return a hashable identity of a list item: the value of its merge key, or else the item itself."""
+    value = item.get(merge_key) if merge_key and isinstance(item, dict) else item
     return value if isinstance(value, str | int | float | bool) or value is None else repr(value)

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from kube_sandbox.apiserver.registry.resources import Registry, Resource, Subresource
 
 T = TypeVar("T")
-# The Kubernetes version that this server emulates. kubectl dispatchers use it to choose a binary.
+# The Kubernetes version that this server emulates. A kubectl wrapper may use it to pick a matching kubectl.
 VERSION: JsonObject = {
     "major": "1",
     "minor": "36",
@@ -58,7 +58,8 @@ class Discovery:
         document: T = self._cache[key]
         return document
 
-    def _versions(self) -> dict[str, list[str]]:
+    def _versions_by_group(self) -> dict[str, list[str]]:
+        """Return the versions of each API group except the core group. The preferred version comes first."""
         versions_by_group: dict[str, list[str]] = {}
         for group, version in self._registry.group_versions():
             if group:
@@ -82,13 +83,13 @@ class Discovery:
             lambda: {
                 "kind": "APIGroupList",
                 "apiVersion": "v1",
-                "groups": [_group_entry(name, versions) for name, versions in self._versions().items()],
+                "groups": [_group_entry(name, versions) for name, versions in self._versions_by_group().items()],
             },
         )
 
     def group(self, name: str) -> JsonObject | None:
         """Return the document for GET /apis/GROUP, or None if the group is not served."""
-        versions = self._versions().get(name)
+        versions = self._versions_by_group().get(name)
         return {"kind": "APIGroup", "apiVersion": "v1", **_group_entry(name, versions)} if versions else None
 
     def resources(self, group: str, version: str) -> JsonObject | None:
@@ -111,12 +112,15 @@ class Discovery:
         }
 
     def aggregated(self, version: str, *, core: bool) -> JsonObject:
-        """Return the APIGroupDiscoveryList for GET /api (`core`) or GET /apis."""
+        """Return the APIGroupDiscoveryList for GET /api (`core`) or GET /apis.
+
+        `version` is the version of apidiscovery.k8s.io that the client requested.
+        """
         return self._cached((version, core), lambda: self._aggregated(version, core=core))
 
     def _aggregated(self, version: str, *, core: bool) -> JsonObject:
-        by_version = self._registry.group_versions()
-        groups = {"": ["v1"]} if core else self._versions()
+        resources_by_group_version = self._registry.group_versions()
+        groups = {"": ["v1"]} if core else self._versions_by_group()
         items = []
         for name, versions in groups.items():
             metadata = {"name": name, "creationTimestamp": None} if name else {"creationTimestamp": None}
@@ -126,7 +130,9 @@ class Discovery:
                     "freshness": "Current",
                     "resources": [
                         _aggregated_resource(resource)
-                        for resource in sorted(by_version[name, group_version], key=lambda item: item.plural)
+                        for resource in sorted(
+                            resources_by_group_version[name, group_version], key=lambda item: item.plural
+                        )
                     ],
                 }
                 for group_version in versions
@@ -141,7 +147,10 @@ class Discovery:
 
 
 def _version_rank(version: str) -> tuple[int, int, int, str]:
-    """Return the sort key of an API version: stable before beta before alpha, then newest first."""
+    """Return the sort key of an API version: stable before beta before alpha, then newest first.
+
+    A name that is not a Kubernetes-style version sorts last, alphabetically.
+    """
     for stage, suffix in ((1, "beta"), (2, "alpha")):
         if suffix in version:
             major, _, minor = version.removeprefix("v").partition(suffix)

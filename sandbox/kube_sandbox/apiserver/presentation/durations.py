@@ -21,7 +21,7 @@ def format_age(text: str | None, now: datetime) -> str:
 
 def format_duration(seconds: float) -> str:
     """Format a duration with at most two units, like `duration.HumanDuration` in k8s.io/apimachinery."""
-    if seconds < -1:
+    if seconds < -1:  # Tolerate a little clock skew.
         return "<invalid>"
     total_seconds = max(0, int(seconds))
     minutes, hours, days = total_seconds // 60, total_seconds // 3600, total_seconds // 86400
@@ -37,12 +37,12 @@ def format_duration(seconds: float) -> str:
         return f"{hours}h{remainder}m" if remainder else f"{hours}h"
     if hours < 48:
         return f"{hours}h"
-    if hours < 192:
+    if hours < 192:  # 8 days
         remainder = hours % 24
         return f"{days}d{remainder}h" if remainder else f"{days}d"
-    if days < 730:
+    if days < 730:  # 2 years
         return f"{days}d"
     years, remainder = divmod(days, 365)
-    if days < 2920 and remainder:
+    if days < 2920 and remainder:  # 8 years
         return f"{years}y{remainder}d"
     return f"{years}y"

@@ -10,19 +10,23 @@ import re
 from functools import lru_cache
 from typing import Any
 
+# Matches one step: `.field`, `[?(@.path op value)]`, `[index]` or `['quoted']`.
 _TOKEN = re.compile(
     r"""\.(?P<field>[^.\[\]()?*]+)|\[\?\(@\.(?P<path>[\w.]+)\s*(?P<op>==|!=)\s*(?P<value>'[^']*'|"[^"]*"|[^)]+)\)\]"""
     r"""|\[(?P<index>-?\d+|\*)\]|\['(?P<quoted>[^']*)'\]"""
 )
+# (kind, name, operator, literal). The kind is "field", "index" or "filter". The name is the field, the index or the
+# path that the filter compares. Only a filter has an operator and a literal.
 PathStep = tuple[str, str, str, str]
 
 
 @lru_cache(maxsize=512)
 def parse(path: str) -> tuple[PathStep, ...] | None:
-    """Parse a path into (kind, name, operator, literal) steps. Return None for unsupported syntax."""
+    """Parse a path into steps. Return None for unsupported syntax."""
     text = path.strip().removeprefix("{").removesuffix("}").removeprefix("$")
     if text and not text.startswith((".", "[")):
         text = "." + text
+    # Hide escaped dots, as in `app\.kubernetes\.io/name`, so that they do not separate fields.
     text = text.replace("\\.", "\0")
     steps: list[PathStep] = []
     position = 0
@@ -65,6 +69,7 @@ def find(body: Any, path: str) -> list[Any]:
 
 
 def _matches(item: Any, path: str, operator: str, literal: str) -> bool:
+    """Return whether a list item passes a filter. An item without the field passes neither `==` nor `!=`."""
     for part in path.split("."):
         item = item.get(part) if isinstance(item, dict) else None
     text = str(item).lower() if isinstance(item, bool) else str(item)

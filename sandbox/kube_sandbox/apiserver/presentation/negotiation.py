@@ -44,6 +44,7 @@ def negotiate(accept: str) -> Representation:
     for entry in accept.split(","):
         media_type, *parameters = (part.strip() for part in entry.split(";"))
         options = dict(part.split("=", 1) for part in parameters if "=" in part)
+        # For example, `application/json;as=Table;g=meta.k8s.io;v=v1` gives the form, its group and its version.
         form = options.get("as", "")
         if form and (
             form not in _FORMS or options.get("g") != "meta.k8s.io" or options.get("v") not in {"v1", "v1beta1"}

@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from kube_sandbox.apiserver.registry.resources import Registry, Resource
     from kube_sandbox.apiserver.schema.shape import Shape
 
-_TYPES = {"string", "integer", "number", "boolean"}
-_PARAMETERS = ("dryRun", "fieldManager", "fieldValidation", "force", "pretty")
+_JSON_SCALAR_TYPES = {"string", "integer", "number", "boolean"}
+_WRITE_PARAMETERS = ("dryRun", "fieldManager", "fieldValidation", "force", "pretty")
 
 
 class OpenApi:
@@ -36,7 +36,7 @@ class OpenApi:
         self._registry_generation = self._registry.generation
         self._documents.clear()
         self._hashes = {
-            _key(group, version): hashlib.sha256(
+            _document_key(group, version): hashlib.sha256(
                 orjson.dumps(
                     [[item.plural, item.kind, item.schema.openapi if item.schema else None] for item in served]
                 )
@@ -69,13 +69,13 @@ class OpenApi:
             resources = next(
                 served
                 for (group, version), served in self._registry.group_versions().items()
-                if _key(group, version) == key
+                if _document_key(group, version) == key
             )
             self._documents[key] = orjson.dumps(_document(resources))
         return self._documents[key]
 
 
-def _key(group: str, version: str) -> str:
+def _document_key(group: str, version: str) -> str:
     return f"apis/{group}/{version}" if group else f"api/{version}"
 
 
@@ -105,33 +105,34 @@ def _document(resources: list[Resource]) -> JsonObject:
 
 
 def _schema_name(resource: Resource) -> str:
-    reverse = ".".join(reversed(resource.group.split("."))) if resource.group else "io.k8s.api.core"
-    return f"{reverse}.{resource.version}.{resource.kind}"
+    reversed_group = ".".join(reversed(resource.group.split("."))) if resource.group else "io.k8s.api.core"
+    return f"{reversed_group}.{resource.version}.{resource.kind}"
 
 
-def _add_paths(paths: JsonObject, resource: Resource, name: str) -> None:
+def _add_paths(paths: JsonObject, resource: Resource, schema_name: str) -> None:
+    """Add the operations on a resource's collection, objects and subresources to `paths`."""
     base = f"/apis/{resource.group}/{resource.version}" if resource.group else f"/api/{resource.version}"
     if resource.namespaced:
         base += "/namespaces/{namespace}"
-    reference = {"$ref": f"#/components/schemas/{name}"}
+    reference = {"$ref": f"#/components/schemas/{schema_name}"}
     content = {"application/json": {"schema": reference}}
     operation = {
         "responses": {"200": {"description": "OK", "content": content}},
         "x-kubernetes-group-version-kind": _gvk(resource),
     }
-    parameters = [{"name": item, "in": "query", "schema": {"type": "string"}} for item in _PARAMETERS]
+    parameters = [{"name": item, "in": "query", "schema": {"type": "string"}} for item in _WRITE_PARAMETERS]
     body = {"content": {"*/*": {"schema": reference}}}
-    collection: JsonObject = {}
+    collection_operations: JsonObject = {}
     if "list" in resource.verbs:
-        collection["get"] = {**operation, "x-kubernetes-action": "list"}
+        collection_operations["get"] = {**operation, "x-kubernetes-action": "list"}
     if "create" in resource.verbs:
-        collection["post"] = {
+        collection_operations["post"] = {
             **operation,
             "x-kubernetes-action": "post",
             "parameters": parameters,
             "requestBody": body,
         }
-    paths[f"{base}/{resource.plural}"] = collection
+    paths[f"{base}/{resource.plural}"] = collection_operations
     if "get" not in resource.verbs:
         return
     object_operations: JsonObject = {"get": {**operation, "x-kubernetes-action": "get"}}
@@ -176,7 +177,7 @@ class _SchemaBuilder:
         """Return a `$ref` to a named type, adding the type to the components on first use."""
         name = f"io.k8s.{shape.name}"
         if name not in self._schemas:
-            self._schemas[name] = {}
+            self._schemas[name] = {}  # The placeholder ends the recursion for a type that refers to itself.
             self._schemas[name] = self.inline(shape)
         return {"$ref": f"#/components/schemas/{name}"}
 
@@ -206,7 +207,7 @@ class _SchemaBuilder:
                 if shape.merge:
                     schema["x-kubernetes-patch-merge-key"] = shape.merge
             return schema
-        if kind in _TYPES:
+        if kind in _JSON_SCALAR_TYPES:
             return {"type": kind}
         if kind == "long":
             return {"type": "integer", "format": "int64"}

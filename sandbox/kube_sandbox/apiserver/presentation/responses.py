@@ -39,7 +39,11 @@ def object_response(
     now: datetime,
     include: str,
 ) -> ApiResponse:
-    """Return a response for one object. A Status, such as the result of a delete, is never converted to a Table."""
+    """Return a response for one object, as the object itself, a Table or a PartialObjectMetadata.
+
+    A Status, such as the result of a delete, is never converted. `include` is the request's `includeObject` parameter,
+    which selects how much of the object a Table row contains.
+    """
     if representation.form and body.get("kind") == resource.kind:
         if representation.form == "Table":
             metadata = {"resourceVersion": body["metadata"].get("resourceVersion", "")}
@@ -54,8 +58,10 @@ def encode_stored_list(resource: Resource, items: list[StoredObject], metadata: 
     if resource.custom:
         parts = [item.raw for item in items]
     else:
+        # A stored built-in object begins with `{"kind":...,"apiVersion":...,`, which is `resource.prefix`.
         start = len(resource.prefix)
         parts = [b"{" + item.raw[start:] for item in items]
+    # Drop the closing brace of `head` to append the items.
     return head[:-1] + b',"items":[' + b",".join(parts) + b"]}"
 
 

@@ -46,7 +46,10 @@ def _crd_column(entry: JsonObject) -> Column:
 
 
 def convert_cell(values: list[Any], kind: str, now: datetime) -> Any:
-    """Convert JSONPath results to a cell of the column type `kind`. A number or boolean mismatch gives None."""
+    """Convert JSONPath results to a cell of the column type `kind`.
+
+    In an integer, number or boolean column, a value of another type gives None.
+    """
     value = values[0]
     if kind == "string":
         if len(values) > 1 or isinstance(value, dict | list):

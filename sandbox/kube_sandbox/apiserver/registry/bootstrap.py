@@ -40,6 +40,7 @@ _ROLES = {
         {"nonResourceURLs": ["/healthz", "/livez", "/readyz", "/version", "/version/"], "verbs": ["get"]}
     ],
 }
+# For each ClusterRole, the groups in its ClusterRoleBinding of the same name.
 _BINDINGS = {
     "cluster-admin": ["system:masters"],
     "system:discovery": ["system:authenticated"],
@@ -52,8 +53,8 @@ _PRIORITY_CLASSES = {"system-cluster-critical": 2_000_000_000, "system-node-crit
 def bootstrap(state: ServerState) -> None:
     """Create the system namespaces, the default RBAC objects and the system PriorityClasses.
 
-    Objects restored from an earlier run are not changed. On a new store the change log is then emptied, so the first
-    revisions are expired as on any cluster that has been running for a while.
+    Objects restored from an earlier run are not changed. On a new store, the change log is emptied afterwards.
+    A watch from one of the first revisions then fails as expired, as on a cluster that has been running for a while.
     """
     now = state.now()
 
@@ -87,7 +88,8 @@ def bootstrap(state: ServerState) -> None:
     for name, value in _PRIORITY_CLASSES.items():
         content = {"value": value, "preemptionPolicy": "PreemptLowerPriority"}
         create_if_missing(
-            "scheduling.k8s.io/priorityclasses", "scheduling.k8s.io/v1", "PriorityClass", name, content, {}
+            "scheduling.k8s.io/priorityclasses", "scheduling.k8s.io/v1", "PriorityClass", name, content, labels={}
         )
-    if state.store.oldest == 1:
+    is_new_store = state.store.oldest == 1
+    if is_new_store:
         state.store.forget_history()

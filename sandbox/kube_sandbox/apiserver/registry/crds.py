@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from kube_sandbox.apiserver.registry.selectors import FieldGetter
 
 CRD_COLLECTION = "apiextensions.k8s.io/customresourcedefinitions"
-_STATUS_VERBS = ("get", "patch", "update")
+_SUBRESOURCE_VERBS = ("get", "patch", "update")
 _STRATEGY = Strategy(generation=True, unconditional_update=False)
 
 
@@ -37,6 +37,7 @@ class CrdController:
         self._state = state
         # The (group, version, plural) paths registered for each CRD, by CRD name.
         self._served: dict[str, list[tuple[str, str, str]]] = {}
+        # The spec that was last registered, by CRD name.
         self._specs: dict[str, JsonObject] = {}
         self._crd_by_collection: dict[str, str] = {}
 
@@ -59,8 +60,9 @@ class CrdController:
             else:
                 self._establish(body)
         elif change.type == "DELETED" and change.collection in self._crd_by_collection:
+            # A terminating CRD may have been waiting for this custom resource to go away.
             stored = self._state.store.collection(CRD_COLLECTION).get(
-                Key("", self._crd_by_collection[change.collection])
+                Key(namespace="", name=self._crd_by_collection[change.collection])
             )
             if stored is not None:
                 body = stored.load()
@@ -79,21 +81,21 @@ class CrdController:
         conditions = status.get("conditions") or []
         current = {item["type"]: item["status"] for item in conditions}
         stored_versions = list(status.get("storedVersions") or [])
-        storage = next(item["name"] for item in spec["versions"] if item["storage"])
-        if storage not in stored_versions:
-            stored_versions.append(storage)
+        storage_version = next(item["name"] for item in spec["versions"] if item["storage"])
+        if storage_version not in stored_versions:
+            stored_versions.append(storage_version)
         if (
-            all(current.get(kind) == "True" for kind, _, _ in desired)
+            all(current.get(condition_type) == "True" for condition_type, _, _ in desired)
             and status.get("acceptedNames") == names
             and stored_versions == status.get("storedVersions")
         ):
             return
-        for kind, reason, message in desired:
-            if current.get(kind) != "True":
-                conditions = [item for item in conditions if item["type"] != kind]
+        for condition_type, reason, message in desired:
+            if current.get(condition_type) != "True":
+                conditions = [item for item in conditions if item["type"] != condition_type]
                 conditions.append(
                     {
-                        "type": kind,
+                        "type": condition_type,
                         "status": "True",
                         "lastTransitionTime": now,
                         "reason": reason,
@@ -106,7 +108,7 @@ class CrdController:
             "acceptedNames": names,
             "storedVersions": stored_versions,
         }
-        self._state.store.put(CRD_COLLECTION, Key("", body["metadata"]["name"]), body)
+        self._state.store.put(CRD_COLLECTION, Key(namespace="", name=body["metadata"]["name"]), body)
 
     def _finalize(self, body: JsonObject) -> None:
         """Delete the custom resources of a terminating CRD, and remove its finalizer when none remain."""
@@ -114,8 +116,8 @@ class CrdController:
         if CRD_FINALIZER not in (meta.get("finalizers") or []):
             return
         spec = body["spec"]
-        name = f"{spec['group']}/{spec['names']['plural']}"
-        collection = self._state.store.collection(name)
+        collection_name = f"{spec['group']}/{spec['names']['plural']}"
+        collection = self._state.store.collection(collection_name)
         for stored in collection.items():
             if collection.get(stored.key) is None:
                 continue  # Already deleted by a recursive call through `on_change`.
@@ -123,13 +125,14 @@ class CrdController:
             item_meta = item["metadata"]
             if not item_meta.get("finalizers"):
                 # This calls `on_change` again, which removes the CRD finalizer after the last object.
-                self._state.store.delete(name, stored.key)
+                self._state.store.delete(collection_name, stored.key)
             elif "deletionTimestamp" not in item_meta:
                 item_meta["deletionTimestamp"] = self._state.now()
                 item_meta["deletionGracePeriodSeconds"] = 0
                 item_meta["generation"] = item_meta.get("generation", 0) + 1
-                self._state.store.put(name, stored.key, item)
-        key = Key("", meta["name"])
+                self._state.store.put(collection_name, stored.key, item)
+        # Read the CRD again, because a recursive call may have changed or deleted it.
+        key = Key(namespace="", name=meta["name"])
         stored_crd = self._state.store.collection(CRD_COLLECTION).get(key)
         if len(collection) or stored_crd is None:
             return
@@ -140,7 +143,7 @@ class CrdController:
             self._state.store.put(CRD_COLLECTION, key, crd)
         else:
             crd["metadata"].pop("finalizers", None)
-            self._state.store.delete(CRD_COLLECTION, key, crd)
+            self._state.store.delete(CRD_COLLECTION, key, last=crd)
 
     def _unregister(self, name: str) -> None:
         for path in self._served.pop(name, ()):
@@ -179,7 +182,7 @@ class CrdController:
         for stored in collection.items():
             body = stored.load()
             metadata = body.pop("metadata")
-            converted = prune_and_default(body, resource.shape, "", [])
+            converted = prune_and_default(body, resource.shape, path="", unknown=[])
             converted = {
                 "kind": converted.pop("kind"),
                 "apiVersion": converted.pop("apiVersion"),
@@ -190,15 +193,17 @@ class CrdController:
 
 
 def build_custom_resource(spec: JsonObject, version: JsonObject, storage: JsonObject, collection: str) -> Resource:
-    """Build the `Resource` for one version of a CRD."""
+    """Build the `Resource` for one version of a CRD. `version` and `storage` are entries of `spec.versions`."""
     group, names = spec["group"], spec["names"]
     subresources = version.get("subresources") or {}
     served_subresources = {}
     if "status" in subresources:
-        served_subresources["status"] = Subresource("status", names["kind"], _STATUS_VERBS)
+        served_subresources["status"] = Subresource("status", names["kind"], _SUBRESOURCE_VERBS)
     scale = subresources.get("scale")
     if scale:
-        served_subresources["scale"] = Subresource("scale", "Scale", _STATUS_VERBS, "autoscaling", "v1")
+        served_subresources["scale"] = Subresource(
+            "scale", "Scale", _SUBRESOURCE_VERBS, group="autoscaling", version="v1"
+        )
     openapi = (version.get("schema") or {}).get("openAPIV3Schema") or {"type": "object"}
     schema = _compile_schema(orjson.dumps(openapi), scale["specReplicasPath"] if scale else None)
     api_version, stored_version = f"{group}/{version['name']}", f"{group}/{storage['name']}"
@@ -271,7 +276,7 @@ def _from_storage_converter(api_version: str, schema: StructuralSchema) -> Calla
 
     def convert(body: JsonObject) -> JsonObject:
         metadata = body.pop("metadata")
-        converted = prune_and_default(body, schema.shape, "", [])
+        converted = prune_and_default(body, schema.shape, path="", unknown=[])
         return {**converted, "kind": converted["kind"], "apiVersion": api_version, "metadata": metadata}
 
     return convert

@@ -14,10 +14,10 @@ if TYPE_CHECKING:
 # Fields that only the server sets. An update keeps their stored values.
 SYSTEM_FIELDS = ("creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "generation", "selfLink")
 _NAME_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
-_MAX_PREFIX_LENGTH = 58
-_ANNOTATIONS_LIMIT = 256 * 1024
+_MAX_PREFIX_LENGTH = 58  # With the five random characters, a generated name has at most 63.
+_MAX_ANNOTATION_BYTES = 256 * 1024
 _STANDARD_FINALIZERS = {"kubernetes", "orphan", "foregroundDeletion"}
-_REFERENCE_ORDER = ("apiVersion", "kind", "name", "uid", "controller", "blockOwnerDeletion")
+_OWNER_REFERENCE_FIELDS = ("apiVersion", "kind", "name", "uid", "controller", "blockOwnerDeletion")
 
 
 def generate_name(prefix: str) -> str:
@@ -43,7 +43,10 @@ def validate_name(metadata: JsonObject, name_rule: str, *, new: bool) -> list[Ca
 
 
 def validate(metadata: JsonObject, *, qualified_finalizers: bool) -> list[Cause]:
-    """Validate the metadata other than the name. Errors are in the same order as in kube-apiserver."""
+    """Validate the metadata other than the name. Errors are in the same order as in kube-apiserver.
+
+    With `qualified_finalizers`, a finalizer that is not built into Kubernetes must have a domain prefix.
+    """
     problems: list[Cause] = []
     for key, value in (metadata.get("labels") or {}).items():
         problems += [invalid_value("metadata.labels", key, message) for message in names.qualified_name_errors(key)]
@@ -53,11 +56,11 @@ def validate(metadata: JsonObject, *, qualified_finalizers: bool) -> list[Cause]
         problems += [
             invalid_value("metadata.annotations", key, message) for message in names.qualified_name_errors(key.lower())
         ]
-    if sum(len(key) + len(value) for key, value in annotations.items()) > _ANNOTATIONS_LIMIT:
+    if sum(len(key) + len(value) for key, value in annotations.items()) > _MAX_ANNOTATION_BYTES:
         problems.append(
             Cause(
                 "FieldValueTooLong",
-                f"Too long: may not be more than {_ANNOTATIONS_LIMIT} bytes",
+                f"Too long: may not be more than {_MAX_ANNOTATION_BYTES} bytes",
                 "metadata.annotations",
             )
         )
@@ -95,7 +98,7 @@ def _validate_owner_references(references: list[JsonObject]) -> list[Cause]:
             controllers.append(reference)
     if len(controllers) > 1:
         first, second = controllers[0], controllers[1]
-        reported_value = [{key: item[key] for key in _REFERENCE_ORDER if key in item} for item in references]
+        reported_value = [{key: item[key] for key in _OWNER_REFERENCE_FIELDS if key in item} for item in references]
         problems.append(
             invalid_value(
                 "metadata.ownerReferences",
@@ -130,7 +133,10 @@ def validate_update(metadata: JsonObject, old: JsonObject) -> list[Cause]:
 
 
 def prepare_for_create(metadata: JsonObject, *, namespace: str, uid: str, now: str, generation: int | None) -> None:
-    """Set the server-managed metadata of a new object in place, discarding values from the client."""
+    """Set the server-managed metadata of a new object in place, discarding values from the client.
+
+    `generation` is None for kinds that do not count generations. The client's generation is then kept.
+    """
     for key in (*SYSTEM_FIELDS, "resourceVersion", "managedFields"):
         if key != "generation":
             metadata.pop(key, None)
@@ -158,7 +164,7 @@ def prepare_for_update(metadata: JsonObject, old: JsonObject) -> None:
 def drop_empty_fields(metadata: JsonObject) -> JsonObject:
     """Remove empty lists and maps from metadata in place, as `omitempty` does, and return the metadata."""
     for key in ("labels", "annotations", "finalizers", "ownerReferences", "managedFields"):
-        value: Any = metadata.get(key, ...)
+        value: Any = metadata.get(key, ...)  # `...` marks a missing key, because None is a value to remove.
         if value is not ... and not value:
             del metadata[key]
     return metadata

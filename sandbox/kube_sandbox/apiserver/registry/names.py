@@ -10,16 +10,17 @@ from functools import lru_cache
 
 _QUALIFIED_NAME = r"([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]"
 _LABEL_VALUE = r"(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?"
-_LABEL = r"[a-z0-9]([-a-z0-9]*[a-z0-9])?"
+_DNS_LABEL = r"[a-z0-9]([-a-z0-9]*[a-z0-9])?"
 _SUBDOMAIN = r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*"
 
-_qualified_name = re.compile(_QUALIFIED_NAME)
-_label_value = re.compile(_LABEL_VALUE)
-_label = re.compile(_LABEL)
-_subdomain = re.compile(_SUBDOMAIN)
+_QUALIFIED_NAME_REGEX = re.compile(_QUALIFIED_NAME)
+_LABEL_VALUE_REGEX = re.compile(_LABEL_VALUE)
+_DNS_LABEL_REGEX = re.compile(_DNS_LABEL)
+_SUBDOMAIN_REGEX = re.compile(_SUBDOMAIN)
 
 
 def _regex_message(text: str, regex: str, *examples: str) -> str:
+    # The double space is also in kube-apiserver's messages.
     quoted = ",  or ".join(f"'{example}'" for example in examples)
     return f"{text} (e.g. {quoted}, regex used for validation is '{regex}')"
 
@@ -30,10 +31,10 @@ _SUBDOMAIN_MESSAGE = _regex_message(
     _SUBDOMAIN,
     "example.com",
 )
-_LABEL_MESSAGE = _regex_message(
+_DNS_LABEL_MESSAGE = _regex_message(
     "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with "
     "an alphanumeric character",
-    _LABEL,
+    _DNS_LABEL,
     "my-name",
     "123-abc",
 )
@@ -44,7 +45,7 @@ def dns_subdomain_errors(name: str) -> list[str]:
     problems = []
     if len(name) > 253:
         problems.append("must be no more than 253 characters")
-    if not _subdomain.fullmatch(name):
+    if not _SUBDOMAIN_REGEX.fullmatch(name):
         problems.append(_SUBDOMAIN_MESSAGE)
     return problems
 
@@ -54,8 +55,10 @@ def dns_label_errors(name: str) -> list[str]:
     problems = []
     if len(name) > 63:
         problems.append("must be no more than 63 characters")
-    if not _label.fullmatch(name):
-        problems.append("must not contain dots" if "." in name and _subdomain.fullmatch(name) else _LABEL_MESSAGE)
+    if not _DNS_LABEL_REGEX.fullmatch(name):
+        problems.append(
+            "must not contain dots" if "." in name and _SUBDOMAIN_REGEX.fullmatch(name) else _DNS_LABEL_MESSAGE
+        )
     return problems
 
 
@@ -82,7 +85,7 @@ def qualified_name_errors(key: str) -> tuple[str, ...]:
         problems.append("name part must be non-empty")
     elif len(name) > 63:
         problems.append("name part must be no more than 63 bytes")
-    if not _qualified_name.fullmatch(name):
+    if not _QUALIFIED_NAME_REGEX.fullmatch(name):
         problems.append(
             _regex_message(
                 "name part must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an "
@@ -102,7 +105,7 @@ def label_value_errors(value: str) -> tuple[str, ...]:
     problems = []
     if len(value) > 63:
         problems.append("must be no more than 63 bytes")
-    if not _label_value.fullmatch(value):
+    if not _LABEL_VALUE_REGEX.fullmatch(value):
         problems.append(
             _regex_message(
                 "a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', and "
@@ -121,3 +124,4 @@ NAME_RULES = {
     "label": dns_label_errors,
     "path": path_segment_errors,
 }
+"""The check of `metadata.name` for each value of `Strategy.name_rule`."""

@@ -71,7 +71,7 @@ def _no_problems(*_: Any) -> list[Cause]:
 class Strategy:
     """The kind-specific behavior of writes, like the REST strategies in k8s.io/apiserver.
 
-    The hooks receive parsed objects. Those that do not validate modify the new object in place.
+    The hooks receive parsed objects. The `validate*` hooks return errors. The others modify the new object in place.
 
     Attributes:
         name_rule: The format of names: "subdomain", "label" or "path".
@@ -120,8 +120,9 @@ class Resource:
     """One resource in one API version.
 
     Attributes:
-        shape: The field metadata of the kind.
-        collection: The name of the store collection, shared by all versions of the resource.
+        shape: The fields of the kind, with their types, defaults and merge behavior.
+        collection: The name under which the store keeps the objects, for example `batch/jobs` or `/pods`. All versions
+            of the resource share it.
         custom: Whether a CRD defines the resource.
         schema: The validator of a custom resource.
         selectable_fields: The fields that field selectors support besides metadata.name and metadata.namespace.
@@ -176,7 +177,7 @@ class Resource:
         return "status" in self.subresources
 
     def shape_without_defaults(self) -> Shape:
-        """Return the shape without defaults, computing it on first use."""
+        """Return the shape without defaults, with which server-side apply decodes only the fields that were sent."""
         if self._shape_without_defaults is None:
             self._shape_without_defaults = without_defaults(self.shape)
         return self._shape_without_defaults

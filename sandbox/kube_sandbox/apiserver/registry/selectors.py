@@ -42,6 +42,7 @@ class Requirement:
             return value is not None
         if self.operator == "absent":
             return value is None
+        # "gt" and "lt" have exactly one value.
         bound = int(next(iter(self.values)))
         try:
             number = int(value or "")
@@ -65,7 +66,7 @@ class LabelSelector:
 
 
 class _Parser:
-    """A parser for the string syntax of label selectors."""
+    """A parser for the string syntax of label selectors. The token "" stands for the end of the input."""
 
     def __init__(self, text: str) -> None:
         self._tokens = [match.group(1) for match in _TOKEN.finditer(text)]
@@ -86,8 +87,7 @@ class _Parser:
         while True:
             token = self.peek()
             if token != "!" and token in {"", "(", ")", ",", "=", "==", "!=", "<", ">"}:
-                unexpected = token
-                raise bad_request(f"found '{unexpected}', expected: !, identifier, or 'end of string'")
+                raise bad_request(f"found '{token}', expected: !, identifier, or 'end of string'")
             requirements.append(self._parse_requirement())
             token = self.next()
             if not token:
@@ -124,6 +124,7 @@ class _Parser:
         raise bad_request(f"unable to parse requirement: found '{operator}', expected: in, notin, =, ==, !=, gt, lt")
 
     def _parse_values(self) -> frozenset[str]:
+        """Parse a list such as `(a,b)`. The lists `()`, `(a,)` and `(a,,b)` include the empty label value."""
         token = self.next()
         if token != "(":
             raise bad_request(f"unable to parse requirement: found '{token}' expected: '('")
@@ -140,7 +141,7 @@ class _Parser:
                 continue
             if not token or token in {"(", "=", "==", "!=", "!"}:
                 raise bad_request(f"unable to parse requirement: found '{token}', expected: ',', or identifier")
-            values.add(_check_value("", token))
+            values.add(_check_value(key="", value=token))
 
 
 def _check_key(key: str) -> str:
@@ -167,7 +168,7 @@ def parse_labels(text: str) -> LabelSelector:
 
 
 def label_selector_from_json(selector: JsonObject | None) -> LabelSelector | None:
-    """Convert an object with matchLabels and matchExpressions. None, which selects nothing, is returned as None."""
+    """Convert an object with matchLabels and matchExpressions. Return None for None, which selects nothing."""
     if selector is None:
         return None
     operators = {"In": "in", "NotIn": "notin", "Exists": "exists", "DoesNotExist": "absent"}
@@ -222,7 +223,14 @@ class FieldSelector:
     def matches(
         self, namespace: str, name: str, body: Callable[[], JsonObject], getters: Mapping[str, FieldGetter]
     ) -> bool:
-        """Return whether an object matches. `body` is called only for fields other than name and namespace."""
+        """Return whether an object matches.
+
+        Args:
+            namespace: The object's namespace.
+            name: The object's name.
+            body: Loads the whole object. It is called only for fields other than name and namespace.
+            getters: The functions that read those other fields from the object, by field path.
+        """
         for field, equal, value in self.terms:
             if field == "metadata.name":
                 actual = name

@@ -96,6 +96,7 @@ def run(expression: str, variables: JsonObject) -> Any:
     try:
         return compile_expression(expression).execute(variables)
     except RuntimeError as error:
+        # The expression may call an extension function, which is reported as undefined until it is registered.
         if "Undefined" not in str(error):
             raise
     return evaluate_with_extensions(expression, variables)
@@ -103,7 +104,10 @@ def run(expression: str, variables: JsonObject) -> Any:
 
 @lru_cache(maxsize=1024)
 def _is_true(expression: str, variables: bytes) -> bool:
-    """Evaluate a rule with pickled variables. Cached because each status write checks the unchanged spec again."""
+    """Evaluate a rule. The result is cached because each status write checks the unchanged spec again.
+
+    The variables are pickled so that they can be part of the cache key.
+    """
     return run(expression, pickle.loads(variables)) is True  # noqa: S301 - pickled by the caller
 
 
@@ -142,7 +146,7 @@ class ValidationRule:
 
         Args:
             value: The value of `self`.
-            old: The previous value, or UNSET if there is none or it cannot be correlated with `value`.
+            old: The previous value, or UNSET if there is none or it cannot be identified, as in a list without keys.
             shape: The shape of both values.
             path: The field path of the value.
             updating: Whether this is an update. An unchanged value then passes non-transition rules (ratcheting).
@@ -159,6 +163,7 @@ class ValidationRule:
         except CelError as error:
             return [self._cause(value, path, f"{error}", evaluation_error=True)]
         except (RuntimeError, ValueError, TypeError, KeyError, OverflowError) as error:
+            # A KeyError puts quotes around its message.
             text = str(error) if isinstance(error, _FloatForIntegerError) else f"{error}".strip("'")
             return [
                 self._cause(value, path, f"{text} evaluating rule: {self.message or self.rule}", evaluation_error=True)
@@ -201,7 +206,7 @@ def to_cel_value(value: Any, shape: Shape, rule: str, name: str = "self") -> Any
         value: The parsed JSON value.
         shape: The shape of the value.
         rule: The expression that will use the value.
-        name: The last segment of the value's field path.
+        name: The name of the field that holds the value. The rule counts as using the field if it contains this name.
 
     Raises:
         ValueError: An integer field that the rule uses contains a float.

@@ -1,8 +1,10 @@
 """The Kubernetes CEL libraries for regular expressions, lists, URLs, quantities and IP addresses.
 
-Types that are opaque in kube-apiserver, such as quantities, are maps here. Expressions should only compare them or pass
-them to these functions. Not implemented: the authorizer, named formats, semantic versions, `format` verbs other than
-`%s` and `%d`, and optional field syntax (`a.?b`).
+Types that are opaque in kube-apiserver, such as quantities, are maps with one key here, for example
+`{"quantity": "1/2"}`. Expressions should only compare them or pass them to these functions.
+
+Not implemented: the authorizer, named formats, semantic versions, `format` verbs other than `%s` and `%d`, and optional
+field syntax (`a.?b`).
 """
 
 from __future__ import annotations
@@ -17,9 +19,10 @@ from urllib.parse import SplitResult, parse_qs, urlsplit
 
 from kube_sandbox.apimachinery.quantity import parse_quantity
 
-# The CEL library passes and accepts untyped values, hence Any.
+# The CEL interpreter passes and accepts untyped values, hence Any.
 _Function = Callable[..., Any]
 _QUANTITY, _URL, _IP, _CIDR = "quantity", "url", "ip", "cidr"
+# An absolute path, or a URL with a scheme. Neither may contain spaces or control characters.
 _ABSOLUTE_URL = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*:)?/[^\x00-\x20\x7f]*|[A-Za-z][A-Za-z0-9+.-]*:[^\x00-\x20\x7f]+")
 
 
@@ -90,7 +93,7 @@ def _compare(left: Any, right: Any) -> int:
 def _url(text: str) -> dict[str, str]:
     if not _ABSOLUTE_URL.fullmatch(text):
         raise ValueError(f"URL parse error during conversion from string: {text}")
-    urlsplit(text)
+    urlsplit(text)  # Raises ValueError for a malformed host.
     return {_URL: text}
 
 
@@ -109,7 +112,7 @@ def _ip(text: str) -> dict[str, str]:
 
 
 def _cidr(text: str) -> dict[str, str]:
-    ipaddress.ip_interface(text)
+    ipaddress.ip_interface(text)  # Raises ValueError if malformed, but accepts an address without a prefix length.
     if "/" not in text:
         raise ValueError(f"network address parse error: {text}")
     return {_CIDR: text}
@@ -157,4 +160,4 @@ FUNCTIONS: dict[str, _Function] = {
     "containsIP": _contains_ip,
     "prefixLength": lambda value: _network(value).prefixlen,
 }
-"""The functions by CEL name. A method receives its receiver as the first argument."""
+"""The functions by CEL name. A method call such as `a.f(b)` is made as `f(a, b)`."""

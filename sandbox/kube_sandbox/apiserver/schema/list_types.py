@@ -1,4 +1,8 @@
-"""Validation of the list constraints that `x-kubernetes-list-type` defines."""
+"""Validation of the list constraints that `x-kubernetes-list-type` defines.
+
+The items of a set-type list (`shape.is_set`) must be unique. The items of a map-type list must be objects that differ
+in their key fields (`shape.keys`). Lists in `metadata` are skipped, because the CRD's schema does not define them.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,7 @@ def find_duplicate_items(value: Any, shape: Shape, path: Path) -> Iterator[tuple
                     else item
                 )
                 if shape.keys and not isinstance(item, dict):
-                    continue
+                    continue  # The item has no key. See `find_non_object_items`.
                 if any(json_equal(identity, other) for other in seen):
                     yield (*path, index), identity
                 else:

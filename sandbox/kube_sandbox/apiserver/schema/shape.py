@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from kube_sandbox.apimachinery.types import JsonObject
 
 UNSET: Any = object()
+"""Marks a shape without a default, because None is a possible JSON value."""
 ZERO_SCALARS: dict[str, Any] = {"string": "", "integer": 0, "long": 0, "boolean": False, "quantity": "0"}
 """The Go zero values of scalar types, used for unset fields without `omitempty`."""
 
@@ -88,8 +89,9 @@ class Shape:
 def without_defaults(shape: Shape) -> Shape:
     """Return a copy of a shape without defaults, zero values and CEL rules.
 
-    Server-side apply uses it so that a manager owns only the fields that it actually sent.
+    Server-side apply uses it so that a field manager owns only the fields that it actually sent.
     """
+    # Shapes can be recursive, so each copy is cached before its children are copied.
     cache: dict[int, Shape] = {}
 
     def strip(shape: Shape) -> Shape:
@@ -122,8 +124,9 @@ def shape_resolver(table: JsonObject) -> Callable[[str], Shape]:
             shape = cache[name] = Shape(kind="object", name=name.rpartition(".")[2])
             for key, entry in entries.items():
                 shape.fields[key] = shape_for_entry(entry)
-            # Int-or-string fields get no zero value, because defaulting sets those that are always serialized.
+            # An entry's "zero" tells whether Go serializes the field's zero value ("show") or leaves it out ("omit").
             always_present = {key: entry for key, entry in entries.items() if entry.get("zero") == "show"}
+            # Int-or-string fields get no zero value, because defaulting sets those that are always serialized.
             shape.zero = {
                 key: _zero_value(entry)
                 for key, entry in always_present.items()
@@ -147,7 +150,7 @@ def shape_resolver(table: JsonObject) -> Callable[[str], Shape]:
         if "values" in entry:
             return Shape(kind="map", values=shape_for_entry(entry["values"]), atomic=entry.get("atomic", False))
         kind = entry["scalar"]
-        if kind == "any" or kind.startswith("schema-or-"):
+        if kind == "any" or kind.startswith("schema-or-"):  # Unions in CRDs, such as JSONSchemaPropsOrBool.
             return Shape(kind="any", preserve=True)
         return Shape(kind=kind)
 

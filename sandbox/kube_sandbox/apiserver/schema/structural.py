@@ -1,8 +1,10 @@
 """Pruning, defaulting and validation of custom resources with the structural schema of their CRD.
 
-Validation uses jsonschema-rs. The schema is translated first, because that library does not support `nullable`,
-`x-kubernetes-int-or-string` or boolean exclusive bounds. Its errors are converted to kube-apiserver's messages.
-`x-kubernetes-list-type` is checked in `list_types`.
+Pruning, defaulting and the evaluation of CEL rules walk a `Shape`, the sandbox's own form of a schema.
+
+The OpenAPI constraints are validated by jsonschema-rs. The schema is translated first, because that library does not
+support `nullable`, `x-kubernetes-int-or-string` or boolean exclusive bounds. The library's errors are converted to
+kube-apiserver's messages. `x-kubernetes-list-type` is checked in the module `list_types`.
 """
 
 from __future__ import annotations
@@ -32,6 +34,7 @@ _SCALAR_KINDS: dict[str, ShapeKind] = {
 }
 # The formats that both kube-apiserver and jsonschema-rs validate under the same name.
 _FORMATS = {"date-time", "date", "uuid", "email", "ipv4", "ipv6", "uri", "hostname"}
+# The keywords that are copied to JSON Schema without translation.
 _STANDARD_KEYWORDS = [
     "enum",
     "multipleOf",
@@ -57,7 +60,10 @@ Path = tuple[str | int, ...]
 
 
 def shape_of_schema(schema: JsonObject, *, root: bool = False) -> Shape:
-    """Convert the OpenAPI v3 schema of a CRD version to a `Shape`."""
+    """Convert the OpenAPI v3 schema of a CRD version to a `Shape`.
+
+    `root` marks the schema of the whole object, which implicitly has `apiVersion`, `kind` and `metadata`.
+    """
     kind = schema.get("type")
     shape = Shape(
         nullable=bool(schema.get("nullable")),
@@ -123,7 +129,7 @@ def prune_and_default(value: Any, shape: Shape, path: str, unknown: list[str]) -
                     del value[key]
                 continue
             if child.name == "ObjectMeta":
-                continue
+                continue  # The CRD's schema does not apply to metadata.
             if item is None:
                 if not child.nullable:
                     del value[key]
@@ -137,8 +143,9 @@ def prune_and_default(value: Any, shape: Shape, path: str, unknown: list[str]) -
                     value[key] = prune_and_default(item, child, f"{path}.{key}" if path else key, unknown)
         return value
     if isinstance(value, list):
-        items = shape.items if shape.kind == "list" and shape.items is not None else shape
-        return [prune_and_default(item, items, f"{path}[{index}]", unknown) for index, item in enumerate(value)]
+        # If the schema does not expect a list here, the items are pruned with the shape of the field itself.
+        item_shape = shape.items if shape.kind == "list" and shape.items is not None else shape
+        return [prune_and_default(item, item_shape, f"{path}[{index}]", unknown) for index, item in enumerate(value)]
     if isinstance(value, dict) and shape.kind != "any" and not shape.preserve:
         # The schema does not expect an object here, so all of its fields are unknown.
         unknown.extend(f"{path}.{key}" for key in value)
@@ -163,6 +170,7 @@ def to_json_schema(schema: JsonObject) -> JsonObject:
         translated["format"] = schema["format"]
     for bound, exclusive in (("maximum", "exclusiveMaximum"), ("minimum", "exclusiveMinimum")):
         if bound in schema:
+            # `maximum: 5` with `exclusiveMaximum: true` becomes `exclusiveMaximum: 5`.
             translated[exclusive if schema.get(exclusive) is True else bound] = schema[bound]
     if schema.get("properties"):
         translated["properties"] = {key: to_json_schema(value) for key, value in schema["properties"].items()}
@@ -171,6 +179,7 @@ def to_json_schema(schema: JsonObject) -> JsonObject:
     if isinstance(schema.get("items"), dict):
         translated["items"] = to_json_schema(schema["items"])
     for keyword in ("allOf", "anyOf", "oneOf"):
+        # An int-or-string schema uses these keywords to list its two types, which `type` already covers.
         if schema.get(keyword) and not schema.get("x-kubernetes-int-or-string"):
             translated[keyword] = [to_json_schema(item) for item in schema[keyword]]
     if schema.get("not"):
@@ -182,6 +191,7 @@ class StructuralSchema:
     """The compiled schema of one version of a custom resource."""
 
     def __init__(self, openapi: JsonObject, *, replicas_path: str | None = None) -> None:
+        """Compile a schema. `replicas_path` is the `specReplicasPath` of the scale subresource, if there is one."""
         self.openapi = openapi
         self.shape = shape_of_schema(openapi, root=True)
         translated = to_json_schema(openapi)
@@ -203,11 +213,12 @@ class StructuralSchema:
         """
         causes_with_paths = [] if self._validator.is_valid(body) else _convert_errors(self._validator.iter_errors(body))
         causes_with_paths += [
-            (duplicate(format_path(path), value), path) for path, value in find_duplicate_items(body, self.shape, ())
+            (duplicate(format_path(path), value), path)
+            for path, value in find_duplicate_items(body, self.shape, path=())
         ]
         causes_with_paths += [
             (invalid_value(format_path(path), value, "must be an object for an array of list-type map"), path)
-            for path, value in find_non_object_items(body, self.shape, ())
+            for path, value in find_non_object_items(body, self.shape, path=())
         ]
         if old is not None:
             causes_with_paths = [
@@ -230,6 +241,7 @@ class StructuralSchema:
         return causes
 
     def _validate_scale_replicas(self, body: JsonObject) -> list[Cause]:
+        """Check that the replicas field of the scale subresource is an integer, with kube-apiserver's message."""
         if self._replicas_path is None:
             return []
         value: Any = body
@@ -239,19 +251,20 @@ class StructuralSchema:
             return []
         path = "." + ".".join(self._replicas_path)
         display_value = int(value) if isinstance(value, float) and value.is_integer() else value
-        kind = "float64" if isinstance(value, float) else {"boolean": "bool"}.get(type_name(value), type_name(value))
+        go_type = "float64" if isinstance(value, float) else {"boolean": "bool"}.get(type_name(value), type_name(value))
         text = display_value if isinstance(display_value, str) else go_value(display_value)
-        return [invalid_value(path, 0, f"{path} accessor error: {text} is of the type {kind}, expected int64")]
+        return [invalid_value(path, 0, f"{path} accessor error: {text} is of the type {go_type}, expected int64")]
 
 
 def validate_cel_rules(body: JsonObject, old: JsonObject | None, shape: Shape) -> list[Cause]:
     """Evaluate all CEL rules of an object and return the violations."""
     causes: list[Cause] = []
-    _walk_rules(body, UNSET if old is None else old, shape, "", causes)
+    _walk_rules(body, UNSET if old is None else old, shape, path="", causes=causes)
     return causes
 
 
 def _walk_rules(value: Any, old: Any, shape: Shape, path: str, causes: list[Cause]) -> None:
+    """Append the violations in `value` and its children to `causes`. `old` is UNSET if there is no previous value."""
     if not shape.has_rules:
         return
     if value is None and shape.nullable:
@@ -303,6 +316,7 @@ def type_name(value: Any) -> str:
 
 
 def _convert_errors(errors: Iterable[Any]) -> list[tuple[Cause, Path]]:
+    """Convert jsonschema-rs errors to causes, each with the path of the invalid or missing field."""
     causes: list[tuple[Cause, Path]] = []
     wrong_type: set[Path] = set()
     for error in errors:
@@ -310,9 +324,13 @@ def _convert_errors(errors: Iterable[Any]) -> list[tuple[Cause, Path]]:
         cause = _convert_error(error, path)
         if error.kind.name == "type":
             wrong_type.add(path)
-        causes.append(((cause, path)) if error.kind.name != "required" else (cause, (*path, error.kind.property)))
+        # The library reports a missing field at the path of its parent.
+        field_path = path if error.kind.name != "required" else (*path, error.kind.property)
+        causes.append((cause, field_path))
     # If a value has the wrong type, report only that error.
-    return [item for item in causes if item[1] not in wrong_type or item[0].reason == "FieldValueTypeInvalid"]
+    return [
+        (cause, path) for cause, path in causes if path not in wrong_type or cause.reason == "FieldValueTypeInvalid"
+    ]
 
 
 def _convert_error(error: Any, path: Path) -> Cause:
@@ -345,6 +363,7 @@ def _convert_error(error: Any, path: Path) -> Cause:
         return Cause("FieldValueTooLong", f"Too long: may not be more than {kind.limit} bytes", field)
     if name in {"maxItems", "maxProperties"}:
         return Cause("FieldValueTooMany", f"Too many: {len(value)}: must have at most {kind.limit} items", field)
+    # The messages are built lazily, because each kind of error has only its own attributes.
     messages: dict[str, Callable[[], str]] = {
         "maximum": lambda: f"should be less than or equal to {_format_number(kind.limit)}",
         "exclusiveMaximum": lambda: f"should be less than {_format_number(kind.limit)}",

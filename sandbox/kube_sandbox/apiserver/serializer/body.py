@@ -21,6 +21,7 @@ PROTOBUF = "application/vnd.kubernetes.protobuf"
 MAX_DEPTH = 200
 MAX_BYTES = 3 * 1024 * 1024
 _MAX_EXACT_FLOAT = 2**53
+# The limit on the number of values in a YAML document after its aliases are expanded.
 MAX_VALUES = 1_000_000
 
 
@@ -35,9 +36,10 @@ def _construct_number(loader: yaml.CSafeLoader, node: yaml.ScalarNode) -> int | 
 
 
 _Loader.add_constructor("tag:yaml.org,2002:float", _construct_number)
+# Stop detecting timestamps, which PyYAML would turn into datetime objects.
 _Loader.yaml_implicit_resolvers = {
-    first: [(tag, pattern) for tag, pattern in resolvers if tag != "tag:yaml.org,2002:timestamp"]
-    for first, resolvers in yaml.CSafeLoader.yaml_implicit_resolvers.items()
+    first_char: [(tag, pattern) for tag, pattern in resolvers if tag != "tag:yaml.org,2002:timestamp"]
+    for first_char, resolvers in yaml.CSafeLoader.yaml_implicit_resolvers.items()
 }
 
 
@@ -75,6 +77,7 @@ def go_json_error(data: bytes, error: orjson.JSONDecodeError) -> str:
 
 
 def _check_depth(value: Any) -> None:
+    """Raise a 400 error if lists and dicts are nested more than `MAX_DEPTH` levels deep."""
     level = [value]
     for _ in range(MAX_DEPTH):
         level = [
@@ -99,6 +102,7 @@ def parse_yaml(data: bytes, prefix: str) -> Any:
         value = yaml.load(data.decode(), Loader=_Loader)  # noqa: S506  (_Loader extends CSafeLoader)
         _check_aliases(value)
         _check_depth(value)
+        # The round trip rejects values that JSON cannot represent, and gives each alias its own copy.
         return orjson.loads(orjson.dumps(value))
     except (yaml.YAMLError, UnicodeDecodeError, TypeError, ValueError, RecursionError) as error:
         first_line = str(error).partition("\n")[0]
@@ -111,7 +115,8 @@ def _check_aliases(root: Any) -> None:
     Raises:
         ValueError: A value contains itself or expands to more than `MAX_VALUES` values.
     """
-    sizes: dict[int, int] = {}
+    # By id() of the list or dict. The size is 0 while its children are being visited, so meeting a 0 means a cycle.
+    expanded_sizes: dict[int, int] = {}
     stack: list[tuple[Any, bool]] = [(root, False)]
     while stack:
         value, children_visited = stack.pop()
@@ -119,14 +124,14 @@ def _check_aliases(root: Any) -> None:
         if isinstance(value, dict):
             children = list(value.values())
         if children_visited:
-            sizes[id(value)] = size = 1 + sum(sizes.get(id(child), 1) for child in children)
+            expanded_sizes[id(value)] = size = 1 + sum(expanded_sizes.get(id(child), 1) for child in children)
             if size > MAX_VALUES:
                 raise ValueError("document contains excessive aliasing")
-        elif children and id(value) not in sizes:
-            sizes[id(value)] = 0
+        elif children and id(value) not in expanded_sizes:
+            expanded_sizes[id(value)] = 0
             stack.append((value, True))
             stack.extend((child, False) for child in children)
-        elif children and sizes[id(value)] == 0:
+        elif children and expanded_sizes[id(value)] == 0:
             raise ValueError("an anchor's value contains itself")
 
 
@@ -185,7 +190,7 @@ def duplicate_fields(data: bytes) -> list[str]:
     if data.count(b"{") < 1:
         return []
     paths: list[str] = []
-    repeated: dict[int, list[str]] = {}
+    repeated_keys_by_id: dict[int, list[str]] = {}
     # Keep every parsed object alive so that its id() is not reused.
     alive: list[Any] = []
 
@@ -193,8 +198,9 @@ def duplicate_fields(data: bytes) -> list[str]:
         value = dict(items)
         if len(value) != len(items):
             seen: set[str] = set()
+            # `add` returns None, so a key is listed only from its second occurrence on.
             names = [key for key, _ in items if key in seen or seen.add(key)]  # type: ignore[func-returns-value]
-            repeated[id(value)] = names
+            repeated_keys_by_id[id(value)] = names
         alive.append(value)
         return value
 
@@ -202,12 +208,12 @@ def duplicate_fields(data: bytes) -> list[str]:
         root = json.loads(data, object_pairs_hook=build_object)
     except (ValueError, RecursionError):
         return []
-    if not repeated:
+    if not repeated_keys_by_id:
         return []
 
     def visit(value: Any, path: str) -> None:
         if isinstance(value, dict):
-            names = dict.fromkeys(repeated.get(id(value), ()))
+            names = dict.fromkeys(repeated_keys_by_id.get(id(value), ()))
             paths.extend(f"{path}.{key}" if path else key for key in names)
             for key, item in value.items():
                 visit(item, f"{path}.{key}" if path else key)

@@ -35,7 +35,8 @@ def decode(value: Any, shape: Shape, path: str, unknown: list[str], go_field: st
         shape: The expected shape.
         path: The field path for reporting unknown fields, for example `spec.containers[0]`.
         unknown: Receives the paths of the unknown fields that were dropped.
-        go_field: The innermost Go struct and field path for error messages, for example `PodSpec.spec.containers`.
+        go_field: The field as Go's error messages name it: the innermost struct, followed by the path from the root of
+            the object. For example `PodSpec.spec.containers`.
 
     Raises:
         DecodeError: A value has the wrong type, or a timestamp, quantity or base64 string is malformed.
@@ -60,7 +61,7 @@ def decode(value: Any, shape: Shape, path: str, unknown: list[str], go_field: st
         values = shape.values
         assert values is not None
         if values.kind == "string" and all(type(item) is str for item in value.values()):
-            return value
+            return value  # Fast path for maps such as labels.
         for key, item in value.items():
             if item is None:
                 value[key] = zero_value(values)
@@ -73,7 +74,7 @@ def decode(value: Any, shape: Shape, path: str, unknown: list[str], go_field: st
 def zero_value(shape: Shape) -> Any:
     """Return the Go zero value of a shape, which replaces a null in a list or map."""
     if shape.kind == "object":
-        return _decode_object({}, shape, "", [], "")
+        return _decode_object({}, shape, path="", unknown=[], go_field="")
     zeros: dict[str, Any] = {**ZERO_SCALARS, "bytes": "", "number": 0}
     if shape.kind in {"list", "map"}:
         return [] if shape.kind == "list" else {}
@@ -91,7 +92,8 @@ def _decode_object(value: Any, shape: Shape, path: str, unknown: list[str], go_f
         child = fields.get(key)
         item = value[key]
         if child is None:
-            if path or key not in {"apiVersion", "kind"}:
+            is_type_meta = not path and key in {"apiVersion", "kind"}
+            if not is_type_meta:
                 unknown.append(f"{path}.{key}" if path else key)
                 del value[key]
             continue
@@ -99,6 +101,7 @@ def _decode_object(value: Any, shape: Shape, path: str, unknown: list[str], go_f
             del value[key]
             continue
         if child.kind == "string" and type(item) is str:
+            # Fast path: a string needs no decoding.
             if not item and key in omit_empty:
                 del value[key]
             continue
@@ -111,7 +114,10 @@ def _decode_object(value: Any, shape: Shape, path: str, unknown: list[str], go_f
     for key, zero in shape.zero.items():
         if key not in value:
             child = fields.get(key)
-            value[key] = _decode_object({}, child, path, [], "") if zero == {} and child is not None else zero
+            # `{}` stands for a struct, whose own fields need their zero values too.
+            value[key] = (
+                _decode_object({}, child, path, unknown=[], go_field="") if zero == {} and child is not None else zero
+            )
     return value
 
 
@@ -178,6 +184,7 @@ def _decode_micro_time(value: Any, go_field: str) -> str:
 
 
 def _parse_timestamp(value: str, pattern: re.Pattern[str], layout: str) -> datetime:
+    """Parse a timestamp into UTC. `layout` is the format in Go's notation, and only appears in the error."""
     try:
         if pattern.fullmatch(value):
             return datetime.fromisoformat(value.upper()).astimezone(UTC)

@@ -1,8 +1,16 @@
 """Conversion of protobuf request bodies, which Go clients send for built-in kinds, to JSON values.
 
-A body is a four-byte magic prefix and an envelope message with the apiVersion, kind and encoded object. Field numbers
-come from `builtin/types.json`. Unlike JSON, the wire format contains every non-pointer field even if it is unset. Typed
-decoding later drops or keeps those fields as it does for JSON.
+A body is a four-byte magic prefix and an envelope message with the apiVersion, kind and encoded object. Unlike JSON,
+the wire format contains every non-pointer field even if it is unset. The server later decodes the result against the
+kind's schema, like a JSON body, and that step drops the empty fields that Go would omit.
+
+The type table (`builtin/types.json`) has one entry per field, with these keys:
+
+- `at`: the field number. For a field of an inlined Go struct, the list of numbers that leads to it.
+- `scalar`, `ref`, `items` or `values`: the type of a scalar, a message, the items of a list or the values of a map.
+- `zero`: "omit" if Go leaves the field out of JSON when it has its zero value.
+
+The wire format is described at https://protobuf.dev/programming-guides/encoding/.
 """
 
 from __future__ import annotations
@@ -27,6 +35,10 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _INT64_SIGN_BIT = 1 << 63
 _MAX_EXACT_FLOAT = 2**53
 _SCHEMA_TYPE = "apiextensions.v1.JSONSchemaProps"
+_WIRE_VARINT = 0
+_WIRE_FIXED64 = 1
+_WIRE_LENGTH_PREFIXED = 2
+_WIRE_FIXED32 = 5
 
 # Maps a field number to (JSON name, type table entry), or to the layout of a message that is inlined in JSON.
 _Layout: TypeAlias = "dict[int, tuple[str, JsonObject] | _Layout]"
@@ -50,6 +62,7 @@ def read_protobuf(data: bytes, api_version: str, kind: str) -> JsonObject:
     if not data.startswith(_MAGIC):
         raise ProtobufError("provided data does not appear to be a protobuf message: it lacks the expected prefix")
     raw = b""
+    # The envelope is {1: TypeMeta {1: apiVersion, 2: kind}, 2: the encoded object}.
     for number, value in _iter_fields(data[len(_MAGIC) :]):
         if number == 1:
             type_meta = {inner: _as_string(text) for inner, text in _iter_fields(_as_bytes(value))}
@@ -89,7 +102,7 @@ def _decode_message(data: bytes, name: str) -> JsonObject:
     result: JsonObject = {}
     _decode_into(data, _layout(name), result)
     if name == _SCHEMA_TYPE:
-        # Typed decoding does not descend into most of a CRD schema, so drop its empty fields here.
+        # The later decoding step does not descend into most of a CRD schema, so drop its empty fields here.
         fields = TYPE_TABLE[name]
         return {key: value for key, value in result.items() if value or fields[key].get("zero") != "omit"}
     return result
@@ -112,6 +125,7 @@ def _decode_into(data: bytes, layout: _Layout, result: JsonObject) -> None:
 
 
 def _decode_map_entry(data: bytes, entry: JsonObject) -> tuple[str, Any]:
+    """Return the key (field 1) and the value (field 2) of one entry of a protobuf map."""
     parts = dict(_iter_fields(data))
     name = _as_string(parts.get(1, b""))
     if "items" in entry:
@@ -148,8 +162,10 @@ def _decode_value(value: int | bytes, entry: JsonObject) -> Any:
     if kind == "quantity":
         return _as_string(parts.get(1, b"0"))
     if kind == "int-or-string":
+        # IntOrString is {1: type (0 for integer, 1 for string), 2: the integer, 3: the string}.
         is_text = parts.get(1) == 1
         return _as_string(parts.get(3, b"")) if is_text else _decode_value(parts.get(2, 0), {"scalar": "integer"})
+    # The remaining kind is "any", a message with raw JSON in field 1.
     return _decode_json(_as_bytes(parts.get(1, b"")))
 
 
@@ -166,7 +182,11 @@ def _decode_time(data: bytes, precision: str) -> str | None:
 
 
 def _decode_schema_union(kind: str, data: bytes) -> Any:
-    """Decode a JSONSchemaPropsOrBool, JSONSchemaPropsOrArray or JSONSchemaPropsOrStringArray."""
+    """Decode a JSONSchemaPropsOrBool, JSONSchemaPropsOrArray or JSONSchemaPropsOrStringArray.
+
+    In the first, field 1 is the boolean and field 2 the schema. In the others, field 1 is the schema and field 2 the
+    list. Field 2 wins if it is present.
+    """
     fields = list(_iter_fields(data))
     if kind == "schema-or-bool":
         schemas = [value for number, value in fields if number == 2]
@@ -210,14 +230,14 @@ def _iter_fields(data: bytes) -> Iterator[tuple[int, int | bytes]]:
     while offset < len(data):
         tag, offset = _read_varint(data, offset)
         number, wire_type = tag >> 3, tag & 7
-        if wire_type == 0:
+        if wire_type == _WIRE_VARINT:
             value, offset = _read_varint(data, offset)
             yield number, value
             continue
-        if wire_type == 2:
+        if wire_type == _WIRE_LENGTH_PREFIXED:
             size, offset = _read_varint(data, offset)
-        elif wire_type in {1, 5}:
-            size = 8 if wire_type == 1 else 4
+        elif wire_type in {_WIRE_FIXED64, _WIRE_FIXED32}:
+            size = 8 if wire_type == _WIRE_FIXED64 else 4
         else:
             raise ProtobufError(f"proto: illegal wireType {wire_type}")
         if offset + size > len(data):
@@ -227,6 +247,7 @@ def _iter_fields(data: bytes) -> Iterator[tuple[int, int | bytes]]:
 
 
 def _read_varint(data: bytes, offset: int) -> tuple[int, int]:
+    """Return the variable-length integer at `offset`, and the offset after it."""
     value = shift = 0
     while True:
         if offset >= len(data):

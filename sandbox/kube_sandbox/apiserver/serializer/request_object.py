@@ -56,27 +56,29 @@ def check_kind(call: ApiCall, body: JsonObject) -> None:
     """
     resource = call.resource
     kind, api_version = body.get("kind"), body.get("apiVersion")
-    name = resource.kind
+    expected_kind = resource.kind
     for field, value in (("apiVersion", api_version), ("kind", kind)):
         if value is not None and not isinstance(value, str):
             raise bad_request(
-                f"the object provided is unrecognized (must be of type {name}): couldn't get version/kind; json parse "
-                f"error: json: cannot unmarshal {json_type(value)} into Go struct field .{field} of type string"
+                f"the object provided is unrecognized (must be of type {expected_kind}): couldn't get version/kind; "
+                f"json parse error: json: cannot unmarshal {json_type(value)} into Go struct field .{field} "
+                "of type string"
             )
     if resource.custom:
         if not kind or not api_version:
             missing = "Kind" if not kind else "apiVersion"
             raw = call.request.body.decode(errors="replace")
             raise bad_request(
-                f"the object provided is unrecognized (must be of type {name}): "
+                f"the object provided is unrecognized (must be of type {expected_kind}): "
                 f"Object '{missing}' is missing in '{raw}' ({raw[:120]})"
             )
-    elif kind and kind != name:
+    elif kind and kind != expected_kind:
         raise bad_request(
-            f'{kind} in version "{resource.version}" cannot be handled as a {name}: converting '
-            f"(v1.{kind}) to ({resource.group.partition('.')[0] or 'core'}.{name}): unknown conversion"
+            f'{kind} in version "{resource.version}" cannot be handled as a {expected_kind}: converting '
+            f"(v1.{kind}) to ({resource.group.partition('.')[0] or 'core'}.{expected_kind}): unknown conversion"
         )
     if api_version and api_version != resource.api_version:
+        # kube-apiserver also warns about the fields of a body in the wrong version, as if all were unknown.
         for key in body:
             if key not in {"apiVersion", "kind", "metadata"}:
                 call.warn(f'unknown field "{key}"')
@@ -84,10 +86,10 @@ def check_kind(call: ApiCall, body: JsonObject) -> None:
             f"the API version in the data ({api_version}) does not match the expected API version "
             f"({resource.api_version})"
         )
-    if resource.custom and kind != name:
+    if resource.custom and kind != expected_kind:
         metadata = body.get("metadata")
         object_name = metadata.get("name", "") if isinstance(metadata, dict) else ""
-        raise invalid(str(kind), resource.group, object_name, [invalid_value("kind", kind, f"must be {name}")])
+        raise invalid(str(kind), resource.group, object_name, [invalid_value("kind", kind, f"must be {expected_kind}")])
 
 
 def check_name(call: ApiCall, body: JsonObject) -> None:
@@ -145,11 +147,14 @@ def decode_object(resource: Resource, body: JsonObject, unknown: list[str], shap
     body.pop("kind", None)
     body.pop("apiVersion", None)
     if resource.custom:
+        # A CRD schema does not describe metadata, so it is decoded like that of a built-in kind.
         metadata = body.pop("metadata", None)
-        metadata = decode({} if metadata is None else metadata, OBJECT_META, "metadata", unknown, "metadata")
-        decoded = prune_and_default(body, shape, "", unknown)
+        metadata = decode(
+            {} if metadata is None else metadata, OBJECT_META, path="metadata", unknown=unknown, go_field="metadata"
+        )
+        decoded = prune_and_default(body, shape, path="", unknown=unknown)
     else:
-        decoded = decode(body, shape, "", unknown)
+        decoded = decode(body, shape, path="", unknown=unknown)
         metadata = decoded.pop("metadata", {})
     return {"kind": resource.kind, "apiVersion": resource.api_version, "metadata": metadata, **decoded}
 

@@ -4,8 +4,9 @@ Each commit is appended to the journal before the response is sent, so killing t
 A power failure can lose writes because the journal is not fsynced. At startup the server loads both files, ignores a
 partially written last line and writes a new snapshot.
 
-Lines are JSON objects with short keys: `t` is the type of change, `r` the revision, `c` the collection and `k` the
-object's key.
+Lines are JSON objects with short keys: `r` is the revision, `c` the collection, `k` the object's key and `o` the
+object. `t` is the line type: `S` in the snapshot, and `P` (put) or `D` (delete) in the journal. The snapshot starts
+with a header line that has the format version and the store's revision.
 """
 
 from __future__ import annotations
@@ -38,8 +39,9 @@ class Journal:
 
     Args:
         directory: The data directory. It is created if it does not exist.
-        limit: The journal size in bytes that triggers compaction. It is raised to at least four times the snapshot
-            size. Without compaction, Lease renewals would fill the disk.
+        limit: The journal size in bytes that triggers compaction, which writes a new snapshot and empties the
+            journal. The limit is raised to at least four times the snapshot size. Without compaction, Lease renewals
+            would fill the disk.
 
     Raises:
         JournalError: Another process is using the directory.
@@ -47,7 +49,7 @@ class Journal:
 
     def __init__(self, directory: Path, limit: int = 64 * 1024 * 1024) -> None:
         self._snapshot = directory / "snapshot.jsonl"
-        self._path = directory / "journal.jsonl"
+        self._journal_path = directory / "journal.jsonl"
         self._limit = limit
         self._size = 0
         self._store: Store | None = None
@@ -77,9 +79,9 @@ class Journal:
                 store.revision = line["revision"]
                 continue
             store.collection(line["c"]).upsert(_decode_object(line))
-        for line in _read_lines(self._path, allow_truncated=True):
+        for line in _read_lines(self._journal_path, allow_truncated=True):
             if line["r"] <= store.revision:
-                continue
+                continue  # Already in the snapshot. The server stopped in the middle of a compaction.
             previous = store.collection(line["c"]).get(Key(*line["k"]))
             change_type: ChangeType = "MODIFIED" if previous else "ADDED"
             if line["t"] == "D":
@@ -109,7 +111,7 @@ class Journal:
         if self._file is not None:
             self._file.close()
         # Unbuffered, so that each line reaches the operating system before the response is sent.
-        self._file = self._path.open("wb", buffering=0)
+        self._file = self._journal_path.open("wb", buffering=0)
 
     def append(self, change: Change) -> None:
         """Append a change to the journal, and compact the journal if it is too large."""
@@ -134,8 +136,9 @@ def _logged_changes(store: Store) -> Iterator[Change]:
         yield from collection.log
 
 
-def _encode_line(kind: str, collection: str, stored: StoredObject) -> bytes:
-    head = orjson.dumps({"t": kind, "r": stored.revision, "c": collection, "k": list(stored.key)})
+def _encode_line(line_type: str, collection: str, stored: StoredObject) -> bytes:
+    head = orjson.dumps({"t": line_type, "r": stored.revision, "c": collection, "k": list(stored.key)})
+    # `stored.raw` is already JSON. Insert it before the closing brace instead of encoding the object again.
     return head[:-1] + b',"o":' + stored.raw + b"}\n"
 
 

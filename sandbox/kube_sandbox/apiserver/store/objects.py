@@ -1,4 +1,7 @@
-"""The records of the store: object keys, stored objects and changes."""
+"""The records of the store: object keys, stored objects and changes.
+
+A collection holds all objects of one resource. As in etcd, a revision is a resourceVersion as an integer.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +14,7 @@ if TYPE_CHECKING:
     from kube_sandbox.apimachinery.types import JsonObject
 
 
+# Shared by all objects without labels, to save memory.
 _NO_LABELS: dict[str, str] = {}
 
 
@@ -69,5 +73,5 @@ class Change:
     collection: str
     stored: StoredObject
     previous: StoredObject | None
-    # Cache of encoded watch events by representation, shared by all watchers.
+    # Cache of encoded watch events by event type, API version and response form, shared by all watchers.
     encoded_events: dict[Any, bytes] = field(default_factory=dict)

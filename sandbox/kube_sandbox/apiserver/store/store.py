@@ -3,6 +3,9 @@
 Each commit gets the next revision. Watchers receive a change only after the object is readable. Older revisions can be
 read as long as the change log covers them.
 
+A watcher receives the changes of one collection for a watch request. A listener is a callback, such as the journal,
+that is called for every commit in any collection.
+
 The store is not thread-safe. It is used from one asyncio event loop and never awaits, so every call is atomic.
 """
 
@@ -26,7 +29,8 @@ class ExpiredRevisionError(Exception):
 
     Attributes:
         wanted: The requested revision.
-        oldest: The revision that the error message reports as available.
+        oldest: The revision that the 410 error reports as available. The store passes its current revision, not
+            `Store.oldest`.
     """
 
     def __init__(self, wanted: int, oldest: int) -> None:
@@ -66,13 +70,13 @@ class Collection:
         return objects
 
     def upsert(self, stored: StoredObject) -> None:
-        """Insert or replace an object without a commit, for example when replaying the journal."""
+        """Insert or replace an object without logging a change or notifying watchers. `Store.put` does both."""
         if stored.key not in self._objects:
             bisect.insort(self._sorted_keys, stored.key)
         self._objects[stored.key] = stored
 
     def remove(self, key: Key) -> None:
-        """Remove an object without a commit."""
+        """Remove an object without logging a change or notifying watchers. `Store.delete` does both."""
         if self._objects.pop(key, None) is not None:
             del self._sorted_keys[bisect.bisect_left(self._sorted_keys, key)]
 
@@ -112,7 +116,7 @@ class Store:
         return self._collections.values()
 
     def put(self, name: str, key: Key, body: JsonObject) -> Change:
-        """Commit a new state of an object. This also sets the new resourceVersion in `body`."""
+        """Commit a new state of an object to the collection `name`, and set the new resourceVersion in `body`."""
         collection = self.collection(name)
         revision = self.revision + 1
         body["metadata"]["resourceVersion"] = str(revision)
@@ -167,6 +171,7 @@ class Store:
         if not changes:
             return collection.items(namespace)
         states: dict[Key, StoredObject] = {stored.key: stored for stored in collection.items(namespace)}
+        # Start from the current state and undo the later changes, newest first.
         for change in reversed(changes):
             key = change.stored.key
             if namespace is not None and key.namespace != namespace:

@@ -27,6 +27,8 @@ Handler = Callable[[ApiRequest], Awaitable[ApiResponse]]
 # Timeouts in seconds for receiving a request body and for idle connections.
 _BODY_TIMEOUT = 30.0
 _KEEPALIVE_TIMEOUT = 120.0
+# An oversized body is read and discarded up to this size, so that the client can finish sending and then read the 413.
+_MAX_DISCARD_BYTES = 4 * MAX_BYTES
 
 
 class HttpServer:
@@ -42,7 +44,7 @@ class HttpServer:
         self._handle = handle
         self._now = now
         self._runner: web.ServerRunner | None = None
-        self._streams: set[asyncio.Task[object]] = set()
+        self._streaming_tasks: set[asyncio.Task[object]] = set()
         self._listeners: list[socket.socket] = []
         self.url = ""
         self._host = ""
@@ -69,7 +71,7 @@ class HttpServer:
     async def stop(self) -> None:
         """Close the listening sockets and all connections."""
         await stop_accepting(self._listeners)
-        for task in list(self._streams):
+        for task in list(self._streaming_tasks):
             task.cancel()
         if self._runner is not None:
             # A graceful TLS close waits for the client's reply, which may arrive after the event loop has ended.
@@ -107,6 +109,7 @@ class HttpServer:
         This prevents DNS rebinding: a web page whose domain resolves to 127.0.0.1 still sends that domain as Host. IP
         addresses cannot be rebound.
         """
+        # Remove the port. An IPv6 address without a port also has colons, but it ends with "]".
         name = host.rpartition(":")[0] if not host.endswith("]") and ":" in host else host
         name = name.strip("[]").lower()
         if name in {"localhost", self._host.lower()} or name.endswith(".localhost"):
@@ -120,7 +123,7 @@ class HttpServer:
     async def _respond(self, request: web.BaseRequest, api_response: ApiResponse) -> web.StreamResponse:
         if api_response.abort:
             _abort_connection(request)
-            return web.Response(status=500)
+            return web.Response(status=500)  # Never sent, but aiohttp requires a response.
         if api_response.stream is not None:
             return await self._respond_streaming(request, api_response)
         response = web.Response(status=api_response.status, body=api_response.body)
@@ -140,7 +143,7 @@ class HttpServer:
         assert api_response.stream is not None
         task = asyncio.current_task()
         assert task is not None
-        self._streams.add(task)
+        self._streaming_tasks.add(task)
         try:
             await response.prepare(request)
             async for chunk in api_response.stream:
@@ -151,7 +154,7 @@ class HttpServer:
             # The client disconnected or the server is stopping.
             _abort_connection(request)
         finally:
-            self._streams.discard(task)
+            self._streaming_tasks.discard(task)
             close = getattr(api_response.stream, "aclose", None)
             if close is not None:
                 with contextlib.suppress(RuntimeError):
@@ -163,7 +166,7 @@ async def _read_body(request: web.BaseRequest) -> bytes | None:
     """Read the request body. Return None if it exceeds the size limit."""
     if not request.body_exists:
         return b""
-    if request.content_length is not None and request.content_length > 4 * MAX_BYTES:
+    if request.content_length is not None and request.content_length > _MAX_DISCARD_BYTES:
         return None
     chunks = []
     size = 0
@@ -171,7 +174,7 @@ async def _read_body(request: web.BaseRequest) -> bytes | None:
         size += len(chunk)
         if size <= MAX_BYTES:
             chunks.append(chunk)
-        elif size > 4 * MAX_BYTES:
+        elif size > _MAX_DISCARD_BYTES:
             return None
     return b"".join(chunks) if size <= MAX_BYTES else None
 
@@ -184,12 +187,13 @@ def _is_browser_request(headers: Mapping[str, str]) -> bool:
     """
     origin = headers.get("Origin")
     cross_origin = origin is not None and origin.partition("://")[2] != headers.get("Host", "")
+    # Only browsers send Sec-Fetch-Site. It is "none" if the user opened the URL directly.
     return cross_origin or headers.get("Sec-Fetch-Site", "none") != "none"
 
 
 def _forbidden_response() -> ApiResponse:
     error = failure(
-        403, "Forbidden", "forbidden: this server does not answer web pages or names that it does not know", {}
+        403, "Forbidden", "forbidden: this server does not answer web pages or names that it does not know", details={}
     )
     return make_response(error.status, error.code)
 

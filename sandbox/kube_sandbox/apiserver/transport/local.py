@@ -13,7 +13,7 @@ import orjson
 
 from kube_sandbox.apiserver.request import ApiRequest, ApiResponse, User
 from kube_sandbox.client import ApiClient, ConnectionLostError, Query, encode_query
-from kube_sandbox.client import ApiResponse as Answer
+from kube_sandbox.client import ApiResponse as ClientResponse
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
@@ -40,7 +40,7 @@ class LocalClient(ApiClient):
         agent = self._user.name.rpartition(":")[2] or "local"
         headers = {"content-type": content_type, "accept": accept, "user-agent": f"{agent}/local"}
         quoted = quote(path, safe="/:%")
-        return ApiRequest(method, quoted, encode_query(query), headers, data, {}, self._user)
+        return ApiRequest(method, quoted, encode_query(query), headers, data, multi_headers={}, user=self._user)
 
     async def request(
         self,
@@ -52,7 +52,7 @@ class LocalClient(ApiClient):
         content_type: str = "application/json",
         accept: str = "application/json",
         headers: Mapping[str, str] | None = None,
-    ) -> Answer:
+    ) -> ClientResponse:
         """Send a request and return the response. HTTP error statuses are returned, not raised.
 
         Raises:
@@ -67,14 +67,15 @@ class LocalClient(ApiClient):
         data = response.body
         if response.stream is not None:
             data = b"".join([chunk async for chunk in response.stream])
-        return Answer(response.status, tuple(response.headers), data)
+        return ClientResponse(response.status, tuple(response.headers), data)
 
     async def _stream(self, path: str, query: Query) -> AsyncIterator[bytes]:
-        response = await self._handle(self._build_request("GET", path, query, None, "", "application/json"))
+        request = self._build_request("GET", path, query, body=None, content_type="", accept="application/json")
+        response = await self._handle(request)
         if response.abort:
             raise ConnectionLostError(f"GET {path}: the connection was closed before the answer")
-        if response.stream is None:
-            self.raise_api_error(Answer(response.status, tuple(response.headers), response.body))
+        if response.stream is None:  # The server rejected the request instead of starting a stream.
+            self.raise_api_error(ClientResponse(response.status, tuple(response.headers), response.body))
         stream = response.stream
         try:
             async for chunk in stream:

@@ -1,6 +1,7 @@
 """The default demo scenario. Pending pods cause machines to power on, and deleting the pods powers them off.
 
-The simulated Cluster Autoscaler requests and releases the machines.
+The simulated Cluster Autoscaler requests and releases the machines. Delays are divided by the `time_factor` option to
+speed up the demo.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ if TYPE_CHECKING:
 
 CLIENT_SECRET: Final = "homelab-autoscaler-grpc-client"  # noqa: S105 - an object name, not a password
 _SCALE_DOWN_SECONDS: Final = 1500
-"""How long to wait for a scale-down, before applying the time factor. It exceeds the autoscaler's delays."""
+"""The timeout for a scale-down at real speed. It exceeds the autoscaler's `--scale-down-*` delays."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,7 +49,7 @@ class AutoscalingOptions(ScenarioOptions):
     Attributes:
         machines: The number of machines in the pool. It must be at least the number of pods.
         pods: The number of pods. Each one needs its own machine.
-        work_seconds: How long the pods run, before applying the time factor.
+        work_seconds: How long the pods run at real speed.
     """
 
     machines: int = 3
@@ -79,11 +80,12 @@ class AutoscalingScenario(Scenario):
         """Create the pool, start the autoscaler, and scale up and down."""
         self._create_pool(client, endpoints)
         self._start_autoscaler(client, endpoints)
+        # With the `kills` option, the manager is killed at random times to show that it recovers.
         with self._manager_killer(client) as killer:
             self._scale_up(client)
             self._scale_down(client)
             if self._options.kills:
-                self._finish_kills(client, killer, self._autoscaling_options.pods)
+                self._finish_kills(client, killer, claims=self._autoscaling_options.pods)
 
     def report(self, outcome: ScenarioResult) -> RenderableType:
         """Return the timeline, power commands, energy use and manager statistics."""
@@ -126,8 +128,8 @@ class AutoscalingScenario(Scenario):
                 f"--kubeconfig={endpoints.kubeconfig}",
                 f"--cloud-config={self._write_cloud_config(secret)}",
                 f"--speed={self._options.time_factor:g}",
-                # Set these as flags, not on the Group. With per-group options, current autoscalers treat starting nodes
-                # as unready and request an extra machine.
+                # Set these as flags, not on the Group. If a Group has options, Cluster Autoscaler 1.35 and later treats
+                # starting nodes as unready and requests an extra machine.
                 "--scale-down-unneeded-time=1m",
                 "--scale-down-delay-after-add=5m",
             ],
@@ -137,11 +139,11 @@ class AutoscalingScenario(Scenario):
     def _write_cloud_config(self, secret: Secret) -> Path:
         """Write the autoscaler's `--cloud-config` file and the PEM files that it references."""
         files = {}
-        for key, entry in (("cert", "tls.crt"), ("key", "tls.key"), ("cacert", "ca.crt")):
-            path = self._directory / f"autoscaler-{entry}"
+        for config_key, secret_key in (("cert", "tls.crt"), ("key", "tls.key"), ("cacert", "ca.crt")):
+            path = self._directory / f"autoscaler-{secret_key}"
             path.touch(mode=0o600)
-            path.write_bytes(base64.b64decode(secret.data[entry]))
-            files[key] = str(path)
+            path.write_bytes(base64.b64decode(secret.data[secret_key]))
+            files[config_key] = str(path)
         config = self._directory / "cloud-config.yaml"
         config.write_text(json.dumps({"address": f"127.0.0.1:{self._grpc_port}", **files}), encoding="utf-8")
         return config
@@ -176,20 +178,20 @@ class AutoscalingScenario(Scenario):
         for number in range(1, self._autoscaling_options.pods + 1):
             client.delete(Pod, f"work-{number}", pool.NAMESPACE)
         settings = self._settings
-        timeout = settings.job_timeout + settings.off_settle + settings.lease_silence + settings.finalizer_poll
-        scale_down_delay = _SCALE_DOWN_SECONDS / self._options.time_factor
+        shutdown_timeout = settings.job_timeout + settings.off_settle + settings.lease_silence + settings.finalizer_poll
+        scale_down_timeout = _SCALE_DOWN_SECONDS / self._options.time_factor
         self._wait_for_snapshot(
             client,
             lambda snapshot: any(claim.deleting for claim in snapshot.claims),
             "the autoscaler did not withdraw",
-            scale_down_delay + TIMEOUT_MARGIN,
+            scale_down_timeout + TIMEOUT_MARGIN,
         )
         self._screen.step("The autoscaler withdrew: cordon, drain, shutdown Jobs")
         self._wait_for_snapshot(
             client,
-            lambda snapshot: is_scaled_to_zero(snapshot, self._autoscaling_options.pods),
+            lambda snapshot: is_scaled_to_zero(snapshot, claims=self._autoscaling_options.pods),
             "the machines did not go off, or claims did not end completed",
-            timeout + scale_down_delay + TIMEOUT_MARGIN,
+            shutdown_timeout + scale_down_timeout + TIMEOUT_MARGIN,
         )
         self._screen.step("All machines are off, their nodes are gone, the claims ended completed")
 

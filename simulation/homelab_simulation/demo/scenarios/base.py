@@ -45,7 +45,7 @@ _POLL_INTERVAL: Final = 0.2
 _EXTRA_SECONDS_PER_KILL: Final = 8.0
 """Seconds added to every timeout per manager kill, for the Lease to expire and the manager to restart."""
 _POWER_OPERATION_SECONDS: Final = 80.0
-"""Unscaled seconds that machines spend booting or shutting down in a run without kills."""
+"""Unscaled seconds that machines spend booting or shutting down in a run without kills. Kills are spread over them."""
 _TRANSITIONAL_PHASES: Final = (SlotPhase.PENDING, SlotPhase.BOOTING, SlotPhase.DRAINING)
 OPERATOR_NAMESPACE: Final = names.DEFAULT_NAMESPACE
 LEASE_NAME: Final = "homelab-autoscaler"
@@ -70,7 +70,14 @@ class ScenarioOptions:
 
 @dataclass(frozen=True, slots=True)
 class SandboxEndpoints:
-    """The URLs and file paths of a running sandbox, as read from its `sandbox.json`."""
+    """The URLs and file paths of a running sandbox, as read from its `sandbox.json`.
+
+    Attributes:
+        kubeconfig: The path of the kubeconfig.
+        server: The URL of the API server.
+        bmc: The URL of the simulated BMC, which receives the power commands.
+        writes: The path of the API server's write log, in JSON lines.
+    """
 
     kubeconfig: str
     server: str
@@ -96,7 +103,7 @@ class ScenarioResult:
 
 
 class Scenario(ABC):
-    """A demo scenario. Each step waits for its effect, and fails with a description of what is missing on timeout."""
+    """A demo scenario. Each step waits for its effect. On timeout, the step fails and reports what is missing."""
 
     def __init__(
         self,
@@ -170,14 +177,14 @@ class Scenario(ABC):
             self._children,
             self._screen,
             holder=lambda: client.get(Lease, LEASE_NAME, OPERATOR_NAMESPACE).spec.holder_identity or "",
-            busy=self._is_busy,
+            busy=self._is_good_time_to_kill,
             kills=self._options.kills,
             length=_POWER_OPERATION_SECONDS / self._options.time_factor,
             seed=self._options.seed,
         )
 
-    def _is_busy(self) -> bool:
-        """Return whether now is a good time for a kill: during a power operation, or after the last step."""
+    def _is_good_time_to_kill(self) -> bool:
+        """Return True during a power operation, and after the last step so that the remaining kills happen soon."""
         return self._steps_done or any(slot.status.phase in _TRANSITIONAL_PHASES for slot in self._snapshot.slots)
 
     def _start_control_plane(self) -> SandboxEndpoints:
@@ -207,7 +214,7 @@ class Scenario(ABC):
 
         self._screen.step("Apply the CustomResourceDefinitions")
         for body in definitions():
-            client.create_json(CustomResourceDefinition, body, None)
+            client.create_json(CustomResourceDefinition, body, namespace=None)
         self._wait(
             lambda: all(crd.established for crd in client.list(CustomResourceDefinition).items),
             "the CustomResourceDefinitions were not established",
@@ -215,9 +222,10 @@ class Scenario(ABC):
         )
 
     def _start_manager(self, client: Client, endpoints: SandboxEndpoints, web_address: str) -> float:
+        """Start the manager and return how many seconds it took to become the leader."""
         self._screen.step("Start the manager, a process of its own that speaks HTTP to the control plane")
         body = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": OPERATOR_NAMESPACE}}
-        client.create_json(Namespace, body, None)
+        client.create_json(Namespace, body, namespace=None)
         child = self._children.start(
             "manager",
             [
@@ -241,10 +249,14 @@ class Scenario(ABC):
         return leading_after
 
     def _finish_kills(self, client: Client, killer: ManagerKiller, claims: int) -> None:
-        """Wait for the remaining kills, and check that no machine powers on and no claim reappears."""
+        """Wait for the remaining kills, and check that no machine powers on and no claim reappears.
+
+        `claims` is the minimum number of completed claims, as in `is_scaled_to_zero`.
+        """
         self._screen.step("Nothing is left to do; the rest of the kills must not change that")
         self._steps_done = True
         self._wait(lambda: killer.done, "not all kills were made", START_TIMEOUT)
+        # Give a restarted manager time to make a mistake before checking.
         self._display_for(client, 2 * self._settings.off_settle)
         self._wait_for_snapshot(
             client,

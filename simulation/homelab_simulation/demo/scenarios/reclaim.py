@@ -43,9 +43,11 @@ if TYPE_CHECKING:
 GAME: Final = "space-battle"
 PODS: Final = 6
 _MACHINE_ID: Final = "5ba7e5ba7e5ba7e5ba7e5ba7e5ba7e00"
+"""Given to both the simulated machine and the agent, which checks that the Node has its machine ID."""
 _WORK_SECONDS: Final = 40.0
+"""How long the demo shows the workload, in seconds before dividing by the time factor."""
 _GAME_SECONDS: Final = 80.0
-"""How long the demo shows the workload and the game, in seconds before applying the time factor."""
+"""How long the demo shows the game, in seconds before dividing by the time factor."""
 _BAR_WIDTH: Final = 20
 """The width of the longest bar, in characters."""
 _STEP_DESCRIPTIONS: Final = {
@@ -70,8 +72,9 @@ class ReclaimScenario(Scenario):
             machines=[{**machine, "machineID": _MACHINE_ID} for machine in pool.machines([workstation.NAME])],
             manager_flags=("--grpc-address=",),  # This scenario has no autoscaler.
         )
-        self._game = directory / GAME
+        self._game_script = directory / GAME
         self._step_delays: dict[ReclaimStep, float] = {}
+        """Seconds from the start of the game to each step of the reclaim."""
 
     def run_steps(self, client: Client, endpoints: SandboxEndpoints) -> None:
         """Run a workload, reclaim and return the machine, and check that no power command was sent."""
@@ -96,7 +99,7 @@ class ReclaimScenario(Scenario):
         """Return commands for repeating and inspecting a reclaim."""
         del outcome
         return (
-            f"sh {self._game}     # play again; Ctrl-C ends the game",
+            f"sh {self._game_script}     # play again; Ctrl-C ends the game",
             "kubectl get nodereclaims -o wide",
             f"homelab-autoscaler explain {workstation.NAME}",
             f"homelab-autoscaler return {workstation.NAME}",
@@ -105,11 +108,11 @@ class ReclaimScenario(Scenario):
     def _start_workload(self, client: Client, endpoints: SandboxEndpoints) -> None:
         self._screen.step(f"Declare a workstation that serves until its owner starts {GAME}, and work for it")
         body = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": names.AGENT_NAMESPACE}}
-        client.create_json(Namespace, body, None)
+        client.create_json(Namespace, body, namespace=None)
         client.create_json(Secret, pool.credentials(), pool.NAMESPACE)
         client.create_json(Group, workstation.group(), pool.NAMESPACE)
         client.create_json(Node, workstation.slot(endpoints.bmc), pool.NAMESPACE)
-        client.create_json(ScheduledMachine, workstation.always_on_schedule(str(self._game)), pool.NAMESPACE)
+        client.create_json(ScheduledMachine, workstation.always_on_schedule(str(self._game_script)), pool.NAMESPACE)
         client.create_json(workstation.Deployment, workstation.workload(PODS), pool.NAMESPACE)
         self._wait_for_snapshot(
             client,
@@ -130,7 +133,7 @@ class ReclaimScenario(Scenario):
         )
         machine_id_file = self._directory / "machine-id"
         machine_id_file.write_text(_MACHINE_ID, encoding="ascii")
-        port = free_port()
+        metrics_port = free_port()
         self._children.start(
             "agent",
             [
@@ -139,26 +142,27 @@ class ReclaimScenario(Scenario):
                 f"--node-name={workstation.NAME}",
                 f"--namespace={names.AGENT_NAMESPACE}",
                 f"--machine-id-path={machine_id_file}",
-                f"--metrics-address=127.0.0.1:{port}",
-                "--match-pods",  # The demo itself may run in a pod.
+                f"--metrics-address=127.0.0.1:{metrics_port}",
+                "--match-pods",  # Otherwise the agent would ignore the game if the demo runs in a pod.
             ],
         )
         self._screen.step("The agent looks out for the owner, a process of its own")
-        self._wait(lambda: _detection_source(port) is not None, "the agent sees no processes", START_TIMEOUT)
-        self._screen.info(describe_detection(_detection_source(port) or ""))
+        self._wait(lambda: _detection_source(metrics_port) is not None, "the agent sees no processes", START_TIMEOUT)
+        self._screen.info(describe_detection(_detection_source(metrics_port) or ""))
         self._display_for(client, _WORK_SECONDS / self._options.time_factor)
 
     def _reclaim(self, client: Client) -> None:
-        self._game.write_text("#!/bin/sh\n# All that counts is that a program of this name runs.\nsleep 86400\n")
+        self._game_script.write_text("#!/bin/sh\n# All that counts is that a program of this name runs.\nsleep 86400\n")
         revision = client.list(Group, pool.NAMESPACE).resource_version
-        game = self._children.run("game", ["sh", str(self._game)])
+        game = self._children.run("game", ["sh", str(self._game_script)])
         self._screen.step(f"The owner is back, and starts {GAME}: process {game.pid} of this computer")
 
         def is_cleared() -> bool:
+            """Show each new step of the reclaim, and return whether all pods are gone."""
             reply = client.transport.request("GET", f"/sandbox/writes?since={revision}")
-            for step, at in reclaim_step_times(json.loads(reply.body)["writes"]).items():
+            for step, happened_at in reclaim_step_times(json.loads(reply.body)["writes"]).items():
                 if step not in self._step_delays:
-                    self._step_delays[step] = at - game.started_at
+                    self._step_delays[step] = happened_at - game.started_at
                     self._screen.info(f"{self._step_delays[step] * 1000:6.0f} ms  {_STEP_DESCRIPTIONS[step]}")
             return ReclaimStep.PODS_GONE in self._step_delays
 

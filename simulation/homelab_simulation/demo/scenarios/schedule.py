@@ -46,8 +46,9 @@ if TYPE_CHECKING:
     from homelab_simulation.demo.screen import Screen
 
 _CLOCK_LEAD: Final = timedelta(seconds=3)
-"""The clock is set this long before an event, so that every process learns the new time first."""
+"""The clock jumps to this long before a scheduled change, so that every process learns the new time first."""
 _WARNING_PERIOD: Final = timedelta(minutes=10)
+"""How long before a window closes the operator announces it with an Event."""
 _WORK_SECONDS: Final = 40.0
 """How long the demo shows the workload, in seconds before applying the time factor."""
 
@@ -62,28 +63,31 @@ class ScheduleScenario(Scenario):
             children,
             screen,
             machines=pool.machines([workstation.NAME]),
-            manager_flags=("--grpc-address=",),  # This scenario has no autoscaler.
+            manager_flags=("--grpc-address=",),  # Disables the provider, as there is no Cluster Autoscaler.
         )
 
     def run_steps(self, client: Client, endpoints: SandboxEndpoints) -> None:
-        """Create the schedule, then open and close its window."""
-        opens = workstation.next_window_start(self._clock.now())
-        self._create_objects(client, endpoints, opens)
+        """Create the schedule, then open and close its window.
+
+        If `options.kills` is set, the manager is killed that many times to show that it recovers.
+        """
+        opens_at = workstation.next_window_start(self._clock.now())
+        self._create_objects(client, endpoints, opens_at)
         with self._manager_killer(client) as killer:
-            self._open_window(client, opens)
-            self._close_window(client, opens + workstation.WINDOW_LENGTH)
+            self._open_window(client, opens_at)
+            self._close_window(client, opens_at + workstation.WINDOW_LENGTH)
             if self._options.kills:
                 self._finish_kills(client, killer, claims=1)
 
     def report(self, outcome: ScenarioResult) -> RenderableType:
-        """Return the power ledger and a chart of the weekly schedule."""
-        machine = _schedule(outcome.snapshot)
-        calendar, now = parse_schedule(machine.spec.schedule), outcome.snapshot.at
+        """Return the power commands that the machine received, and a chart of the weekly schedule."""
+        scheduled_machine = _schedule(outcome.snapshot)
+        calendar, now = parse_schedule(scheduled_machine.spec.schedule), outcome.snapshot.at
         return Lines(
             power_commands_section(outcome.endpoints, workstation.ZONE),
             Text.assemble(("The week of the workstation", "bold"), (f"  by the clocks of {calendar.zone}\n", "dim")),
             ScheduleChart(calendar, now),
-            Text(f"\nNow: {describe_next_change(calendar, now, None, now)}."),
+            Text(f"\nNow: {describe_next_change(calendar, timestamp=now, override=None, now=now)}."),
         )
 
     def commands(self, outcome: ScenarioResult) -> Sequence[str]:
@@ -98,15 +102,15 @@ class ScheduleScenario(Scenario):
             f'curl -d \'{{"now": "{evening.isoformat()}"}}\' {clock_url}   # the next evening',
         )
 
-    def _create_objects(self, client: Client, endpoints: SandboxEndpoints, opens: datetime) -> None:
+    def _create_objects(self, client: Client, endpoints: SandboxEndpoints, opens_at: datetime) -> None:
         self._set_cluster_clock(
-            client, opens - timedelta(minutes=15), "Windows go by the cluster's clocks. They are put to"
+            client, opens_at - timedelta(minutes=15), "Windows go by the cluster's clocks. They are put to"
         )
         self._screen.step("Declare a workstation that serves from 19:00 to 07:00, and work that needs a machine")
         client.create_json(Secret, pool.credentials(), pool.NAMESPACE)
         client.create_json(Group, workstation.group(), pool.NAMESPACE)
         client.create_json(Node, workstation.slot(endpoints.bmc), pool.NAMESPACE)
-        scheduled_machine = workstation.nightly_schedule(opens.date(), self._options.time_factor)
+        scheduled_machine = workstation.nightly_schedule(opens_at.date(), self._options.time_factor)
         client.create_json(ScheduledMachine, scheduled_machine, pool.NAMESPACE)
         client.create_json(workstation.Deployment, workstation.workload(), pool.NAMESPACE)
         self._wait_for_snapshot(
@@ -118,14 +122,14 @@ class ScheduleScenario(Scenario):
             START_TIMEOUT,
         )
 
-    def _open_window(self, client: Client, opens: datetime) -> None:
+    def _open_window(self, client: Client, opens_at: datetime) -> None:
         self._set_cluster_clock(
-            client, opens - _CLOCK_LEAD, "It is off, and the work waits. The clocks are put forward to"
+            client, opens_at - _CLOCK_LEAD, "It is off, and the work waits. The clocks are put forward to"
         )
         self._wait_for_snapshot(
             client, lambda snapshot: bool(snapshot.claims), "the window did not open", START_TIMEOUT
         )
-        self._step_at(opens, "The window opens: a claim, a startup Job, the machine boots")
+        self._step_at(opens_at, "The window opens: a claim, a startup Job, the machine boots")
         timeout = self._settings.boot_budget + TIMEOUT_MARGIN
         self._wait_for_snapshot(
             client,
@@ -137,19 +141,19 @@ class ScheduleScenario(Scenario):
         self._step_at(self._clock.now(), "The workstation has joined the cluster, and the work runs on it")
         self._display_for(client, _WORK_SECONDS / self._options.time_factor)
 
-    def _close_window(self, client: Client, closes: datetime) -> None:
+    def _close_window(self, client: Client, closes_at: datetime) -> None:
         self._set_cluster_clock(
             client,
-            closes - _WARNING_PERIOD - _CLOCK_LEAD,
+            closes_at - _WARNING_PERIOD - _CLOCK_LEAD,
             "Nothing changes until the morning. The clocks are put forward to",
         )
         self._wait(
             lambda: bool(self._closing_warnings(client)), "nobody was told that the window closes", START_TIMEOUT
         )
         self._step_at(
-            closes - _WARNING_PERIOD, f"Ten minutes' notice, as an event: {self._closing_warnings(client)[0]}"
+            closes_at - _WARNING_PERIOD, f"Ten minutes' notice, as an event: {self._closing_warnings(client)[0]}"
         )
-        self._set_cluster_clock(client, closes - _CLOCK_LEAD, "The clocks are put forward to")
+        self._set_cluster_clock(client, closes_at - _CLOCK_LEAD, "The clocks are put forward to")
         self._wait_for_snapshot(
             client,
             lambda snapshot: _schedule_phase(snapshot) is MachinePhase.SHUTTING_DOWN,
@@ -157,7 +161,7 @@ class ScheduleScenario(Scenario):
             TIMEOUT_MARGIN,
         )
         grace = _schedule(self._snapshot).spec.graceful_shutdown_timeout
-        self._step_at(closes, f"The window closes. Work has {grace} to end by itself")
+        self._step_at(closes_at, f"The window closes. Work has {grace} to end by itself")
         self._wait_for_snapshot(
             client,
             lambda snapshot: not any(claim.wants_machine for claim in snapshot.claims),
@@ -194,6 +198,7 @@ class ScheduleScenario(Scenario):
             raise CommandError(f"the cluster's clocks cannot be set: {reply.body.decode()}")
 
     def _step_at(self, when: datetime, text: str) -> None:
+        """Display the heading of a step, prefixed with `when` in the workstation's time zone."""
         self._screen.step(f"{when.astimezone(workstation.ZONE):%H:%M}  {text}")
 
 

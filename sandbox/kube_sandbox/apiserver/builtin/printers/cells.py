@@ -1,4 +1,7 @@
-"""Helpers for defining Table columns. A `Cell` computes one value from an object and the current time."""
+"""Helpers for defining the columns that `kubectl get` shows.
+
+A `Cell` is a function that computes a column's value from an object and the current time.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +61,10 @@ def containers_cell(key: str, path: str = "spec.template") -> Cell:
 
 
 def join_truncated(items: list[str], limit: int = 3, empty: str = NONE, *, total: int | None = None) -> str:
-    """Join the first `limit` items and append "+ N more..." if there are others."""
+    """Join the first `limit` items and append "+ N more..." if there are others.
+
+    `empty` is the result if there is nothing to show. Pass `total` if `items` is only a part of the full list.
+    """
     omitted = (len(items) if total is None else total) - limit
     joined = ",".join(items[:limit])
     return f"{joined} + {omitted} more..." if omitted > 0 else joined or empty
@@ -87,6 +93,7 @@ AGE = string_column(
 DEFAULT_COLUMNS = (
     Column("Created At", "date", lambda body, _: body["metadata"].get("creationTimestamp"), "When it was created."),
 )
+"""The columns of a resource that defines none of its own."""
 
 
 def name_column_with_default(annotation: str) -> Column:

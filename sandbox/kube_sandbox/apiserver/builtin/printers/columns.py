@@ -29,10 +29,12 @@ if TYPE_CHECKING:
 
 
 def _node_status(body: JsonObject, _now: datetime) -> str:
-    ready = next(
+    ready_condition = next(
         (item for item in (body.get("status") or {}).get("conditions") or [] if item.get("type") == "Ready"), None
     )
-    display_status = {"True": "Ready"}.get(ready.get("status", ""), "NotReady") if ready else "Unknown"
+    display_status = (
+        {"True": "Ready"}.get(ready_condition.get("status", ""), "NotReady") if ready_condition else "Unknown"
+    )
     return display_status + (",SchedulingDisabled" if (body.get("spec") or {}).get("unschedulable") else "")
 
 
@@ -45,10 +47,10 @@ def _node_roles(body: JsonObject, _now: datetime) -> str:
     return ",".join(sorted(roles)) or NONE
 
 
-def _node_address(kind: str) -> Cell:
+def _node_address(address_type: str) -> Cell:
     def cell(body: JsonObject, _now: datetime) -> str:
         for item in (body.get("status") or {}).get("addresses") or []:
-            if item.get("type") == kind:
+            if item.get("type") == address_type:
                 return str(item.get("address", ""))
         return NONE
 
@@ -73,6 +75,7 @@ def pod_status(body: JsonObject) -> str:
             display_status = f"Init:{detail}"
             break
     else:
+        # No init container determines the status. Go in reverse, so that the first container with a reason wins.
         for entry in reversed(status.get("containerStatuses") or []):
             state = entry.get("state") or {}
             waiting, terminated = state.get("waiting") or {}, state.get("terminated")
@@ -109,17 +112,17 @@ def _pod_readiness_gates(body: JsonObject, _now: datetime) -> str:
 
 
 def _job_status(body: JsonObject, _now: datetime) -> str:
-    conditions = {
+    true_conditions = {
         item.get("type") for item in (body.get("status") or {}).get("conditions") or [] if item.get("status") == "True"
     }
-    for kind, display_status in (
+    for condition_type, display_status in (
         ("Complete", "Complete"),
         ("Failed", "Failed"),
         ("Suspended", "Suspended"),
         ("FailureTarget", "FailureTarget"),
         ("SuccessCriteriaMet", "SuccessCriteriaMet"),
     ):
-        if kind in conditions:
+        if condition_type in true_conditions:
             return display_status
     return "Terminating" if "deletionTimestamp" in body["metadata"] else "Running"
 
@@ -168,6 +171,8 @@ def _subjects(kind: str) -> Cell:
 
 
 def _quota(*, limits: bool) -> Cell:
+    """Return a cell with used/hard for the `limits.*` resources of a quota, or for all the others if not `limits`."""
+
     def cell(body: JsonObject, _now: datetime) -> str:
         status = body.get("status") or {}
         used = status.get("used") or {}
@@ -189,10 +194,10 @@ def _hpa_targets(body: JsonObject, _now: datetime) -> str:
     targets = []
     reported = value_at(body, "status.currentMetrics") or []
     for index, metric in enumerate(body["spec"].get("metrics") or []):
-        kind = metric["type"][0].lower() + metric["type"][1:]
-        current = value_at(reported[index], f"{kind}.current") if index < len(reported) else None
-        name = f"{metric[kind]['name']}: " if "name" in metric.get(kind, {}) else ""
-        target = value_at(metric, f"{kind}.target")
+        source_key = metric["type"][0].lower() + metric["type"][1:]  # Type "Pods" has its details in `pods`.
+        current = value_at(reported[index], f"{source_key}.current") if index < len(reported) else None
+        name = f"{metric[source_key]['name']}: " if "name" in metric.get(source_key, {}) else ""
+        target = value_at(metric, f"{source_key}.target")
         targets.append(f"{name}{_format_metric(current, '<unknown>')}/{_format_metric(target, '<auto>')}")
     joined = ", ".join(targets[:2]) or NONE
     return f"{joined} + {len(targets) - 2} more..." if len(targets) > 2 else joined
@@ -219,10 +224,10 @@ def _controller_reference(body: JsonObject, _now: datetime) -> str:
 
 def _template_columns(path: str = "spec.template", selector_override: Cell | None = None) -> tuple[Column, ...]:
     return (
-        string_column("Containers", containers_cell("name", path), "Names of the containers.", 1),
-        string_column("Images", containers_cell("image", path), "Images of the containers.", 1),
+        string_column("Containers", containers_cell("name", path), "Names of the containers.", priority=1),
+        string_column("Images", containers_cell("image", path), "Images of the containers.", priority=1),
         string_column(
-            "Selector", selector_override or selector_cell("spec.selector"), "Labels that select its Pods.", 1
+            "Selector", selector_override or selector_cell("spec.selector"), "Labels that select its Pods.", priority=1
         ),
     )
 
@@ -230,9 +235,9 @@ def _template_columns(path: str = "spec.template", selector_override: Cell | Non
 _BINDING_COLUMNS = (
     string_column("Role", _role_reference, "The bound role."),
     AGE,
-    string_column("Users", _subjects("User"), "Users that have it.", 1),
-    string_column("Groups", _subjects("Group"), "Groups that have it.", 1),
-    string_column("ServiceAccounts", _subjects("ServiceAccount"), "Service accounts that have it.", 1),
+    string_column("Users", _subjects("User"), "Users that have it.", priority=1),
+    string_column("Groups", _subjects("Group"), "Groups that have it.", priority=1),
+    string_column("ServiceAccounts", _subjects("ServiceAccount"), "Service accounts that have it.", priority=1),
 )
 _REPLICA_COLUMNS = (
     integer_column("Desired", field_cell("spec.replicas", 0), "Wanted replicas."),
@@ -247,23 +252,26 @@ COLUMNS: dict[str, tuple[Column, ...]] = {
         string_column("Roles", _node_roles, "Roles from labels."),
         AGE,
         string_column("Version", field_cell("status.nodeInfo.kubeletVersion"), "The kubelet's version."),
-        string_column("Internal-IP", _node_address("InternalIP"), "Address inside the cluster.", 1),
-        string_column("External-IP", _node_address("ExternalIP"), "Address from outside.", 1),
-        string_column("OS-Image", _node_info("osImage"), "Operating system.", 1),
-        string_column("Kernel-Version", _node_info("kernelVersion"), "Kernel.", 1),
-        string_column("Container-Runtime", _node_info("containerRuntimeVersion"), "Container runtime.", 1),
+        string_column("Internal-IP", _node_address("InternalIP"), "Address inside the cluster.", priority=1),
+        string_column("External-IP", _node_address("ExternalIP"), "Address from outside.", priority=1),
+        string_column("OS-Image", _node_info("osImage"), "Operating system.", priority=1),
+        string_column("Kernel-Version", _node_info("kernelVersion"), "Kernel.", priority=1),
+        string_column("Container-Runtime", _node_info("containerRuntimeVersion"), "Container runtime.", priority=1),
     ),
     "pods": (
         string_column("Ready", _pod_ready, "Ready containers of all."),
         string_column("Status", lambda body, _: pod_status(body), "What the Pod is doing."),
         string_column("Restarts", _pod_restarts, "How often its containers were started again."),
         AGE,
-        string_column("IP", field_cell("status.podIP", NONE), "Its address.", 1),
-        string_column("Node", field_cell("spec.nodeName", NONE), "Where it runs.", 1),
+        string_column("IP", field_cell("status.podIP", NONE), "Its address.", priority=1),
+        string_column("Node", field_cell("spec.nodeName", NONE), "Where it runs.", priority=1),
         string_column(
-            "Nominated Node", field_cell("status.nominatedNodeName", NONE), "Where it may run after preemption.", 1
+            "Nominated Node",
+            field_cell("status.nominatedNodeName", NONE),
+            "Where it may run after preemption.",
+            priority=1,
         ),
-        string_column("Readiness Gates", _pod_readiness_gates, "Further conditions of readiness.", 1),
+        string_column("Readiness Gates", _pod_readiness_gates, "Further conditions of readiness.", priority=1),
     ),
     "jobs": (
         string_column("Status", _job_status, "Running, Complete, Failed or Suspended."),
@@ -339,7 +347,7 @@ COLUMNS: dict[str, tuple[Column, ...]] = {
     "statefulsets": (
         string_column("Ready", _ready_replicas, "Ready replicas of those wanted."),
         AGE,
-        *_template_columns()[:2],
+        *_template_columns()[:2],  # Without the Selector column.
     ),
     "controllerrevisions": (
         string_column("Controller", _controller_reference, "Whose revision it is."),

@@ -1,4 +1,8 @@
-"""Table columns of Events in the core and events.k8s.io groups."""
+"""Table columns of Events in the core and events.k8s.io groups.
+
+The two groups name their fields differently, so most cells try several names. Columns with priority 1 appear only with
+`kubectl get -o wide`.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +24,10 @@ def _event_seen(*, first: bool) -> Cell:
             return format_age(
                 body.get("firstTimestamp") or body.get("eventTime") or body.get("deprecatedFirstTimestamp"), now
             )
-        series = (body.get("series") or {}).get("lastObservedTime")
+        last_observed = (body.get("series") or {}).get("lastObservedTime")
         return format_age(
-            series or body.get("lastTimestamp") or body.get("deprecatedLastTimestamp") or body.get("eventTime"), now
+            last_observed or body.get("lastTimestamp") or body.get("deprecatedLastTimestamp") or body.get("eventTime"),
+            now,
         )
 
     return cell
@@ -62,11 +67,11 @@ COLUMNS: dict[str, tuple[Column, ...]] = {
         string_column("Type", field_cell("type"), "Normal or Warning."),
         string_column("Reason", field_cell("reason"), "Why, in one word."),
         string_column("Object", _event_object, "What it is about."),
-        string_column("Subobject", field_cell("involvedObject.fieldPath"), "Which part of it.", 1),
-        string_column("Source", _event_source, "Who reports it.", 1),
+        string_column("Subobject", field_cell("involvedObject.fieldPath"), "Which part of it.", priority=1),
+        string_column("Source", _event_source, "Who reports it.", priority=1),
         string_column("Message", _event_message, "What happened."),
-        string_column("First Seen", _event_seen(first=True), "When it happened first.", 1),
-        string_column("Count", _event_count, "How often.", 1),
-        Column("Name", "string", _event_name, "The event's own name.", 1, "name"),
+        string_column("First Seen", _event_seen(first=True), "When it happened first.", priority=1),
+        string_column("Count", _event_count, "How often.", priority=1),
+        Column("Name", "string", _event_name, "The event's own name.", priority=1, format="name"),
     ),
 }

@@ -50,8 +50,9 @@ def _service_ports(body: JsonObject, _now: datetime) -> str:
 def _endpoints(body: JsonObject, _now: datetime) -> str:
     addresses = []
     for subset in body.get("subsets") or []:
-        ports = [f":{port['port']}" for port in subset.get("ports") or []] or [""]
-        addresses += [address["ip"] + port for port in ports for address in subset.get("addresses") or []]
+        # A subset without ports shows its bare addresses.
+        port_suffixes = [f":{port['port']}" for port in subset.get("ports") or []] or [""]
+        addresses += [address["ip"] + suffix for suffix in port_suffixes for address in subset.get("addresses") or []]
     return join_truncated(addresses)
 
 
@@ -67,6 +68,7 @@ def _slice_endpoints(body: JsonObject, _now: datetime) -> str:
 
 
 def _ingress_hosts(body: JsonObject, _now: datetime) -> str:
+    """Return the hosts of the first three rules. The "+ N more..." suffix counts rules, even those without a host."""
     rules = body["spec"].get("rules") or []
     return join_truncated([rule["host"] for rule in rules[:3] if rule.get("host")], empty="*", total=len(rules))
 
@@ -82,11 +84,11 @@ def _ingress_class_parameters(body: JsonObject, _now: datetime) -> str:
 COLUMNS: dict[str, tuple[Column, ...]] = {
     "services": (
         string_column("Type", field_cell("spec.type"), "How it is reached."),
-        string_column("Cluster-IP", field_cell("spec.clusterIP", NONE), "Its address."),
+        string_column("Cluster-IP", field_cell("spec.clusterIP", default=NONE), "Its address."),
         string_column("External-IP", _external_ips, "Its address from outside."),
         string_column("Port(s)", _service_ports, "Its ports."),
         AGE,
-        string_column("Selector", labels_cell("spec.selector"), "Labels of its Pods.", 1),
+        string_column("Selector", labels_cell("spec.selector"), "Labels of its Pods.", priority=1),
     ),
     "endpoints": (string_column("Endpoints", _endpoints, "Addresses and ports behind a service."), AGE),
     "endpointslices": (
@@ -96,7 +98,7 @@ COLUMNS: dict[str, tuple[Column, ...]] = {
         AGE,
     ),
     "ingresses": (
-        string_column("Class", field_cell("spec.ingressClassName", NONE), "Who serves it."),
+        string_column("Class", field_cell("spec.ingressClassName", default=NONE), "Who serves it."),
         string_column("Hosts", _ingress_hosts, "The host names that it is for."),
         string_column("Address", lambda body, _: ",".join(_load_balancer_addresses(body)), "Where it is served."),
         string_column(

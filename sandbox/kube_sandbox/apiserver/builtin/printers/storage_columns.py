@@ -44,7 +44,7 @@ def _access_modes(path: str) -> Cell:
     )
 
 
-def _claim(body: JsonObject, _now: datetime) -> str:
+def _claim_reference(body: JsonObject, _now: datetime) -> str:
     claim_ref = body["spec"].get("claimRef")
     return f"{claim_ref.get('namespace', '')}/{claim_ref.get('name', '')}" if claim_ref else ""
 
@@ -64,7 +64,7 @@ _CLASS_COLUMNS = (
         "VolumeAttributesClass", field_cell("spec.volumeAttributesClassName", UNSET), "The class of its attributes."
     ),
 )
-_VOLUME_MODE = string_column("VolumeMode", field_cell("spec.volumeMode", UNSET), "Filesystem or Block.", 1)
+_VOLUME_MODE = string_column("VolumeMode", field_cell("spec.volumeMode", UNSET), "Filesystem or Block.", priority=1)
 
 COLUMNS: dict[str, tuple[Column, ...]] = {
     "persistentvolumes": (
@@ -74,7 +74,7 @@ COLUMNS: dict[str, tuple[Column, ...]] = {
             "Reclaim Policy", field_cell("spec.persistentVolumeReclaimPolicy"), "What becomes of it after its claim."
         ),
         string_column("Status", _phase, "Available, Bound, Released or Failed."),
-        string_column("Claim", _claim, "The claim that it is bound to."),
+        string_column("Claim", _claim_reference, "The claim that it is bound to."),
         *_CLASS_COLUMNS,
         string_column("Reason", field_cell("status.reason"), "Why it is in that state."),
         AGE,

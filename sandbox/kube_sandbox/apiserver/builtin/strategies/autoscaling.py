@@ -1,6 +1,6 @@
 """Strategies and conversion for HorizontalPodAutoscalers, which are stored as autoscaling/v2.
 
-The API server only stores these objects. It does not scale anything.
+The sandbox only stores these objects. It has no controller that scales anything.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Strategies for Namespaces, ConfigMaps, Secrets, ServiceAccounts, Leases, PriorityClasses and CRDs."""
+"""Strategies for Namespaces, ConfigMaps, Secrets, ServiceAccounts, Leases, PriorityClasses and CRDs.
+
+A strategy holds the defaulting and validation of one kind, like a REST strategy in k8s.io/apiserver.
+"""
 
 from __future__ import annotations
 
@@ -51,6 +54,7 @@ NAMESPACE = Strategy(
 
 
 def _validate_data(body: JsonObject, *fields: str) -> list[Cause]:
+    """Validate the keys and total size of the maps in `fields`. A key of the first map must not be in another."""
     problems = []
     size = 0
     for field in fields:

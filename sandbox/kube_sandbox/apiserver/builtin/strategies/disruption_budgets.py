@@ -25,6 +25,7 @@ def _validate(body: JsonObject) -> list[Cause]:
     spec: JsonObject = body.get("spec") or {}
     problems = []
     if spec.get("minAvailable") is not None and spec.get("maxUnavailable") is not None:
+        # kube-apiserver's message shows the whole spec with its Go field names.
         value = orjson.dumps(
             {
                 "MinAvailable": spec["minAvailable"],

@@ -36,7 +36,8 @@ _IMMUTABLE_FIELDS = (
     "related",
 )
 _IMMUTABLE_MESSAGE = "field is immutable"
-_EVENTS_V1_TO_CORE = {new: old for old, new in _CORE_TO_EVENTS_V1.items()}
+_EVENTS_V1_TO_CORE = {v1_name: core_name for core_name, v1_name in _CORE_TO_EVENTS_V1.items()}
+# The fields that Go serializes in a core/v1 Event even when they are unset.
 _CORE_ZERO_VALUES: JsonObject = {
     "source": {},
     "firstTimestamp": None,
@@ -55,7 +56,7 @@ def to_core(body: JsonObject) -> JsonObject:
     converted.pop("apiVersion", None)
     converted = {"kind": "Event", "apiVersion": "v1", "metadata": converted.pop("metadata"), **converted}
     for key, value in _CORE_ZERO_VALUES.items():
-        converted.setdefault(key, {} if value == {} else value)
+        converted.setdefault(key, {} if value == {} else value)  # A new dict, so that Events do not share one.
     return converted
 
 
@@ -92,7 +93,10 @@ CORE_V1 = Strategy(
 
 
 def _is_legacy(body: JsonObject) -> bool:
-    """Return whether an Event was created through core/v1, which exempts it from strict validation."""
+    """Return whether an Event has old-style fields and no eventTime, as when it was created through core/v1.
+
+    Such an Event is exempt from strict validation.
+    """
     return not body.get("eventTime") and bool(body.get("deprecatedFirstTimestamp") or body.get("deprecatedCount"))
 
 
@@ -132,6 +136,7 @@ def _validate_events_v1_update(body: JsonObject, old: JsonObject) -> list[Cause]
 
 
 def _default_events_v1(body: JsonObject) -> None:
+    """Add the fields that Go serializes even when they are unset."""
     body.setdefault("deprecatedSource", {})
     for key in ("eventTime", "deprecatedFirstTimestamp", "deprecatedLastTimestamp"):
         body.setdefault(key, None)

@@ -1,4 +1,4 @@
-"""Strategies for Jobs and CronJobs."""
+"""Strategies for Jobs and CronJobs: the defaulting and validation that the API server runs on each write."""
 
 from __future__ import annotations
 
@@ -53,16 +53,17 @@ def _prepare_create(body: JsonObject) -> None:
         _NAME_LABEL: metadata.get("name", ""),
         "job-name": metadata.get("name", ""),
     }
-    template = spec["template"].setdefault("metadata", {})
-    template.setdefault("labels", {}).update(labels)
+    template_metadata = spec["template"].setdefault("metadata", {})
+    template_metadata.setdefault("labels", {}).update(labels)
     selector = spec.setdefault("selector", {})
     selector.setdefault("matchLabels", {})[_UID_LABEL] = metadata["uid"]
     # A Job without labels inherits the labels of its Pod template.
     if not metadata.get("labels"):
-        metadata["labels"] = dict(template["labels"])
+        metadata["labels"] = dict(template_metadata["labels"])
 
 
 def _prepare_update(body: JsonObject, _old: JsonObject) -> None:
+    """Give a Job without labels the labels of its Pod template, as on create."""
     labels = (body["spec"]["template"].get("metadata") or {}).get("labels")
     if labels and not body["metadata"].get("labels"):
         body["metadata"]["labels"] = dict(labels)
@@ -123,6 +124,7 @@ def _validate_job_update(body: JsonObject, old: JsonObject) -> list[Cause]:
     new_template, old_template = copy.deepcopy(new_spec["template"]), copy.deepcopy(old_spec["template"])
     if old_spec.get("suspend") and not (old.get("status") or {}).get("startTime"):
         # Metadata, scheduling fields and container resources are mutable until a suspended Job first starts.
+        # Remove them from both copies so that the comparison ignores them.
         for template in (new_template, old_template):
             metadata = template.get("metadata") or {}
             metadata.pop("labels", None)
@@ -173,7 +175,7 @@ def _validate_job_status(body: JsonObject, old: JsonObject) -> list[Cause]:
         reject("cannot set Complete=True and Failed=true conditions")
     if finished and not status.get("startTime"):
         problems.append(required("status.startTime", "startTime is required for finished job"))
-    # kube-apiserver sorts these errors by field.
+    # Drop duplicates, and sort by field as kube-apiserver does.
     return sorted(dict.fromkeys(problems), key=lambda cause: cause.field)
 
 
@@ -249,8 +251,8 @@ def _default_cron_job(body: JsonObject) -> None:
     spec.setdefault("suspend", False)
     spec.setdefault("successfulJobsHistoryLimit", 3)
     spec.setdefault("failedJobsHistoryLimit", 1)
-    job = spec.setdefault("jobTemplate", {}).setdefault("spec", {})
-    default_pod_spec(job.setdefault("template", {}).setdefault("spec", {}))
+    job_spec = spec.setdefault("jobTemplate", {}).setdefault("spec", {})
+    default_pod_spec(job_spec.setdefault("template", {}).setdefault("spec", {}))
 
 
 def _validate_cron_job(body: JsonObject) -> list[Cause]:

@@ -1,4 +1,4 @@
-"""Strategy for Pods, and the defaults that Pods share with Pod templates."""
+"""Defaulting and validation of Pods (their `Strategy`), including the defaults shared with Pod templates."""
 
 from __future__ import annotations
 
@@ -19,10 +19,10 @@ _FORBIDDEN_UPDATE_MESSAGE = (
     "`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),"
     "`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)"
 )
-# Matches a valid image reference. An invalid one has no tag, so its pull policy defaults to IfNotPresent.
+# Matches a valid image reference. An invalid one never counts as `:latest`, so it defaults to IfNotPresent.
 _IMAGE = re.compile(r"([a-zA-Z0-9.-]+(:\d+)?/)?[a-z0-9]+([._-]+[a-z0-9]+)*(/[a-z0-9]+([._-]+[a-z0-9]+)*)*(:[\w.-]+)?")
 # Taints that Pods tolerate for 300 seconds by default, as with the DefaultTolerationSeconds admission plugin.
-_DEFAULT_TOLERATIONS = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
+_DEFAULT_TOLERATED_TAINTS = ("node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable")
 
 
 def default_pod_spec(spec: JsonObject) -> None:
@@ -39,11 +39,11 @@ def default_pod_spec(spec: JsonObject) -> None:
     for volume in spec.get("volumes", []):
         for kind in ("secret", "configMap", "projected", "downwardAPI"):
             if isinstance(volume.get(kind), dict):
-                volume[kind].setdefault("defaultMode", 420)
+                volume[kind].setdefault("defaultMode", 420)  # 0644 in octal.
         for source in (volume.get("projected") or {}).get("sources") or []:
             if isinstance(source.get("serviceAccountToken"), dict):
                 source["serviceAccountToken"].setdefault("expirationSeconds", 3600)
-        if len(volume) == 1:
+        if len(volume) == 1:  # Only a name, and no volume source.
             volume["emptyDir"] = {}
 
 
@@ -97,12 +97,13 @@ def _prepare_pod(body: JsonObject) -> None:
 
 def _add_default_tolerations(spec: JsonObject) -> None:
     tolerations = spec.setdefault("tolerations", [])
-    for key in _DEFAULT_TOLERATIONS:
+    for key in _DEFAULT_TOLERATED_TAINTS:
         if not any(_tolerates(item, key) for item in tolerations):
             tolerations.append({"key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300})
 
 
 def _tolerates(toleration: JsonObject, key: str) -> bool:
+    # A missing key or effect matches any.
     return toleration.get("key") in {None, key} and toleration.get("effect") in {None, "NoExecute"}
 
 
@@ -141,6 +142,7 @@ def _validate_pod_update(body: JsonObject, old: JsonObject) -> list[Cause]:
         problems.append(
             forbidden_field("spec.tolerations", "existing toleration can not be modified except its tolerationSeconds")
         )
+    # Remove the mutable fields. Everything else must be unchanged.
     for spec in (new_spec, old_spec):
         spec.pop("activeDeadlineSeconds", None)
         spec.pop("tolerations", None)

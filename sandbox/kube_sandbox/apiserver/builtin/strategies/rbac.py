@@ -1,4 +1,7 @@
-"""Strategies for Roles, ClusterRoles and their bindings. Privilege escalation is checked in `auth/rbac.py`."""
+"""Strategies for Roles, ClusterRoles and their bindings: the defaulting and validation that run on each write.
+
+Privilege escalation is checked in `auth/rbac.py`.
+"""
 
 from __future__ import annotations
 
@@ -81,12 +84,14 @@ def _validate_binding_update(body: JsonObject, old: JsonObject) -> list[Cause]:
     new_ref, old_ref = body.get("roleRef") or {}, old.get("roleRef") or {}
     if new_ref == old_ref:
         return []
+    # kube-apiserver prints the Go struct, so the keys are its capitalized field names.
     value = go_value(
         {"APIGroup": new_ref.get("apiGroup", ""), "Kind": new_ref.get("kind", ""), "Name": new_ref.get("name", "")}
     )
     return [Cause("FieldValueInvalid", f"Invalid value: {value}: cannot change roleRef", "roleRef")]
 
 
+# RBAC names such as `system:basic-user` are not DNS names. They only need to be valid URL path segments.
 ROLE = Strategy(name_rule="path", validate=_validate_role)
 BINDING = Strategy(
     name_rule="path",

@@ -30,14 +30,14 @@ _CLUSTER_IP_FIELDS: Final = ("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyP
 
 def _default(body: JsonObject) -> None:
     spec = body["spec"]
-    kind = spec.setdefault("type", "ClusterIP")
+    service_type = spec.setdefault("type", "ClusterIP")
     if spec.setdefault("sessionAffinity", "None") == "ClientIP":
         spec.setdefault("sessionAffinityConfig", {"clientIP": {"timeoutSeconds": _SESSION_AFFINITY_SECONDS}})
-    if kind != "ExternalName":
+    if service_type != "ExternalName":
         spec.setdefault("internalTrafficPolicy", "Cluster")
-    if kind in _NODE_PORT_TYPES:
+    if service_type in _NODE_PORT_TYPES:
         spec.setdefault("externalTrafficPolicy", "Cluster")
-    if kind == "LoadBalancer":
+    if service_type == "LoadBalancer":
         spec.setdefault("allocateLoadBalancerNodePorts", True)
     for port in spec.get("ports") or []:
         port.setdefault("protocol", "TCP")
@@ -45,9 +45,12 @@ def _default(body: JsonObject) -> None:
 
 
 def _prepare_update(body: JsonObject, old: JsonObject) -> None:
-    """Keep allocated values that an update omits, and drop those that the new Service type does not use."""
+    """Keep allocated values that an update omits, and drop those that the new Service type does not use.
+
+    A value is dropped only if the update leaves it unchanged.
+    """
     spec, old_spec = body["spec"], old["spec"]
-    ports = {(port["port"], port["protocol"]): port.get("nodePort") for port in old_spec.get("ports") or []}
+    old_node_ports = {(port["port"], port["protocol"]): port.get("nodePort") for port in old_spec.get("ports") or []}
     for field in _CLUSTER_IP_FIELDS:
         if spec["type"] != "ExternalName" and field in old_spec:
             spec.setdefault(field, old_spec[field])
@@ -61,10 +64,10 @@ def _prepare_update(body: JsonObject, old: JsonObject) -> None:
         if not needed and spec.get(field) == old_spec.get(field):
             spec.pop(field, None)
     for port in spec.get("ports") or []:
-        number = ports.get((port.get("port"), port["protocol"]))
-        if uses_node_ports and number:
-            port.setdefault("nodePort", number)
-        elif not uses_node_ports and port.get("nodePort") == number:
+        old_node_port = old_node_ports.get((port.get("port"), port["protocol"]))
+        if uses_node_ports and old_node_port:
+            port.setdefault("nodePort", old_node_port)
+        elif not uses_node_ports and port.get("nodePort") == old_node_port:
             port.pop("nodePort", None)
 
 
@@ -76,6 +79,7 @@ def _allocate(body: JsonObject, services: Collection) -> None:
     if "clusterIP" not in spec:
         spec["clusterIP"] = next(_free_addresses(body["metadata"]["uid"], services))
     spec.setdefault("clusterIPs", [spec["clusterIP"]])
+    # As in Kubernetes, a headless Service without a selector defaults to both IP families.
     dual_stack = spec["clusterIP"] == "None" and not spec.get("selector")
     spec.setdefault("ipFamilies", ["IPv4", "IPv6"] if dual_stack else ["IPv4"])
     spec.setdefault("ipFamilyPolicy", "RequireDualStack" if dual_stack else "SingleStack")
@@ -87,8 +91,9 @@ def _allocate(body: JsonObject, services: Collection) -> None:
 
 
 def _free_addresses(uid: str, services: Collection) -> Iterator[str]:
+    """Yield the addresses that appear in no stored Service. The uid serves as a random starting point."""
     stored_json = b"".join(item.raw for item in services.items())
-    # The first ten addresses are reserved for the cluster's own Services.
+    # The first ten addresses are reserved for the cluster's own Services, and the last is the broadcast address.
     usable = _SERVICE_CIDR.num_addresses - 11
     start = int(uid.replace("-", ""), 16)
     for step in range(usable):
@@ -98,6 +103,7 @@ def _free_addresses(uid: str, services: Collection) -> Iterator[str]:
 
 
 def _free_ports(uid: str, services: Collection) -> Iterator[int]:
+    """Yield the node ports that no stored Service uses. The uid serves as a random starting point."""
     stored_json = b"".join(item.raw for item in services.items())
     start = int(uid.replace("-", ""), 16)
     for step in range(len(_NODE_PORTS)):

@@ -1,4 +1,4 @@
-"""Strategy for ValidatingWebhookConfigurations."""
+"""Defaulting and validation of ValidatingWebhookConfigurations, bundled as a `Strategy`."""
 
 from __future__ import annotations
 
@@ -94,6 +94,7 @@ def validate_admission_rule(rule: JsonObject, path: str) -> list[Cause]:
         values = rule.get(field) or []
         if not values:
             problems.append(required(f"{path}.{field}"))
+        # In `resources`, "*" does not cover subresources, so it may be combined with values such as "pods/status".
         if "*" in values and len(values) > 1 and field != "resources":
             problems.append(
                 invalid_value(f"{path}.{field}", values, "if '*' is present, must not specify other values")
@@ -101,7 +102,7 @@ def validate_admission_rule(rule: JsonObject, path: str) -> list[Cause]:
         for index, value in enumerate(values):
             if field == "operations" and value not in _OPERATIONS:
                 problems.append(unsupported_value(f"{path}.{field}[{index}]", value, _OPERATIONS))
-            elif not value and field != "apiGroups":
+            elif not value and field != "apiGroups":  # An empty API group is the core group.
                 problems.append(required(f"{path}.{field}[{index}]"))
     scope = rule.get("scope", "*")
     if scope not in _SCOPES:

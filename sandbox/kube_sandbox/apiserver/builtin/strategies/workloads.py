@@ -1,4 +1,7 @@
-"""Strategies for Deployments, ReplicaSets, DaemonSets, StatefulSets, ReplicationControllers and PodTemplates."""
+"""Strategies for Deployments, ReplicaSets, DaemonSets, StatefulSets, ReplicationControllers and PodTemplates.
+
+As in kube-apiserver, a strategy is the kind-specific part of a write, such as defaulting and validation.
+"""
 
 from __future__ import annotations
 
@@ -42,18 +45,18 @@ def _validate_workload(body: JsonObject) -> list[Cause]:
         return [*problems, invalid_value("spec.selector", selector, "invalid label selector")]
     elif any(labels.get(key) != value for key, value in match_labels.items()):
         problems.append(_selector_mismatch(labels))
-    if selector is None:
+    if selector is None:  # A missing selector matches no labels, so it is also reported as a mismatch.
         problems.append(_selector_mismatch(labels))
     return problems + validate_pod_template(template, "spec.template")
 
 
-def _default_replicas(body: JsonObject) -> None:
+def _default_replicated_workload(body: JsonObject) -> None:
     _default_workload(body)
     body["spec"].setdefault("replicas", 1)
 
 
 def _default_deployment(body: JsonObject) -> None:
-    _default_replicas(body)
+    _default_replicated_workload(body)
     spec = body["spec"]
     spec.setdefault("revisionHistoryLimit", 10)
     spec.setdefault("progressDeadlineSeconds", 600)
@@ -76,7 +79,7 @@ def _default_daemon_set(body: JsonObject) -> None:
 
 
 def _default_stateful_set(body: JsonObject) -> None:
-    _default_replicas(body)
+    _default_replicated_workload(body)
     spec = body["spec"]
     spec.setdefault("revisionHistoryLimit", 10)
     spec.setdefault("podManagementPolicy", "OrderedReady")
@@ -93,7 +96,7 @@ def _default_stateful_set(body: JsonObject) -> None:
 
 def _default_replication_controller(body: JsonObject) -> None:
     """Default the selector and the labels of a ReplicationController to the labels of its Pod template."""
-    _default_replicas(body)
+    _default_replicated_workload(body)
     labels = (body["spec"]["template"].get("metadata") or {}).get("labels")
     if labels:
         body["spec"].setdefault("selector", dict(labels))
@@ -116,7 +119,7 @@ def _workload_strategy(default: Callable[[JsonObject], None]) -> Strategy:
 
 
 DEPLOYMENT = _workload_strategy(_default_deployment)
-REPLICA_SET = _workload_strategy(_default_replicas)
+REPLICA_SET = _workload_strategy(_default_replicated_workload)
 DAEMON_SET = _workload_strategy(_default_daemon_set)
 STATEFUL_SET = _workload_strategy(_default_stateful_set)
 REPLICATION_CONTROLLER = Strategy(generation=True, orphans_by_default=True, default=_default_replication_controller)

@@ -29,23 +29,23 @@ def validate_node_affinity(affinity: JsonObject | None, path: str) -> list[Cause
         if not terms:
             problems.append(required(term_path, "must have at least one node selector term"))
         for index, term in enumerate(terms):
-            problems += _validate_term(term, f"{term_path}[{index}]", values_are_labels=True)
+            problems += _validate_term(term, f"{term_path}[{index}]", require_label_values=True)
     for index, item in enumerate(node_affinity.get("preferredDuringSchedulingIgnoredDuringExecution") or []):
         term_path = f"{path}.preferredDuringSchedulingIgnoredDuringExecution[{index}]"
         weight = item.get("weight", 0)
         if weight not in _WEIGHTS:
             problems.append(invalid_value(f"{term_path}.weight", weight, "must be in the range 1-100"))
         # Preferred terms may contain values that are not valid label values.
-        problems += _validate_term(item.get("preference") or {}, f"{term_path}.preference", values_are_labels=False)
+        problems += _validate_term(item.get("preference") or {}, f"{term_path}.preference", require_label_values=False)
     return problems
 
 
-def _validate_term(term: JsonObject, path: str, *, values_are_labels: bool) -> list[Cause]:
+def _validate_term(term: JsonObject, path: str, *, require_label_values: bool) -> list[Cause]:
     problems: list[Cause] = []
     for index, requirement in enumerate(term.get("matchExpressions") or []):
         item_path = f"{path}.matchExpressions[{index}]"
         problems += _validate_match_expression(requirement, item_path)
-        if values_are_labels:
+        if require_label_values:
             for value_index, value in enumerate(requirement.get("values") or []):
                 problems += validate_label_value(f"{item_path}.values[{value_index}]", value)
     for index, requirement in enumerate(term.get("matchFields") or []):

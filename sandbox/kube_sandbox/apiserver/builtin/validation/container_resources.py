@@ -61,7 +61,8 @@ def _validate_quantities(quantities: dict[str, str], path: str) -> list[Cause]:
         problems += _validate_resource_name(field, name)
         if value < 0:
             problems.append(invalid_value(field, canonical, "must be greater than or equal to 0"))
-        # kube-apiserver checks for a fraction in int64 milli-units, so it rejects decimal values that overflow.
+        # kube-apiserver converts to int64 milli-units for this check, so a whole number that overflows is rejected too.
+        # The exception is a value with a binary suffix (Ki, Mi and so on).
         is_integer = value.denominator == 1 and (value * 1000 <= _MAX_INT64 or text.endswith("i"))
         if (name in _INTEGER_RESOURCES or _is_extended(name)) and not is_integer:
             problems.append(invalid_value(field, canonical, "must be an integer"))
@@ -71,6 +72,7 @@ def _validate_quantities(quantities: dict[str, str], path: str) -> list[Cause]:
 
 
 def _validate_resource_name(field: str, name: str) -> list[Cause]:
+    """Validate a resource name. A name such as `pods` is a standard resource, but not one that a container can use."""
     problems = validate_qualified_name(field, name)
     if "/" not in name:
         if (
@@ -87,13 +89,13 @@ def _validate_resource_name(field: str, name: str) -> list[Cause]:
 
 
 def _validate_request_against_limit(name: str, request: str, limit: str | None, path: str) -> list[Cause]:
-    overcommit = _is_native(name) and not name.startswith(_HUGEPAGES_PREFIX)
+    can_overcommit = _is_native(name) and not name.startswith(_HUGEPAGES_PREFIX)
     if limit is None:
         message = "Limit must be set for non overcommitable resources"
-        return [] if overcommit else [required(f"{path}.limits", message)]
+        return [] if can_overcommit else [required(f"{path}.limits", message)]
     request_value, limit_value = _parse_capped(request), _parse_capped(limit)
     limit_text = f"{name} limit of {canonical_quantity(limit)}"
-    if not overcommit and request_value != limit_value:
+    if not can_overcommit and request_value != limit_value:
         return [invalid_value(f"{path}.requests", canonical_quantity(request), f"must be equal to {limit_text}")]
     if request_value > limit_value:
         message = f"must be less than or equal to {limit_text}"
@@ -112,7 +114,7 @@ def round_up_resources(resources: JsonObject) -> None:
 
 
 def _parse_capped(text: str) -> Fraction:
-    """Parse a quantity. Like kube-apiserver, cap values with a binary suffix at the int64 maximum."""
+    """Parse a quantity. Like kube-apiserver, cap values with a binary suffix, such as Gi, at the int64 maximum."""
     value = parse_quantity(text)
     return min(value, Fraction(_MAX_INT64)) if text.endswith("i") else value
 

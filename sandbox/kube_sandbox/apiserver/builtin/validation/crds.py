@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
     from kube_sandbox.apimachinery.types import JsonObject
 
+# The legacy field path under which kube-apiserver reports schema errors if the CRD has only one version.
 _SINGLE_SCHEMA_PATH = "spec.validation.openAPIV3Schema"
 _TYPES = ("array", "boolean", "integer", "number", "object", "string")
 
@@ -92,9 +93,9 @@ def _validate_names(group: str, names: JsonObject) -> Iterator[Cause]:
 
 def _validate_schema(schema: JsonObject, path: str, *, root: bool = False) -> Iterator[Cause]:
     """Yield the reasons why a schema is not structural or has invalid CEL rules."""
-    kind = schema.get("type", "")
+    schema_type = schema.get("type", "")
     type_optional = schema.get("x-kubernetes-int-or-string") or schema.get("x-kubernetes-preserve-unknown-fields")
-    if not kind and (root or not type_optional):
+    if not schema_type and (root or not type_optional):
         if root:
             location = "at the root"
         elif "[" in path.rpartition(".")[2]:  # The path ends in properties[name].
@@ -102,10 +103,10 @@ def _validate_schema(schema: JsonObject, path: str, *, root: bool = False) -> It
         else:
             location = "for specified array items"
         yield required(f"{path}.type", f"must not be empty {location}")
-    elif kind and kind not in _TYPES:
-        yield unsupported_value(f"{path}.type", kind, _TYPES)
-    if kind and root and kind != "object":
-        yield invalid_value(f"{path}.type", kind, "must be object at the root")
+    elif schema_type and schema_type not in _TYPES:
+        yield unsupported_value(f"{path}.type", schema_type, _TYPES)
+    if schema_type and root and schema_type != "object":
+        yield invalid_value(f"{path}.type", schema_type, "must be object at the root")
     if schema.get("properties") and isinstance(schema.get("additionalProperties"), dict):
         yield forbidden_field(
             f"{path}.additionalProperties", "additionalProperties and properties are mutual exclusive"
@@ -122,7 +123,7 @@ def _validate_schema(schema: JsonObject, path: str, *, root: bool = False) -> It
     items: Any = schema.get("items")
     if isinstance(items, dict):
         yield from _validate_schema(items, f"{path}.items")
-    elif kind == "array":
+    elif schema_type == "array":
         yield required(f"{path}.items", "must be specified")
     values: Any = schema.get("additionalProperties")
     if isinstance(values, dict):

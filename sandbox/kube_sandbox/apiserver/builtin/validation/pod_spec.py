@@ -31,6 +31,7 @@ _MAX_SECONDS = 2**31 - 1
 def validate_pod_template(template: JsonObject, path: str) -> list[Cause]:
     """Validate the defaulted Pod template of a Job or workload at the field path `path`."""
     metadata = template.get("metadata") or {}
+    # kube-apiserver leaves `metadata` out of these two field paths.
     problems = validate_labels(f"{path}.labels", metadata.get("labels"))
     problems += validate_annotations(f"{path}.annotations", metadata.get("annotations"))
     return problems + validate_pod_spec(template.get("spec") or {}, f"{path}.spec")
@@ -38,18 +39,18 @@ def validate_pod_template(template: JsonObject, path: str) -> list[Cause]:
 
 def validate_pod_spec(spec: JsonObject, path: str) -> list[Cause]:
     """Validate a defaulted Pod spec at the field path `path`."""
-    volumes, problems = validate_volumes(spec, path)
+    volume_names, problems = validate_volumes(spec, path)
     if not spec.get("containers"):
         problems.append(required(f"{path}.containers"))
-    names: set[str] = set()
+    container_names: set[str] = set()
     for field in ("initContainers", "containers"):
         for index, container in enumerate(spec.get(field) or []):
             container_path, name = f"{path}.{field}[{index}]", container.get("name", "")
             problems += validate_dns_label(f"{container_path}.name", name)
-            if name and name in names:
+            if name and name in container_names:
                 problems.append(duplicate(f"{container_path}.name", name))
-            names.add(name)
-            problems += _validate_container(container, container_path, volumes)
+            container_names.add(name)
+            problems += _validate_container(container, container_path, volume_names)
     problems += validate_enum(f"{path}.restartPolicy", spec.get("restartPolicy"), _RESTART_POLICIES)
     problems += validate_labels(f"{path}.nodeSelector", spec.get("nodeSelector"))
     problems += validate_node_affinity(
@@ -73,7 +74,7 @@ def validate_pod_spec(spec: JsonObject, path: str) -> list[Cause]:
     return problems
 
 
-def _validate_container(container: JsonObject, container_path: str, volumes: set[str]) -> list[Cause]:
+def _validate_container(container: JsonObject, container_path: str, volume_names: set[str]) -> list[Cause]:
     problems = []
     if not container.get("image"):
         problems.append(required(f"{container_path}.image"))
@@ -88,14 +89,12 @@ def _validate_container(container: JsonObject, container_path: str, volumes: set
             problems.append(invalid_value(f"{container_path}.ports[{index}].containerPort", number, message))
     mount_paths: set[str] = set()
     for index, mount in enumerate(container.get("volumeMounts") or []):
-        item_path, name, mount_path = (
-            f"{container_path}.volumeMounts[{index}]",
-            mount.get("name", ""),
-            mount.get("mountPath", ""),
-        )
+        item_path = f"{container_path}.volumeMounts[{index}]"
+        name = mount.get("name", "")
+        mount_path = mount.get("mountPath", "")
         if not name:
             problems.append(required(f"{item_path}.name"))
-        if name not in volumes:
+        if name not in volume_names:
             problems.append(Cause("FieldValueNotFound", f'Not found: "{name}"', f"{item_path}.name"))
         if not mount_path:
             problems.append(required(f"{item_path}.mountPath"))
@@ -123,13 +122,15 @@ def _validate_toleration(toleration: JsonObject, path: str) -> list[Cause]:
         problems.append(
             invalid_value(f"{path}.effect", effect, "effect must be 'NoExecute' when `tolerationSeconds` is set")
         )
+    # kube-apiserver reports an invalid `value` under the path of `operator`.
     if operator in {"", "Equal"}:
         problems += validate_label_value(f"{path}.operator", value)
     elif operator == "Exists":
         if value:
             problems.append(invalid_value(f"{path}.operator", value, "value must be empty when `operator` is 'Exists'"))
     else:
-        # Lt and Gt are behind a feature gate that is off by default. The error for them still lists both.
+        # Lt and Gt are behind a feature gate that is off by default. kube-apiserver rejects them, yet its error
+        # lists them as supported.
         supported = ("Equal", "Exists", "Lt", "Gt") if operator in {"Lt", "Gt"} else ("Equal", "Exists")
         problems.append(unsupported_value(f"{path}.operator", operator, supported))
     if effect and effect not in _EFFECTS:
