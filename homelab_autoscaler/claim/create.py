@@ -110,7 +110,8 @@ class ClaimRequest:
 
     Attributes:
         source: What is requesting the machine.
-        max_node_provision_time: The minimum time that the claim gets to become ready. None uses `Settings.boot_budget`.
+        max_node_provision_time: How long Cluster Autoscaler waits for a node. The claim gets at least this long to
+            become ready. None uses `Settings.boot_budget`.
         ttl_seconds_after_finished: How long to keep the finished claim. None uses the CRD's default.
         expires_at: When the claim expires. None keeps it until it is released. The CRD allows this only for manual
             claims.
@@ -216,7 +217,7 @@ class ClaimFactory:
         """
         if not new_claims:
             return {}
-        # Duplicates have no end reason of their own, so they get that of a request that the autoscaler cancelled.
+        # There is no end reason for duplicates. CANCELLED_BY_DECREASE is the closest one.
         try:
             rejections = self._resolve_duplicates(new_claims)
         except ApiError:

@@ -1,8 +1,12 @@
 """Tracks requests that the API server persistently denies, for example through RBAC, quota or admission.
 
-The API client reports every response to `ApiDenials.observe`. A denial is stored under the slot being reconciled. It is
-removed when the same request succeeds or later reconciles no longer make it. Controllers show denials as conditions and
-events.
+The API client reports every response to `ApiDenials.observe`. A denial is stored under the slot being reconciled, and
+controllers show it as a condition and an event. It is removed in one of three ways:
+
+- The same request succeeds (`_record_success`, `record_pod_created`).
+- A reconcile after the retry time no longer makes the request (`finish_reconcile`). A reconcile that cannot tell
+  whether the denial still applies calls one of the `keep_` methods to prevent this.
+- It belongs to no slot and has not recurred for a while (`for_slot`).
 
 Denials are not an input of the decision table. They only limit retries and supply the server's message. They are kept
 in memory, so after a restart each request is tried once more.
@@ -57,7 +61,8 @@ _KINDS_WITHOUT_STABLE_NAME: Final = frozenset({Job})
 class SlotKey(NamedTuple):
     """The key under which denials are stored, usually a slot's.
 
-    Groups and ScheduledMachines use a key with a prefixed name. `GLOBAL_KEY` is for requests outside any reconcile.
+    Groups and ScheduledMachines use their name with a prefix for the kind.
+    `GLOBAL_KEY` is for requests outside any reconcile.
     """
 
     namespace: str
@@ -78,10 +83,10 @@ class _RequestKey(NamedTuple):
     namespace: str = ""
 
 
-POD_CONTROLLER: Final = "slot"
-"""Pod denials are attributed to this controller, because it decides whether a lifecycle Job is still needed."""
+_POD_DENIAL_CONTROLLER: Final = "slot"
+"""Pod denials are attributed to the slot controller, because it decides whether a lifecycle Job is still needed."""
 _CREATE_POD: Final = _RequestKey("create", Pod.resource.kind, subresource="", name="of a Job", dry_run=False)
-"""Stands for the Job controller's request to create the pod of a lifecycle Job."""
+"""Stands for the request with which Kubernetes creates the pod of a lifecycle Job. The name is only a placeholder."""
 _UNSUSPEND_JOB: Final = _RequestKey(
     "patch", f"{Job.resource.kind}.{Job.resource.group}", subresource="", name="", dry_run=False
 )
@@ -129,7 +134,7 @@ class _Reconcile(NamedTuple):
     still_denied: set[_RequestKey]
 
 
-_current_reconcile: ContextVar[_Reconcile | None] = ContextVar("refusals", default=None)
+_current_reconcile: ContextVar[_Reconcile | None] = ContextVar("current_reconcile", default=None)
 
 
 class ApiDenials:
@@ -186,7 +191,7 @@ class ApiDenials:
         """Remove the denials that a successful request disproves.
 
         A patch denial that blocks Jobs stays until its retry time, because the successful patch may have changed other
-        fields of the same object. `_UNSUSPEND_JOB` is exempt from this rule.
+        fields of the same object. The denial of an unsuspend patch is removed at once, because its Job can now run.
         """
         now = self._clock.now()
 
@@ -216,7 +221,7 @@ class ApiDenials:
             description=f"create Pod of Job {job_name}",
             reason="PodRefused",
             message=message,
-            controller=POD_CONTROLLER,
+            controller=_POD_DENIAL_CONTROLLER,
         )
 
     def record_pod_created(self, slot_key: SlotKey) -> None:
@@ -225,7 +230,7 @@ class ApiDenials:
             self._remove_matching(slot_key, lambda key, _: key == _CREATE_POD)
 
     def keep_pod_denial(self) -> None:
-        """Keep the pod denial through this reconcile, until the current Job shows whether it still applies."""
+        """Keep the pod denial after this reconcile. Call this while a new Job has neither a pod nor a denial yet."""
         reconcile = _current_reconcile.get()
         if reconcile is not None:
             reconcile.still_denied.add(_CREATE_POD)
@@ -233,7 +238,8 @@ class ApiDenials:
     def record_rollback(self) -> None:
         """Block new Jobs for the maximum backoff, because a denial made this reconcile roll back a shutdown.
 
-        The rollback's writes trigger another reconcile, which would otherwise repeat the shutdown immediately.
+        A rollback uncordons the node and unlocks the slot. Those writes trigger another reconcile, which would
+        otherwise repeat the shutdown immediately.
         """
         reconcile = _current_reconcile.get()
         if reconcile is None:
@@ -296,8 +302,8 @@ class ApiDenials:
         """After a successful reconcile, remove the denials of requests that are no longer made.
 
         A denial stays at least until its retry time, because until then a reconcile may skip the request on purpose.
-        Another controller's denial stays longer by the maximum backoff. If that controller has not retried by then, the
-        object is gone or the operation is over.
+        Another controller's denial stays until its retry time plus the maximum backoff. If that controller has not
+        retried by then, the object is gone or the operation is over.
         """
         if reconcile.slot_key not in self._by_slot:
             return
@@ -397,6 +403,7 @@ def denial_reason(error: ApiError) -> str:
         return "KindNotServed"
     if isinstance(error, InvalidError):
         return "Invalid"
+    # What remains are requests that the API server cannot process, for example with the status 400 Bad Request.
     return _WEBHOOK_UNREACHABLE if error.webhook_unreachable else "NotUnderstood"
 
 
@@ -413,5 +420,6 @@ def _request_key(request: RequestInfo) -> _RequestKey:
     kind = f"{resource.kind}.{resource.group}" if resource.group else resource.kind
     if request.kind in _KINDS_WITHOUT_STABLE_NAME:
         return _RequestKey(request.verb, kind, request.subresource, name="", dry_run=request.dry_run)
+    # A denial to create one object usually applies to all objects of its kind.
     name = "" if request.verb == "create" and not request.subresource else request.name
     return _RequestKey(request.verb, kind, request.subresource, name, request.dry_run, request.namespace)

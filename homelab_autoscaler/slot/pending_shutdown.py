@@ -42,12 +42,14 @@ _MAX_UID_LENGTH = 253
 class PendingShutdown:
     """The pending shutdown recorded in a slot's annotation.
 
+    The JSON keys differ from the attribute names. They cannot be renamed, because existing slots store them.
+
     Attributes:
         claim_uid: The claim to which the machine was last committed, or "" if unknown.
         committed_at: When the machine was committed, or None if unreadable.
         completed_at: When a successful shutdown Job ended, or None if none has.
-        carried_over: A shutdown was already pending for an earlier claim. Cancelling this claim's startup does not
-            clear it.
+        carried_over: A shutdown was already pending, usually for an earlier claim. Cancelling this claim's startup does
+            not clear it.
         cancelled: The startup Job ended without running, so no power command was sent.
     """
 
@@ -99,9 +101,7 @@ class PendingShutdown:
         """Return the record after a shutdown Job succeeded at the given time."""
         # `read` ignores a completion unless there is a commit time at or before it.
         committed_at = min(self.committed_at, at) if self.committed_at else at
-        return replace(
-            self, committed_at=committed_at, completed_at=max(at, committed_at), carried_over=False, cancelled=False
-        )
+        return replace(self, committed_at=committed_at, completed_at=at, carried_over=False, cancelled=False)
 
     def as_cancelled(self) -> PendingShutdown:
         """Return the record after the startup Job ended without running. A carried-over shutdown stays pending."""

@@ -18,8 +18,7 @@ from homelab_autoscaler.lifecycle import conditions, events
 from homelab_autoscaler.lifecycle.fsm import end_operation
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.shutdown import rollback
-from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
-from homelab_autoscaler.lifecycle.startup import takeover
+from homelab_autoscaler.lifecycle.startup import already_on, takeover
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd
 from homelab_autoscaler.phase import MachineState
 
@@ -52,7 +51,7 @@ def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot
     claim = snapshot.owning_claim
     if claim is None or claim.phase is not ClaimPhase.PENDING or claim.committed or snapshot.power is PowerState.OFF:
         return CONTINUE
-    until = startup_monitor.running_machine_wait_until(deps, snapshot, claim)
+    until = already_on.wait_until(deps, snapshot, claim)
     if until is not None:
         return CONTINUE if snapshot.unfinished_jobs() else StepResult(until, (conditions.lock_window(until),))
     conflict = deps.locks.conflict(snapshot.slot)

@@ -27,13 +27,16 @@ if TYPE_CHECKING:
 
 
 _RECENT_FRACTION: Final = 0.3
-"""By default, a kubelet renews its Lease every 10 seconds, a quarter of `lease_silence`. This adds a margin."""
+"""A renewal is recent for this fraction of `lease_silence`: 12 s by default. A kubelet renews its Lease every 10 s."""
 _NO_LEASE: Final = ""
 """The version of a Lease that does not exist."""
 
 
 class Heartbeat(StrEnum):
-    """What is known about a kubelet. NOT_FOUND means that its Node or its Lease does not exist."""
+    """What is known about a kubelet.
+
+    NOT_FOUND means that its Node does not exist, or that its Lease has been missing for less than `lease_silence`.
+    """
 
     STOPPED = "silent"
     ALIVE = "alive"

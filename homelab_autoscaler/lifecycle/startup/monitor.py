@@ -1,7 +1,7 @@
-"""Monitors a startup from its unsuspended Job to the readiness gate, and records how it ended.
+"""Monitors a startup from its Job to the readiness gate, and records a failure.
 
-`check` finds out whether the startup has ended. The functions that take a `TransitionContext` are the callbacks that
-record a failure. A claim whose machine is already on needs no Job and goes straight to the readiness gate.
+The Job monitor calls `check` to find out whether the startup has ended. If it has failed, the state machine in
+`lifecycle/fsm.py` then calls the callbacks at the end of this module.
 
 See docs/design/state-machine.md.
 """
@@ -17,15 +17,14 @@ from homelab_api.core import Job
 from homelab_api.meta import Condition, format_duration
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
-from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import SlotKey
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_timeout_start
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.jobs.spec import startup_job_name
-from homelab_autoscaler.lifecycle.lock import LockHeldError, LockKind
+from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
-from homelab_autoscaler.lifecycle.startup import launch, readiness, takeover
+from homelab_autoscaler.lifecycle.startup import already_on, launch, readiness, takeover
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.runtime import NotFoundError
@@ -37,7 +36,7 @@ if TYPE_CHECKING:
 
 
 def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> OperationEnd | datetime | None:
-    """Check the startup once, from the unsuspended Job through the readiness gate.
+    """Check the startup once, from the Job through the readiness gate.
 
     Returns:
         How the startup ended, or else the time by which to check again. None if there is nothing to monitor.
@@ -62,7 +61,7 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
         check_job = check_finished_job if job.failed else _wait_for_job
         return check_job(deps, snapshot, claim, job)
     if claim.phase is ClaimPhase.PENDING:
-        return _use_running_machine(deps, snapshot, claim)
+        return already_on.check(deps, snapshot, claim)
     if awaits_startup_retry(claim) and snapshot.power is PowerState.OFF:
         return None  # The slot controller retries the startup.
     return _run_readiness_gate(deps, snapshot, claim, group, job)
@@ -71,8 +70,11 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
 def check_finished_job(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job
 ) -> OperationEnd | datetime:
-    """Return how the Job ended, or a requeue time while it is not yet known whether a failed Job's pod ever ran."""
-    # This takes over a previous leader's lock. Only the lock's owner can unlock and cancel the pending shutdown.
+    """Return how the Job ended, or a requeue time while it is not yet known whether a failed Job's pod ever ran.
+
+    The slot controller also calls this, for a Job whose claim no longer wants the machine.
+    """
+    # After a leader change, renewing makes this process the lock's owner. Only the owner can unlock.
     deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
     if job.succeeded:
         return OperationEnd(EndEvent.JOB_COMPLETED, claim=claim)
@@ -95,28 +97,6 @@ def _failure(claim: NodeClaim, message: str, run_status: RunStatus, *, timed_out
     )
 
 
-def fail_claim(ctx: TransitionContext) -> None:
-    """Fail the claim for its failed Job, unless it has been released or has ended in the meantime."""
-    claim = ctx.require_claim()
-    if not claim.in_boot_window:
-        return
-    fresh_claim = ctx.deps.client.get(NodeClaim, claim.name, claim.namespace)
-    if fresh_claim.uid == claim.uid and fresh_claim.in_boot_window:
-        ctx.deps.claim_status.fail(fresh_claim, Reason(ctx.end.reason), ctx.end.message)
-
-
-def unlock(ctx: TransitionContext) -> None:
-    """Release the lock. If no power command was sent, the same patch cancels the pending shutdown."""
-    cancelled = pending_shutdown.cancelled_annotation(ctx.slot, ctx.claim_uid) if ctx.end.never_ran else None
-    ctx.deps.locks.release(ctx.slot, cancelled)
-
-
-def fail_stuck_claim(ctx: TransitionContext) -> None:
-    """Fail the claim of a stuck startup and remove its lock, which an earlier process may have taken."""
-    ctx.deps.claim_status.fail(ctx.require_claim(), Reason.STUCK_TRANSITION, "the boot came to no end")
-    ctx.deps.locks.clear_stale(ctx.slot)
-
-
 def _run_readiness_gate(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, job: Job | None
 ) -> OperationEnd | datetime | None:
@@ -125,9 +105,10 @@ def _run_readiness_gate(
         return readiness.check(deps, snapshot, claim, group, GateStart(at=claim.status.started_at or snapshot.now))
     deps.power_status.record_once(snapshot, job)
     ended = job_ended_at(job) or snapshot.now
+    # The node has a limited time to register, which counts from the power request. Use the best known time for it.
     requested_at = job.status.start_time or claim.status.power_requested_at or claim.status.started_at or ended
     if not is_requested_by(job, claim.uid) and claim.status.started_at is not None:
-        # The Job was taken over. Count from when this claim started, so that it gets the full timeout.
+        # The Job belonged to a superseded claim. Do not let the time before this claim count towards its timeouts.
         ended = max(ended, claim.status.started_at)
         requested_at = max(requested_at, claim.status.started_at)
     start = GateStart(at=ended, power_requested_at=requested_at, driver_message=lambda: _driver_message(deps, job))
@@ -143,13 +124,13 @@ def _driver_message(deps: Dependencies, job: Job) -> str:
 def _report_missing_job(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
     """Report that the startup Job has disappeared, and return the updated claim.
 
-    This neither fails the claim nor sends a second power command. A Job that is older than its TTL is not reported.
-    It must have succeeded, because a failure would have ended the claim.
+    This neither fails the claim nor sends a second power command. A Job that may have reached its TTL is not reported,
+    because Kubernetes deletes it then. If that Job had failed, the claim would have failed too.
     """
     name = claim.status.job_name
     requested_at = claim.status.power_requested_at
     if name != startup_job_name(claim.name, claim.uid):
-        return claim  # This was another claim's Job. A Job is only taken over after it has succeeded.
+        return claim  # The Job belonged to a superseded claim, and had succeeded before this claim reused it.
     already_reported = claim.condition(ClaimCondition.JOB_LOST) is not None
     job_ttl = timedelta(seconds=snapshot.slot.spec.startup_job_ttl)
     is_past_ttl = requested_at is not None and snapshot.now >= requested_at + job_ttl
@@ -197,9 +178,8 @@ def _wait_for_job(
         fail_at = failure_target.last_transition_time + timedelta(seconds=deps.settings.job_failure_target_grace)
         if snapshot.now < fail_at:
             return fail_at
-        # `run_status` may return UNDETERMINED until `pod_timeout` after a Job's end. This Job is deleted next, so pass
-        # an earlier end to get a final answer.
-        run_status = deps.pods.run_status(job, fail_at - deps.pods.pod_timeout, snapshot.now)
+        # The Job is deleted next, so there is no later chance to find out whether its pod ran. Skip the wait for that.
+        run_status = deps.pods.run_status(job, ended=fail_at - deps.pods.pod_timeout, now=snapshot.now)
         deps.jobs.delete(job)
         message = deps.pods.failure_message(job, failure_target.message, run_status)
         return _failure(claim, message, run_status, timed_out=failure_target.reason == "DeadlineExceeded")
@@ -256,77 +236,6 @@ def _roll_back_denied_pod(
     return None
 
 
-def running_machine_wait_until(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
-    """Return the time until which a claim must wait before it uses a machine that is on, or None.
-
-    A power-off whose Job is no longer visible may still take effect. The claim waits one lock timeout to rule that
-    out. An adoption claim does not wait, because the operator has never powered its machine off.
-    """
-    if source_of(claim).machine_already_running:
-        return None
-    if snapshot.claimed_during_return_grace(claim):
-        # The machine was reclaimed until just now, and no power command is sent during a reclaim. Only a shutdown from
-        # before the reclaim can still take effect, so the wait does not count from the claim's creation.
-        last_activity = list(snapshot.shutdown_record.start_times)
-    else:
-        job_ends = (job_ended_at(job) for job in snapshot.jobs)
-        last_activity = [end for end in job_ends if end is not None]
-        last_activity.append(claim.metadata.creation_timestamp or snapshot.now)
-    if not last_activity:
-        return None
-    until = max(last_activity) + timedelta(seconds=deps.settings.lock_timeout)
-    return until if snapshot.now < until else None
-
-
-def _use_running_machine(
-    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim
-) -> OperationEnd | datetime | None:
-    """Assign a machine that is already on to a pending claim, then run the readiness gate.
-
-    The claim first waits until `running_machine_wait_until`, because an earlier power-off may still take effect.
-    """
-    if snapshot.power is not PowerState.ON:
-        return None
-    if snapshot.identity.wrong_machine_message:
-        return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)  # The Node is another slot's machine.
-    if claim.committed and claim.status.started_at is not None:
-        group = snapshot.group
-        assert group is not None
-        return readiness.check(deps, snapshot, claim, group, GateStart(at=claim.status.started_at))
-    if snapshot.unfinished_jobs() or deps.jobs.stop_orphaned_pods(snapshot.slot):
-        return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
-    until = running_machine_wait_until(deps, snapshot, claim)
-    if until is not None:
-        return _sample_heartbeat_before(deps, snapshot, until)
-    _commit_to_running_machine(deps, snapshot, claim)
-    return deps.soon(snapshot.now)  # Only a fallback: the claim's watch event normally comes first.
-
-
-def _commit_to_running_machine(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
-    """Lock the slot and add the claim's finalizer, as a startup does, but create no Job."""
-    ctx = TransitionContext(deps, snapshot)
-    try:
-        launch.lock_slot_and_record_pending_shutdown(ctx)
-    except LockHeldError as error:
-        deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, str(error))
-        raise
-    fresh_claim = deps.client.get(NodeClaim, claim.name, claim.namespace)
-    if fresh_claim.uid == claim.uid and fresh_claim.wants_machine:
-        message = f"machine {snapshot.slot.name} was on already"
-        ctx.claim = fresh_claim
-        launch.add_claim_finalizer(ctx)
-        deps.claim_status.record_commit(ctx.claim, message, power_requested=False)
-
-
-def _sample_heartbeat_before(deps: Dependencies, snapshot: SlotSnapshot, until: datetime) -> datetime:
-    """Read the kubelet's Lease shortly before the wait ends, so that the gate can detect a renewal."""
-    sample_at = until - timedelta(seconds=deps.heartbeats.recent_seconds)
-    if snapshot.now < sample_at:
-        return sample_at
-    deps.heartbeats.renewed_recently(snapshot.node)  # Stores the first of two samples. The result is not needed yet.
-    return until
-
-
 def job_lost_condition(reason: str, message: str) -> Condition:
     """Return the `JobLost` condition for a claim whose startup continues without its Job."""
     outlook = "whether its machine comes is seen by its node, until the claim's deadline"
@@ -338,3 +247,28 @@ def _belongs_to_claim(job: Job, claim: NodeClaim) -> bool:
     return is_requested_by(job, claim.uid) or (
         job.name == claim.status.job_name and claim.status.power_requested_at is not None
     )
+
+
+# Callbacks of the state machine
+
+
+def fail_claim(ctx: TransitionContext) -> None:
+    """Fail the claim for its failed Job, unless it has been released or has ended in the meantime."""
+    claim = ctx.require_claim()
+    if not claim.in_boot_window:
+        return
+    fresh_claim = ctx.deps.client.get(NodeClaim, claim.name, claim.namespace)
+    if fresh_claim.uid == claim.uid and fresh_claim.in_boot_window:
+        ctx.deps.claim_status.fail(fresh_claim, Reason(ctx.end.reason), ctx.end.message)
+
+
+def unlock(ctx: TransitionContext) -> None:
+    """Release the lock. If no power command was sent, the same patch cancels the pending shutdown."""
+    cancelled = pending_shutdown.cancelled_annotation(ctx.slot, ctx.claim_uid) if ctx.end.never_ran else None
+    ctx.deps.locks.release(ctx.slot, cancelled)
+
+
+def fail_stuck_claim(ctx: TransitionContext) -> None:
+    """Fail the claim of a stuck startup and remove its lock, which an earlier process may have taken."""
+    ctx.deps.claim_status.fail(ctx.require_claim(), Reason.STUCK_TRANSITION, "the boot came to no end")
+    ctx.deps.locks.clear_stale(ctx.slot)

@@ -1,0 +1,100 @@
+"""Assigns a machine that is already on to a pending claim. No Job is created and no power command is sent.
+
+The machine may only appear to be on, because a shutdown takes a while to have an effect. The claim therefore goes
+through three steps:
+
+1. It waits until no earlier shutdown can still take effect.
+2. It is committed: the slot is locked and the claim gets its finalizer, as in any other startup.
+3. It passes the readiness gate. The claim stays `pending` until then.
+
+See docs/design/claims.md.
+"""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING
+
+from homelab_api.v2alpha1 import NodeClaim, PowerState
+from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.lock import LockHeldError
+from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
+from homelab_autoscaler.lifecycle.startup import launch, readiness
+from homelab_autoscaler.lifecycle.startup.readiness import GateStart
+from homelab_autoscaler.lifecycle.transition import OperationEnd, TransitionContext
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
+
+
+def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> OperationEnd | datetime | None:
+    """Run the claim's current step.
+
+    Returns:
+        How the startup ended, or else the time by which to check again. None if the machine is not on.
+    """
+    if snapshot.power is not PowerState.ON:
+        return None
+    poll_at = snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
+    if snapshot.identity.wrong_machine_message:
+        return poll_at  # The Node is another slot's machine.
+    if claim.committed and claim.status.started_at is not None:
+        group = snapshot.group
+        assert group is not None
+        return readiness.check(deps, snapshot, claim, group, GateStart(at=claim.status.started_at))
+    # A Job, or a pod that has outlived its Job, could still send a power command.
+    if snapshot.unfinished_jobs() or deps.jobs.stop_orphaned_pods(snapshot.slot):
+        return poll_at
+    until = wait_until(deps, snapshot, claim)
+    if until is not None:
+        return _sample_heartbeat_before(deps, snapshot, until)
+    _commit(deps, snapshot, claim)
+    return deps.soon(snapshot.now)  # Only a fallback: the claim's watch event normally comes first.
+
+
+def wait_until(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+    """Return the time until which an earlier shutdown may still take effect, or None if the claim need not wait.
+
+    That shutdown's Job may have been deleted, so there may be no trace of it. The claim therefore waits for
+    `lock_timeout`, the time after which the operator considers an unattended operation to be over.
+    """
+    if source_of(claim).machine_already_running:
+        return None  # The operator has never powered an adopted machine off.
+    if snapshot.claimed_during_return_grace(claim):
+        # The owner has just returned the machine, and no power command is sent during a reclaim. Only the shutdowns
+        # that the slot recorded before the reclaim can matter.
+        wait_from = list(snapshot.shutdown_record.start_times)
+    else:
+        job_ends = (job_ended_at(job) for job in snapshot.jobs)
+        wait_from = [end for end in job_ends if end is not None]
+        wait_from.append(claim.metadata.creation_timestamp or snapshot.now)
+    if not wait_from:
+        return None
+    until = max(wait_from) + timedelta(seconds=deps.settings.lock_timeout)
+    return until if snapshot.now < until else None
+
+
+def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
+    """Lock the slot and add the claim's finalizer, as a startup does, but create no Job."""
+    ctx = TransitionContext(deps, snapshot)
+    try:
+        launch.lock_slot_and_record_pending_shutdown(ctx)
+    except LockHeldError as error:
+        deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, str(error))
+        raise
+    fresh_claim = deps.client.get(NodeClaim, claim.name, claim.namespace)
+    if fresh_claim.uid == claim.uid and fresh_claim.wants_machine:
+        message = f"machine {snapshot.slot.name} was on already"
+        ctx.claim = fresh_claim
+        launch.add_claim_finalizer(ctx)
+        deps.claim_status.record_commit(ctx.claim, message, power_requested=False)
+
+
+def _sample_heartbeat_before(deps: Dependencies, snapshot: SlotSnapshot, until: datetime) -> datetime:
+    """Read the kubelet's Lease shortly before the wait ends, so that the gate can detect a renewal."""
+    sample_at = until - timedelta(seconds=deps.heartbeats.recent_seconds)
+    if snapshot.now < sample_at:
+        return sample_at
+    deps.heartbeats.renewed_recently(snapshot.node)  # Stores the first of two samples. The result is not needed yet.
+    return until
