@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 import yaml
 
-from homelab_autoscaler.install.agent import agent_account, agent_daemon_set, agent_policy
+from homelab_autoscaler.install.agent import agent_daemon_set, agent_namespace_and_service_account, agent_policy
 from homelab_autoscaler.install.roles import (
     InstallNamespaces,
     agent_roles,
@@ -62,7 +62,7 @@ def rendered() -> dict[Path, str]:
         CONFIG / "agent" / "role.yaml": agent_roles(InstallNamespaces()),
     }
     agent = {
-        CONFIG / "agent" / "account.yaml": agent_account(),
+        CONFIG / "agent" / "account.yaml": agent_namespace_and_service_account(),
         CONFIG / "agent" / "policy.yaml": agent_policy(),
         CONFIG / "agent" / "daemon_set.yaml": [agent_daemon_set()],
     }

@@ -85,7 +85,7 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
     if inputs.reclaimed:
         yield Obstacle(ObstacleKind.RECLAIMED, "its owner has the machine")
     yield from (Obstacle(ObstacleKind.CLAIMED, f"claim {claim.name} has it") for claim in inputs.claims if claim.active)
-    if names.ANNOTATION_REHEARSAL in slot.metadata.annotations:
+    if names.ANNOTATION_POWER_CYCLE_TEST in slot.metadata.annotations:
         yield Obstacle(ObstacleKind.POWER_CYCLE_TEST, "it is being rehearsed")
     if slot.spec.paused:
         yield Obstacle(ObstacleKind.PAUSED, "it is paused")

@@ -217,14 +217,14 @@ class ClaimFactory:
         """
         if not new_claims:
             return {}
-        # There is no end reason for duplicates. CANCELLED_BY_DECREASE is the closest one.
+        reason = Reason.CANCELLED_BY_DECREASE  # There is no end reason for duplicates. This is the closest one.
         try:
             rejections = self._resolve_duplicates(new_claims)
         except ApiError:
             # Without the list, duplicates cannot be ruled out, so none of the claims may stay.
-            self.release_all(new_claims, Reason.CANCELLED_BY_DECREASE)
+            self.release_all(new_claims, reason)
             raise
-        self.release_all([claim for claim in new_claims if claim.uid in rejections], Reason.CANCELLED_BY_DECREASE)
+        self.release_all([claim for claim in new_claims if claim.uid in rejections], reason)
         return rejections
 
     def _resolve_duplicates(self, new_claims: Sequence[NodeClaim]) -> dict[str, SlotTakenError]:

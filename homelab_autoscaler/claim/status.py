@@ -147,10 +147,12 @@ class ClaimStatusWriter:
         publish_condition_warnings(self._events, claim, changes)
         return self._write(claim, fields={}, changes=changes)
 
-    def record_commit(
+    def set_machine_committed(
         self, claim: NodeClaim, message: str, *, power_requested: bool, at: datetime | None = None
     ) -> NodeClaim:
         """Record that the machine may be on for this claim: set MachineCommitted, and `startedAt` if it is missing.
+
+        This writes only the status. It does not add the finalizer that makes `claim.committed` true.
 
         Args:
             claim: The claim as read.
@@ -175,7 +177,8 @@ class ClaimStatusWriter:
         """Record that the startup Job was removed before it ran, so that the startup can be retried.
 
         The claim stays in the booting phase, because phases never go backwards. `awaits_startup_retry` recognizes this
-        state. A claim that is no longer booting is left unchanged.
+        state. A claim that is no longer booting is left unchanged. After `_MAX_TRIES` conflicts, this method gives up
+        without raising.
         """
         for _ in range(_MAX_TRIES):
             try:
@@ -342,6 +345,7 @@ def _event_message(claim: NodeClaim) -> str:
 
 
 WARNING_CONDITIONS: Final = (SlotCondition.NEEDS_HUMAN, SlotCondition.POWER_UNKNOWN, SlotCondition.EXHAUSTED)
+"""The types are compared as strings, so they also match a claim's condition of the same name."""
 
 
 def publish_condition_warnings(recorder: EventRecorder, obj: Node | NodeClaim, changes: Iterable[Condition]) -> None:

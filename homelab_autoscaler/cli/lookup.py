@@ -58,11 +58,11 @@ def list_slot_schedules(client: Client, slot: Node) -> list[ScheduledMachine]:
         machines = client.list(ScheduledMachine, slot.namespace).items
     except KindNotServedError:
         return []
-    slot_key = f"{slot.namespace}/{slot.name}"
+    slot_key = f"{slot.namespace}/{slot.name}"  # The index function below returns zero or one such keys.
     return [machine for machine in machines if slot_key in slot_of_scheduled_machine(machine)]
 
 
-def check_schedule_window(client: Client, slot: Node, now: datetime) -> ClosedSchedule | None:
+def find_closed_schedule(client: Client, slot: Node, now: datetime) -> ClosedSchedule | None:
     """Return why the slot's schedule forbids a claim now, or None if it allows one.
 
     Raises:

@@ -5,8 +5,8 @@ transient, so the reconcile is not retried immediately. After each reconcile, th
 condition with the server's message, and each new denial is published as an event. If the status write is denied too,
 the event, the log and the metric still show the problem.
 
-Denials are stored under a `SlotKey`. The functions at the end of this module build that key for slots and for other
-objects. See docs/design/crash-safety.md.
+Denials are stored under a `DenialKey`. The functions at the end of this module build that key for slots and for other
+objects. `GLOBAL_KEY` is for requests that belong to no object. See docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ import structlog
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import ClaimCondition, SlotCondition
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, SlotKey, is_persistent_error
+from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, is_persistent_error
 from homelab_autoscaler.lifecycle.snapshot import responsible_claim
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.phase import find_owning_claim
@@ -64,15 +64,16 @@ class DenialReporter:
         self._claims = claims
         self._slot_conditions = slot_conditions
         self._claim_status = claim_status
-        self._events = recorder
-        self._published: dict[SlotKey, frozenset[tuple[str, str]]] = {}
+        self._recorder = recorder
+        self._published: dict[DenialKey, frozenset[tuple[str, str]]] = {}
         """The (request, reason) pairs that already have an event, for each slot."""
 
-    def report(self, key: SlotKey) -> float | None:
+    def report(self, key: DenialKey) -> float | None:
         """Update the conditions and events of a slot and its claim. Return seconds until a retry, or None."""
-        denials = self._denials.for_slot(key)
+        denials = self._denials.visible_denials(key)
         slot = self._slots.get(key.name, key.namespace)
-        claim = responsible_claim(find_owning_claim(self._claims.by_index(INDEX_SLOT, f"{key.namespace}/{key.name}")))
+        owning_claim = find_owning_claim(self._claims.by_index(INDEX_SLOT, f"{key.namespace}/{key.name}"))
+        claim = responsible_claim(owning_claim)  # None if the owning claim is finished with the machine.
         if denials or key in self._published:  # With no denials left, the call only resets `_published`.
             self._publish_new_denials(key, denials, slot, claim)
         oldest = denials[0] if denials else None
@@ -82,11 +83,11 @@ class DenialReporter:
             existing = _find_condition(slot.status.conditions, SlotCondition.REFUSED)
             change = self._condition_update(existing, oldest, message)
             if change is not None:
-                needs_retry = self._try_write(partial(self._slot_conditions.set, slot, change))
+                needs_retry = self._write_or_request_retry(partial(self._slot_conditions.set, slot, change))
         if claim is not None:
             change = self._condition_update(claim.condition(ClaimCondition.REFUSED), oldest, message)
             if change is not None:
-                needs_retry |= self._try_write(partial(self._claim_status.set_conditions, claim, change))
+                needs_retry |= self._write_or_request_retry(partial(self._claim_status.set_conditions, claim, change))
         return _MIN_RETRY_DELAY if needs_retry else None
 
     def _condition_update(self, existing: Condition | None, oldest: ApiDenial | None, message: str) -> Condition | None:
@@ -102,7 +103,7 @@ class DenialReporter:
         return None
 
     def _publish_new_denials(
-        self, key: SlotKey, denials: tuple[ApiDenial, ...], slot: Node | None, claim: NodeClaim | None
+        self, key: DenialKey, denials: tuple[ApiDenial, ...], slot: Node | None, claim: NodeClaim | None
     ) -> None:
         """Publish an event on the slot and the claim for each denial that has not been published yet."""
         current = frozenset((denial.request, denial.reason) for denial in denials)
@@ -117,15 +118,15 @@ class DenialReporter:
             log.warning(
                 "API server denied a request",
                 slot=key.name,
-                what=denial.request,
+                request=denial.request,
                 reason=denial.reason,
-                words=denial.message,
+                message=denial.message,
             )
             for obj in (slot, claim):
                 if obj is not None:
-                    self._events.event(obj, "Warning", events.REFUSED, denial.describe())
+                    self._recorder.event(obj, "Warning", events.REFUSED, denial.describe())
 
-    def _try_write(self, write: Callable[[], object]) -> bool:
+    def _write_or_request_retry(self, write: Callable[[], object]) -> bool:
         """Run the write. Return True if it needs a retry, because the object has changed or is gone."""
         try:
             write()
@@ -144,7 +145,7 @@ class DenialReportingReconciler:
         *,
         inner: _Reconciler,
         controller: str,
-        key_for: Callable[[Request], SlotKey],
+        key_for: Callable[[Request], DenialKey],
         denials: ApiDenials,
         reporter: DenialReporter,
         clock: Clock,
@@ -171,7 +172,7 @@ class DenialReportingReconciler:
         ]
         return Result(requeue_after=min(delays, default=None), priority=result.priority)
 
-    def _run_inner(self, request: Request, key: SlotKey) -> Result:
+    def _run_inner(self, request: Request, key: DenialKey) -> Result:
         try:
             return self._inner.reconcile(request) or Result()
         except ApiError as error:
@@ -183,7 +184,7 @@ class DenialReportingReconciler:
             retry_at = self._denials.next_retry_at(key) or self._clock.now() + timedelta(seconds=_MIN_RETRY_DELAY)
             return Result(requeue_after=max(_MIN_RETRY_DELAY, (retry_at - self._clock.now()).total_seconds()))
 
-    def _denial_retry_delay(self, key: SlotKey) -> float | None:
+    def _denial_retry_delay(self, key: DenialKey) -> float | None:
         """Return the seconds until this controller's next retry of a denied request, or None.
 
         That reconcile either repeats the request or, if the request is no longer needed, clears the denial.
@@ -196,12 +197,12 @@ class DenialReportingReconciler:
         seconds = (retry_at - self._clock.now()).total_seconds()
         return max(_MIN_RETRY_DELAY, seconds) if seconds > 0.0 else None
 
-    def _report(self, key: SlotKey) -> float | None:
+    def _report(self, key: DenialKey) -> float | None:
         if key == GLOBAL_KEY or "/" in key.name:
             return None  # The key is not that of a slot. See the key functions below.
-        # The status writes can be denied too. They are tracked as if "teller" were another controller, which keeps
+        # The status writes can be denied too. They are tracked under a controller name of their own, which keeps
         # them apart from the requests of the wrapped reconciler.
-        with self._denials.tracking(key, "teller"):
+        with self._denials.tracking(key, "denial-reporter"):
             return self._reporter.report(key)
 
 
@@ -209,24 +210,24 @@ GROUP_PREFIX: Final = "group/"
 """Prefix of a Group's denial key. Slot names cannot contain a slash, so the keys cannot collide."""
 
 
-def group_denial_key(namespace: str, name: str) -> SlotKey:
+def group_denial_key(namespace: str, name: str) -> DenialKey:
     """Return the key under which a Group's denials are tracked."""
-    return SlotKey(namespace, f"{GROUP_PREFIX}{name}")
+    return DenialKey(namespace, f"{GROUP_PREFIX}{name}")
 
 
-def schedule_denial_key(request: Request) -> SlotKey:
+def schedule_denial_key(request: Request) -> DenialKey:
     """Return the key for a ScheduledMachine's denials. The schedule controller reports those itself."""
-    return SlotKey(request.namespace, f"scheduledmachine/{request.name}")
+    return DenialKey(request.namespace, f"scheduledmachine/{request.name}")
 
 
-def node_denial_key(request: Request) -> SlotKey:
+def node_denial_key(request: Request) -> DenialKey:
     """Return the key for the denials of a Kubernetes node that has no slot."""
-    return SlotKey("", f"node/{request.name}")
+    return DenialKey("", f"node/{request.name}")
 
 
-def slot_denial_key(request: Request) -> SlotKey:
+def slot_denial_key(request: Request) -> DenialKey:
     """Return the key under which a slot's denials are tracked."""
-    return SlotKey(request.namespace, request.name)
+    return DenialKey(request.namespace, request.name)
 
 
 def _find_condition(conditions: list[Condition], condition_type: str) -> Condition | None:

@@ -12,7 +12,7 @@ from homelab_autoscaler.claim.create import ClaimFactory
 from homelab_autoscaler.controllers.api_denials import DenialReporter, DenialReportingReconciler, node_denial_key
 from homelab_autoscaler.controllers.mappers import EventMappers
 from homelab_autoscaler.controllers.slot.conditions import SlotConditionWriter
-from homelab_autoscaler.lifecycle.api_denials import SlotKey
+from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.dependencies import Dependencies, LifecycleOptions
 from homelab_autoscaler.lifecycle.node.identity import IdentityChangeTracker
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_MACHINE_NODE
@@ -28,7 +28,7 @@ from homelab_autoscaler.schedule.slot_schedule import CachedScheduleLookup
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from homelab_autoscaler.provider.autoscaler_status import AutoscalerHeartbeat
+    from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
     from homelab_autoscaler.runtime import Manager, Reconciler, Request
     from homelab_autoscaler.settings import Settings
 
@@ -38,24 +38,24 @@ class ControllerOptions(LifecycleOptions):
     """Installation-specific options for the controllers. Timeouts and limits are in `Settings`.
 
     Attributes:
-        policy: Restricts what a slot may put into the pods of its lifecycle Jobs.
+        pod_policy: Restricts what a slot may put into the pods of its lifecycle Jobs.
         workers: The number of concurrent reconciles per controller.
         cluster_api: Also manage ScheduledMachines backed by Cluster API, in all namespaces. This needs additional RBAC
             permissions.
         agent_namespace: The namespace of the reclaim agents.
         own_pod: This manager's pod as `<namespace>/<name>`, or "" if unknown.
-        autoscaler_heartbeat: Tracks whether Cluster Autoscaler calls the provider. None if the provider is disabled.
-        describe_unknown_taints: Returns a message about a Group's readiness taints that are missing from Cluster
-            Autoscaler's flags. None if the flags are unknown.
+        autoscaler_calls: Tracks whether Cluster Autoscaler calls the provider. None if the provider is disabled.
+        startup_taint_warning: A function that returns a warning if a Group has readiness taints that are missing from
+            Cluster Autoscaler's `--startup-taint` flags, and "" otherwise. None if the flags are unknown.
     """
 
-    policy: PodPolicy = field(default_factory=PodPolicy)
+    pod_policy: PodPolicy = field(default_factory=PodPolicy)
     workers: int = 4
     cluster_api: bool = False
     agent_namespace: str = names.AGENT_NAMESPACE
     own_pod: str = ""
-    autoscaler_heartbeat: AutoscalerHeartbeat | None = None
-    describe_unknown_taints: Callable[[Group], str] | None = None
+    autoscaler_calls: AutoscalerCallTracker | None = None
+    startup_taint_warning: Callable[[Group], str] | None = None
 
     @property
     def schedule_namespace(self) -> str | None:
@@ -64,7 +64,38 @@ class ControllerOptions(LifecycleOptions):
 
 
 class ControllerDependencies(Dependencies):
-    """The objects that a manager creates once and passes to the `setup` function of every controller."""
+    """The objects that a manager creates once and passes to the `setup` function of every controller.
+
+    Attributes:
+        options: The installation's options.
+        groups: The cached Groups.
+        reclaims: The cached NodeReclaims.
+        scheduled_machines: The cached ScheduledMachines.
+        schedule_states: Evaluates a schedule, for example whether its window is open, and caches the result.
+        mappers: Functions that map a watch event to the objects to reconcile.
+        claim_factory: Creates and releases claims.
+        slot_conditions: Writes single conditions of a slot, outside the slot controller's status update.
+        power_button_reclaims: Manages the reclaim of a machine that its owner powered on manually.
+        returned_machine_restorer: Lets a machine rejoin its pool when its reclaim ends.
+        schedule_disabler: Disables a machine's schedule when the owner requests a reclaim.
+        agent_config: Writes the node label and the ConfigMap for the reclaim agent.
+        reclaim_protection: Finds the nodes from which a reclaim must eject nothing, such as control plane nodes.
+
+    This module also uses the following attributes, which are inherited from `Dependencies`:
+
+        client: The uncached API client.
+        cache: The informers.
+        clock: The operator's clock.
+        recorder: Records Kubernetes Events.
+        slots: The cached slots.
+        claims: The cached NodeClaims.
+        nodes: The cached Kubernetes Nodes.
+        jobs: Creates, unsuspends and deletes lifecycle Jobs.
+        node_patcher: Patches and deletes Kubernetes Nodes.
+        claim_status: Writes the status of claims.
+        denials: The requests that the API server currently denies, and when to retry them.
+        identity_checker: Checks that a Kubernetes Node belongs to the physical machine that its slot describes.
+    """
 
     def __init__(self, manager: Manager, settings: Settings, options: ControllerOptions) -> None:
         self.scheduled_machines = manager.cache.lister(ScheduledMachine)
@@ -74,7 +105,7 @@ class ControllerDependencies(Dependencies):
         client, recorder = self.client, self.recorder
         self.options = options
         self.groups, self.reclaims = self.cache.lister(Group), self.cache.lister(NodeReclaim)
-        identity_tracker = IdentityChangeTracker(self.identities, self.slots_for_node)
+        identity_tracker = IdentityChangeTracker(self.identity_checker, self.slots_for_node)
         self.mappers = EventMappers(self.slots, self.claims, self.scheduled_machines, identity_tracker)
         self.claim_factory = ClaimFactory(client, self.clock, settings)
         self.slot_conditions = SlotConditionWriter(client, self.clock, recorder)
@@ -88,16 +119,22 @@ class ControllerDependencies(Dependencies):
         )
 
         # Parts of reclaiming that more than one controller uses.
-        self.manual_power_on = ManualPowerOn(client, recorder)
-        self.restorer = Restorer(client, self.node_patcher, self.jobs, settings.return_grace)
+        self.power_button_reclaims = ManualPowerOn(client, recorder)
+        self.returned_machine_restorer = Restorer(client, self.node_patcher, self.jobs, settings.return_grace)
         self.schedule_disabler = ScheduleDisabler(client, recorder)
         self.agent_config = AgentConfigWriter(client, options.agent_namespace, options.namespace)
-        self.protection = ReclaimProtection(options.own_node, options.own_pod, self.nodes.list)
+        self.reclaim_protection = ReclaimProtection(options.own_node, options.own_pod, self.nodes.list)
 
     def with_denial_reporting(
-        self, inner: Reconciler, controller: str, key_for: Callable[[Request], SlotKey]
+        self, inner: Reconciler, controller: str, key_for: Callable[[Request], DenialKey]
     ) -> DenialReportingReconciler:
-        """Wrap a reconciler so that requests denied by the API server are reported and retried with backoff."""
+        """Wrap a reconciler so that requests denied by the API server are reported and retried with backoff.
+
+        Args:
+            inner: The reconciler to wrap.
+            controller: The controller's name.
+            key_for: Returns the key under which to report the denials of a reconcile request.
+        """
         return DenialReportingReconciler(
             inner=inner,
             controller=controller,
@@ -107,13 +144,13 @@ class ControllerDependencies(Dependencies):
             clock=self.clock,
         )
 
-    def denial_key_for_node(self, request: Request) -> SlotKey:
+    def denial_key_for_node(self, request: Request) -> DenialKey:
         """Return the key under which to report API requests that are denied while a Kubernetes Node is reconciled.
 
         This is the key of the Node's slot, because users look there. A Node without a slot has a key of its own.
         """
         slot = next(iter(self.slots_for_node(request.name)), None)
-        return node_denial_key(request) if slot is None else SlotKey(slot.namespace, slot.name)
+        return node_denial_key(request) if slot is None else DenialKey(slot.namespace, slot.name)
 
     def cluster_api_schedules(self, node_name: str) -> list[ScheduledMachine]:
         """Return the ScheduledMachines whose Cluster API machine is this Kubernetes Node."""

@@ -13,7 +13,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, Group, GroupCondition, GroupHealth, Node, NodeClaim, PowerState
 from homelab_autoscaler.controllers.api_denials import group_denial_key
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, SlotKey, is_persistent_error
+from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, is_persistent_error
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import detect_mass_failure, pool_claims
@@ -58,6 +58,7 @@ class GroupReconciler:
         except ApiError as error:
             if not is_persistent_error(error):
                 raise
+            # Update the status anyway, because its Refused condition reports the denial.
             log.warning("API server denied the finalizer update of a Group", group=group.name, error=str(error))
         now = self._deps.clock.now()
         active_freeze = find_active_freeze(group, now, dry_run=self._deps.options.dry_run)
@@ -69,6 +70,7 @@ class GroupReconciler:
         return Result(requeue_after=delay)
 
     def _counts_as_on(self, slot: Node) -> bool:
+        """Return whether `status.on` counts the slot: its kubelet is running, even if the node is not Ready."""
         if slot.spec.unsupported_reason:
             return True  # This version of the operator cannot read the slot, so assume that the machine is on.
         return wording.kubelet_reports_status(self._deps.nodes.get(slot.spec.kubernetes_node_name))
@@ -77,6 +79,7 @@ class GroupReconciler:
         self, group: Group, slots: Sequence[Node], claims: Sequence[NodeClaim], active_freeze: ActiveFreeze | None
     ) -> None:
         powered_on = sum(self._counts_as_on(slot) for slot in slots)
+        # The number of machines that are requested to be on.
         target = len({claim.slot_name for claim in claims if claim.wants_machine})
         status: JsonObject = {
             "slots": len(slots),
@@ -102,12 +105,13 @@ class GroupReconciler:
         self._deps.client.patch_status(group, status, resource_version=group.metadata.resource_version)
 
     def _pool_conditions(self, group: Group, slots: Sequence[Node], claims: Sequence[NodeClaim]) -> list[Condition]:
-        autoscaler_heartbeat = self._deps.options.autoscaler_heartbeat
+        # Reports whether Cluster Autoscaler still calls the provider. None if the provider is disabled.
+        autoscaler_calls = self._deps.options.autoscaler_calls
         return [
             _ready_condition(group, slots),
             *_capacity_conditions(group, slots),
             *self._mass_failure_conditions(group, claims),
-            *(autoscaler_heartbeat.conditions(group.status.conditions) if autoscaler_heartbeat is not None else []),
+            *(autoscaler_calls.conditions(group.status.conditions) if autoscaler_calls is not None else []),
             *self._startup_taint_conditions(group),
             *self._denial_conditions(group),
         ]
@@ -131,7 +135,7 @@ class GroupReconciler:
     def _startup_taint_conditions(self, group: Group) -> list[Condition]:
         """Report readiness taints of the pool for which Cluster Autoscaler has no `--startup-taint` flag."""
         condition_type = GroupCondition.STARTUP_TAINT_UNKNOWN
-        describe = self._deps.options.describe_unknown_taints
+        describe = self._deps.options.startup_taint_warning
         message = describe(group) if describe else ""
         if message:
             return [new_condition(condition_type, True, "FlagMissing", message)]
@@ -167,7 +171,7 @@ class GroupReconciler:
         """
         existing = _find_condition(group, GroupCondition.REFUSED)
         for key in (group_denial_key(group.namespace, group.name), GLOBAL_KEY):
-            denials = self._deps.denials.for_slot(key)
+            denials = self._deps.denials.visible_denials(key)
             if denials:
                 message = self._deps.denials.summary(key)
                 if existing is None or existing.status != "True" or existing.reason != denials[0].reason:
@@ -185,6 +189,7 @@ class GroupReconciler:
             True if the reconcile should stop, because the Group was patched or is being deleted.
         """
         has_finalizer = names.FINALIZER_GROUP in group.metadata.finalizers
+        # A claim holds its machine while the claim is active or the machine may still be on.
         needed = any(claim.holds_machine for claim in claims) or any(map(self._is_in_use, slots))
         if has_finalizer and not needed:
             remaining = [entry for entry in group.metadata.finalizers if entry != names.FINALIZER_GROUP]
@@ -196,10 +201,11 @@ class GroupReconciler:
         return group.deleting
 
     def _is_in_use(self, slot: Node) -> bool:
-        """Return whether the slot's machine may be on or has an operation in progress."""
+        """Return whether the slot's machine may be on, has an operation in progress, or was left drained."""
         node = self._deps.nodes.get(slot.spec.kubernetes_node_name)
         has_finalizer_or_lock = names.FINALIZER_SLOT in slot.metadata.finalizers or read_lock(slot) is not None
-        return has_finalizer_or_lock or observed_power(node) is PowerState.ON or has_drain_changes(node)
+        is_node_ready = observed_power(node) is PowerState.ON
+        return has_finalizer_or_lock or is_node_ready or has_drain_changes(node)
 
     def _patch_finalizers(self, group: Group, finalizers: list[str]) -> None:
         metadata = {"resourceVersion": group.metadata.resource_version, "finalizers": finalizers or None}
@@ -234,11 +240,10 @@ def _pool_health(slots: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupHea
     """
     if not slots:
         return GroupHealth.UNKNOWN
-    wanting_machine = [claim for claim in claims if claim.wants_machine]
     failed = [claim for claim in claims if claim.phase is ClaimPhase.FAILED and claim.committed]
     if not failed:
         return GroupHealth.HEALTHY
-    if any(claim.phase is ClaimPhase.READY for claim in wanting_machine):
+    if any(claim.phase is ClaimPhase.READY for claim in claims if claim.wants_machine):
         return GroupHealth.DEGRADED
     return GroupHealth.OFFLINE
 
@@ -255,7 +260,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         .complete(deps.with_denial_reporting(GroupReconciler(deps), "group", _denial_key))
     )
 
-    def on_denial_change(key: SlotKey) -> None:
+    def on_denial_change(key: DenialKey) -> None:
         # Every Group reports the denials that are unrelated to any slot.
         if key == GLOBAL_KEY:
             for group in deps.groups.list():
@@ -264,5 +269,5 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     deps.denials.on_change = on_denial_change
 
 
-def _denial_key(request: Request) -> SlotKey:
+def _denial_key(request: Request) -> DenialKey:
     return group_denial_key(request.namespace, request.name)

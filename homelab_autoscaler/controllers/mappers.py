@@ -36,12 +36,12 @@ class EventMappers:
         slots: Lister[Node],
         claims: Lister[NodeClaim],
         scheduled_machines: Lister[ScheduledMachine],
-        duplicate_nodes: IdentityChangeTracker,
+        identity_tracker: IdentityChangeTracker,
     ) -> None:
         self._slots = slots
         self._claims = claims
         self._scheduled_machines = scheduled_machines
-        self._identity_tracker = duplicate_nodes
+        self._identity_tracker = identity_tracker
 
     def slot(self, slot: Node) -> list[Request]:
         """Map a slot to itself."""
@@ -56,7 +56,7 @@ class EventMappers:
         slots = self._slots.by_index(INDEX_NODE_NAME, node.name)
         return [Request(slot.namespace, slot.name) for slot in slots]
 
-    def slots_of_node_and_duplicates(self, node: CoreNode) -> list[Request]:
+    def slots_affected_by_node(self, node: CoreNode) -> list[Request]:
         """Map a node to its slots, and to the slots of other nodes whose identity check depends on it.
 
         Those nodes just started or stopped sharing a machine ID with this node, or may have swapped machines with it.
@@ -66,7 +66,7 @@ class EventMappers:
         return [*self.slots_of_node(node), *(Request(slot.namespace, slot.name) for slot in slots)]
 
     def slot_of_job(self, job: Job) -> list[Request]:
-        """Map a lifecycle Job to its slot."""
+        """Map a lifecycle Job to its slot. Probe Jobs are left out."""
         slot = job_slot_name(job)
         return [Request(job.namespace, slot)] if slot else []
 

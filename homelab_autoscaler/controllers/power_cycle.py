@@ -36,11 +36,13 @@ class PowerCycleTestReconciler:
     def reconcile(self, request: Request) -> Result:
         """Restore the previous claim when the test is over, then remove the annotation.
 
-        In this order, a crash between the two writes cannot lose the claim.
+        In this order, a crash between the two writes cannot lose the claim. No claim is restored if the annotation is
+        invalid, the machine is reclaimed or the slot is being deleted.
         """
         snapshot = self._deps.snapshots.read(request.namespace, request.name)
-        if snapshot is None or names.ANNOTATION_REHEARSAL not in snapshot.slot.metadata.annotations:
+        if snapshot is None or names.ANNOTATION_POWER_CYCLE_TEST not in snapshot.slot.metadata.annotations:
             return Result()
+        # The snapshot comes from the cache, so its annotation may be out of date. Read the slot from the API server.
         read_at = self._deps.clock.monotonic()  # Tells `ClaimFactory.create` how old this copy of the slot is.
         slot = self._deps.client.get(Node, request.name, request.namespace)
         test = PowerCycleTestAnnotation.read(slot)
@@ -52,7 +54,7 @@ class PowerCycleTestReconciler:
                 restored = self._restore_claim(snapshot, slot, source, read_at)
                 if not restored:
                     return Result(requeue_after=self._deps.settings.retry_interval)
-        patch_slot_metadata(self._deps.client, slot, {"annotations": {names.ANNOTATION_REHEARSAL: None}})
+        patch_slot_metadata(self._deps.client, slot, {"annotations": {names.ANNOTATION_POWER_CYCLE_TEST: None}})
         return Result()
 
     def _restore_claim(self, snapshot: SlotSnapshot, slot: Node, source: ClaimSource, read_at: float) -> bool:
@@ -68,7 +70,7 @@ class PowerCycleTestReconciler:
             return any(claim.wants_machine for claim in active)
         provision_time = snapshot.group.spec.max_node_provision_time if snapshot.group else None
         # The annotation stops `rehearse` from testing another machine of the pool until this claim is ready.
-        request = ClaimRequest(source, provision_time, annotations={names.ANNOTATION_REHEARSAL: "true"})
+        request = ClaimRequest(source, provision_time, annotations={names.ANNOTATION_POWER_CYCLE_TEST: "true"})
         try:
             self._deps.claim_factory.create(slot, request, read_at=read_at)
         except SlotUnavailableError:
@@ -78,9 +80,9 @@ class PowerCycleTestReconciler:
 
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
     """Register the power cycle test controller."""
-    is_under_test = objects(lambda slot: names.ANNOTATION_REHEARSAL in slot.metadata.annotations)
+    only_slots_under_test = objects(lambda slot: names.ANNOTATION_POWER_CYCLE_TEST in slot.metadata.annotations)
     (
         ControllerBuilder(manager, "rehearsal")
-        .for_(Node, predicate=is_under_test, namespace=deps.options.namespace)
+        .for_(Node, predicate=only_slots_under_test, namespace=deps.options.namespace)
         .complete(deps.with_denial_reporting(PowerCycleTestReconciler(deps), "rehearsal", slot_denial_key))
     )

@@ -2,8 +2,8 @@
 
 Each reconcile observes the time and the machine, finds the matching rule in the schedule's decision table, runs the
 rule's action and updates the status. It then requeues for the next scheduled change and otherwise relies on watch
-events. A backend carries out the action, either through a slot or through Cluster API. Variables named `machine` hold
-the ScheduledMachine.
+events. A backend carries out the action, either through a slot or through Cluster API. `snapshot.machine` is the
+ScheduledMachine, and `snapshot.observed` is the state of the machine that it controls.
 
 The API is compatible with https://github.com/finos/5-spot. While that project's controller is active in the cluster,
 this controller runs no actions and reports the conflict. See docs/design/schedules.md.
@@ -53,6 +53,7 @@ if TYPE_CHECKING:
 _CLOSING_NOTICE: Final = timedelta(minutes=10)
 """An event announces the closing of a window this long in advance."""
 _WARNING_DEDUPE_SECONDS: Final = 86400.0
+"""The same warning event is published at most once a day."""
 _WARNING_PHASES: Final = frozenset({MachinePhase.ERROR, MachinePhase.TERMINATED})
 
 
@@ -74,42 +75,50 @@ class ScheduledMachineReconciler:
 
     def reconcile(self, request: Request) -> Result:
         """Reconcile one ScheduledMachine."""
-        machine = self._deps.scheduled_machines.get(request.name, request.namespace)
-        if machine is None:
+        scheduled_machine = self._deps.scheduled_machines.get(request.name, request.namespace)
+        if scheduled_machine is None:
             return Result()
         try:
-            return self._reconcile_machine(machine)
+            return self._reconcile_existing(scheduled_machine)
         except ApiError as error:
             if is_persistent_error(error):
                 # Publish an event, because the denied request may be the status write itself.
                 message = f"the API server refuses: {error.message}"
                 self._deps.recorder.event(
-                    machine, "Warning", events.REFUSED, message, dedupe=(message,), window=_WARNING_DEDUPE_SECONDS
+                    scheduled_machine,
+                    "Warning",
+                    events.REFUSED,
+                    message,
+                    dedupe=(message,),
+                    dedupe_window=_WARNING_DEDUPE_SECONDS,
                 )
             raise
 
-    def _reconcile_machine(self, machine: ScheduledMachine) -> Result:
+    def _reconcile_existing(self, scheduled_machine: ScheduledMachine) -> Result:
         now = self._deps.clock.now()
-        conflict_message = self._five_spot.active_controller(now)
-        if conflict_message is not None and machine.spec.slot_ref is None:
+        conflict_message = self._five_spot.describe_active_controller(now)
+        if conflict_message is not None and scheduled_machine.spec.slot_ref is None:
             # The 5-spot controller acts on the object's status, so writing to it would mislead that controller.
             # Publish only an event. With `dedupe=()`, repeats are dropped whatever their message.
             self._deps.recorder.event(
-                machine,
+                scheduled_machine,
                 "Warning",
                 MachineReason.ANOTHER_CONTROLLER,
                 conflict_message,
                 dedupe=(),
-                window=_WARNING_DEDUPE_SECONDS,
+                dedupe_window=_WARNING_DEDUPE_SECONDS,
             )
             return Result(requeue_after=self._five_spot.recheck_interval.total_seconds())
-        if FINALIZER not in machine.metadata.finalizers:
-            if not machine.deleting:
-                self._patch_finalizers(machine, [*machine.metadata.finalizers, FINALIZER])
+        if FINALIZER not in scheduled_machine.metadata.finalizers:
+            if not scheduled_machine.deleting:
+                self._patch_finalizers(scheduled_machine, [*scheduled_machine.metadata.finalizers, FINALIZER])
             return Result()  # The patch triggers the next reconcile.
-        backend = self._slot_backend if machine.spec.slot_ref is not None else self._cluster_api_backend
+        backend = self._slot_backend if scheduled_machine.spec.slot_ref is not None else self._cluster_api_backend
         snapshot = build_schedule_snapshot(
-            machine, self._deps.schedule_states.get(machine, now), backend.observe(machine, now), now
+            scheduled_machine,
+            self._deps.schedule_states.get(scheduled_machine, now),
+            backend.observe(scheduled_machine, now),
+            now,
         )
         if conflict_message is None:
             outcome = self._run_action(backend, snapshot)
@@ -118,16 +127,18 @@ class ScheduledMachineReconciler:
             outcome = BackendResult(
                 done=False, error=conflict_message, reason=MachineReason.ANOTHER_CONTROLLER, requeue_at=requeue_at
             )
-        is_deletion = snapshot.rule.action is ScheduleAction.REMOVE
-        if is_deletion and (outcome.done or _is_abandoned(machine)):
-            self._patch_finalizers(machine, [entry for entry in machine.metadata.finalizers if entry != FINALIZER])
+        is_deletion = snapshot.rule.action is ScheduleAction.REMOVE_FOR_DELETION
+        if is_deletion and (outcome.done or _is_abandoned(scheduled_machine)):
+            self._patch_finalizers(
+                scheduled_machine, [entry for entry in scheduled_machine.metadata.finalizers if entry != FINALIZER]
+            )
             return Result()
         self._update_status(snapshot, outcome)
         return _requeue_result(snapshot, outcome)
 
     def _run_action(self, backend: ScheduleBackend, snapshot: ScheduleSnapshot) -> BackendResult:
         """Run the rule's action. A denial by the API server becomes a failed outcome with the server's message."""
-        if snapshot.has_unrecorded_shutdown:
+        if snapshot.must_store_shutdown_start:
             # Act only in the next reconcile. This one stores the shutdown's start time in the status, so that the time
             # survives a restart.
             return BackendResult(done=False, requeue_at=snapshot.now)
@@ -138,22 +149,26 @@ class ScheduledMachineReconciler:
                 raise
             return BackendResult(done=False, error=f"the API server refuses: {error.message}")
 
-    def _patch_finalizers(self, machine: ScheduledMachine, finalizers: list[str]) -> None:
+    def _patch_finalizers(self, scheduled_machine: ScheduledMachine, finalizers: list[str]) -> None:
         metadata = {
-            "uid": machine.uid,
-            "resourceVersion": machine.metadata.resource_version,
+            "uid": scheduled_machine.uid,
+            "resourceVersion": scheduled_machine.metadata.resource_version,
             "finalizers": finalizers or None,
         }
-        self._deps.client.patch(ScheduledMachine, machine.name, machine.namespace, MergePatch({"metadata": metadata}))
+        self._deps.client.patch(
+            ScheduledMachine, scheduled_machine.name, scheduled_machine.namespace, MergePatch({"metadata": metadata})
+        )
 
     def _update_status(self, snapshot: ScheduleSnapshot, outcome: BackendResult) -> None:
-        machine = snapshot.machine
+        scheduled_machine = snapshot.machine
         update = build_schedule_status(snapshot, outcome)
-        self._deps.client.patch_status(machine, update.status, resource_version=machine.metadata.resource_version)
-        if machine.status.phase is not update.phase:
-            message = f"{machine.status.phase or 'new'} -> {update.phase}: {update.message}"
+        self._deps.client.patch_status(
+            scheduled_machine, update.status, resource_version=scheduled_machine.metadata.resource_version
+        )
+        if scheduled_machine.status.phase is not update.phase:
+            message = f"{scheduled_machine.status.phase or 'new'} -> {update.phase}: {update.message}"
             self._deps.recorder.event(
-                machine, "Warning" if update.phase in _WARNING_PHASES else "Normal", update.reason, message
+                scheduled_machine, "Warning" if update.phase in _WARNING_PHASES else "Normal", update.reason, message
             )
         if snapshot.rule.action is ScheduleAction.MAINTAIN:
             self._announce_window_closing(snapshot)
@@ -170,50 +185,57 @@ class ScheduledMachineReconciler:
             MachineReason.WINDOW_CLOSES,
             f"its window closes {format_window_time(closing.at, calendar.zone)}",
             dedupe=(str(closing.at),),
-            window=_CLOSING_NOTICE.seconds,
+            dedupe_window=_CLOSING_NOTICE.seconds,
         )
 
 
 def _dispatch_action(backend: ScheduleBackend, snapshot: ScheduleSnapshot) -> BackendResult:  # noqa: PLR0911 - one return per action
     """Call the backend method for the matching rule's action."""
-    machine, observed, now = snapshot.machine, snapshot.observed, snapshot.now
+    scheduled_machine, observed, now = snapshot.machine, snapshot.observed, snapshot.now
     match snapshot.rule.action:
         case ScheduleAction.CREATE:
             if snapshot.schedule.blocking_error:
                 return BackendResult(done=False, error=snapshot.schedule.blocking_error)
-            return backend.create(machine, observed, now)
+            return backend.create(scheduled_machine, observed, now)
         case ScheduleAction.RECLAIM:
-            return backend.reclaim(machine, observed, now)
+            return backend.reclaim(scheduled_machine, observed, now)
         case ScheduleAction.MAINTAIN:
-            return backend.maintain(machine, observed, now)
-        case ScheduleAction.END if snapshot.in_grace_period:
+            return backend.maintain(scheduled_machine, observed, now)
+        case ScheduleAction.REMOVE_AFTER_GRACE_PERIOD if snapshot.in_grace_period:
             return BackendResult(done=False, requeue_at=snapshot.timestamps.grace_ends_at)
-        case ScheduleAction.END | ScheduleAction.FINISH_REMOVAL | ScheduleAction.KILL:
-            return backend.remove(machine, observed, snapshot.removal, now)
-        case ScheduleAction.REMOVE:  # The ScheduledMachine is being deleted.
-            outcome = backend.remove(machine, observed, snapshot.removal, now)
+        case (
+            ScheduleAction.REMOVE_AFTER_GRACE_PERIOD
+            | ScheduleAction.CONTINUE_REMOVAL
+            | ScheduleAction.REMOVE_FOR_KILL_SWITCH
+        ):
+            return backend.remove(scheduled_machine, observed, snapshot.removal, now)
+        case ScheduleAction.REMOVE_FOR_DELETION:
+            outcome = backend.remove(scheduled_machine, observed, snapshot.removal, now)
             if not outcome.done:
                 return outcome
-            return backend.clean_up(machine, observed, now)
+            return backend.clean_up(scheduled_machine, observed, now)
         case ScheduleAction.IDLE | ScheduleAction.STAY_RECLAIMED if observed.reclaimed:
+            # A schedule skips the rest of a window after a user or the autoscaler has ended the machine's claim.
+            is_window_skipped = snapshot.timestamps.skip_until is not None
             window_requests_machine = (
-                snapshot.schedule.is_open
-                and machine.spec.mode is Mode.ALWAYS
-                and snapshot.timestamps.skip_until is None
+                snapshot.schedule.is_open and scheduled_machine.spec.mode is Mode.ALWAYS and not is_window_skipped
             )
-            return backend.track_reclaim(machine, observed, now, window_open=window_requests_machine)
-        case _:
+            return backend.record_reclaim_and_auto_return(
+                scheduled_machine, observed, now, window_requests_machine=window_requests_machine
+            )
+        case _:  # The remaining actions only report a status.
             return BackendResult()
 
 
-def _is_abandoned(machine: ScheduledMachine) -> bool:
+def _is_abandoned(scheduled_machine: ScheduledMachine) -> bool:
     """Return whether a user has allowed the object to be deleted although its machine still exists."""
-    return machine.metadata.annotations.get(ANNOTATION_ABANDON) == machine.uid
+    return scheduled_machine.metadata.annotations.get(ANNOTATION_ABANDON) == scheduled_machine.uid
 
 
 def _requeue_result(snapshot: ScheduleSnapshot, outcome: BackendResult) -> Result:
     """Requeue for the next time-based change. Watch events cover all other changes."""
     schedule, now = snapshot.schedule, snapshot.now
+    # The times at which the schedule must be evaluated again, and at which a skipped window ends.
     candidates = [schedule.valid_until, snapshot.timestamps.skip_until]
     if schedule.is_open and schedule.change is not None:
         candidates.append(schedule.change.at - _CLOSING_NOTICE)
@@ -230,9 +252,9 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
 
     def validate_slot(snapshot: SlotSnapshot) -> Condition | None:
         node_slots = deps.slots_for_node(snapshot.slot.spec.kubernetes_node_name)
-        return find_config_error(snapshot, node_slots, deps.options.policy)
+        return find_config_error(snapshot, node_slots, deps.options.pod_policy)
 
-    slot_backend = SlotBackend(deps, deps.manual_power_on, validate_slot)
+    slot_backend = SlotBackend(deps, deps.power_button_reclaims, validate_slot)
     reconciler = ScheduledMachineReconciler(deps, slot_backend, _build_cluster_api_backend(deps))
     mappers, namespace = deps.mappers, deps.options.namespace
     controller = (
@@ -253,13 +275,13 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         .complete(deps.with_denial_reporting(reconciler, "schedule", schedule_denial_key))
     )
 
-    def on_clock_step(_: float) -> None:
+    def requeue_all_schedules(_: float) -> None:
         # The clock has jumped. Requeue delays can be days long and were computed with the old time.
-        for machine in deps.scheduled_machines.list():
-            controller.enqueue(Request(machine.namespace, machine.name))
+        for scheduled_machine in deps.scheduled_machines.list():
+            controller.enqueue(Request(scheduled_machine.namespace, scheduled_machine.name))
 
     if isinstance(manager.clock, ServerClock):
-        manager.clock.on_step(on_clock_step)
+        manager.clock.on_jump(requeue_all_schedules)
 
 
 def _build_cluster_api_backend(deps: ControllerDependencies) -> ScheduleBackend:
@@ -271,19 +293,22 @@ def _build_cluster_api_backend(deps: ControllerDependencies) -> ScheduleBackend:
         client=deps.client,
         clock=deps.clock,
         node_patcher=deps.node_patcher,
-        drainer=deps.evictor,
+        evictor=deps.evictor,
         get_node=deps.nodes.get,
         drain_timeout=drain_timeout,
         disabler=deps.schedule_disabler,
         agent_config=deps.agent_config,
-        protection=deps.protection,
-        managed_by_slot=partial(_is_reclaimed_through_slot, deps),
+        protection=deps.reclaim_protection,
+        managed_by_slot=partial(_is_managed_by_slot, deps),
         force_after=timedelta(seconds=deps.settings.eject_force_after),
     )
 
 
-def _is_reclaimed_through_slot(deps: ControllerDependencies, node: CoreNode) -> bool:
-    """Return whether a slot, rather than the Cluster API backend, handles reclaims of this node."""
+def _is_managed_by_slot(deps: ControllerDependencies, node: CoreNode) -> bool:
+    """Return whether a slot, rather than the Cluster API backend, handles reclaims of this node.
+
+    That is the case if a slot that names the node is reclaimed or reclaimable.
+    """
     node_slots = deps.slots_for_node(node.name)
     if any(deps.reclaims.get(slot.name, slot.namespace) for slot in node_slots):
         return True

@@ -20,8 +20,8 @@ from homelab_autoscaler.lifecycle.jobs.command import INDEX_LAN, lan_of_node
 from homelab_autoscaler.lifecycle.node.identity import (
     INDEX_RECORDED_IDENTITY,
     INDEX_REPORTED_ID,
-    identity_of_slot,
-    ids_of_node,
+    recorded_identity_index_keys,
+    reported_id_index_keys,
 )
 from homelab_autoscaler.lifecycle.power_status.condition import INDEX_DEVICE, devices_of_job
 from homelab_autoscaler.lifecycle.power_status.probes import INDEX_PROBE_SLOT, slot_of_probe
@@ -76,7 +76,7 @@ def _register_informers(manager: Manager, namespace: str | None, schedule_namesp
         INDEX_NODE_NAME: node_name_of_slot,
         INDEX_GROUP: group_of_slot,
         INDEX_CIRCUIT: circuit_of_slot,
-        INDEX_RECORDED_IDENTITY: identity_of_slot,
+        INDEX_RECORDED_IDENTITY: recorded_identity_index_keys,
     }
     cache.informer(Node, namespace=namespace, indexers=slot_indexers)
     cache.informer(Group, namespace=namespace)
@@ -87,7 +87,7 @@ def _register_informers(manager: Manager, namespace: str | None, schedule_namesp
         namespace=schedule_namespace,
         indexers={INDEX_SCHEDULED_SLOT: slot_of_scheduled_machine, INDEX_MACHINE_NODE: node_of_scheduled_machine},
     )
-    node_indexers = {INDEX_REPORTED_ID: ids_of_node, INDEX_LAN: lan_of_node}
+    node_indexers = {INDEX_REPORTED_ID: reported_id_index_keys, INDEX_LAN: lan_of_node}
     cache.informer(CoreNode, transform=trim_node, indexers=node_indexers)
     job_indexers = {INDEX_SLOT: slot_of_job, INDEX_DEVICE: devices_of_job, INDEX_PROBE_SLOT: slot_of_probe}
     cache.informer(Job, namespace=namespace, transform=trim_job, indexers=job_indexers)

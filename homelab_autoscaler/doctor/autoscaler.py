@@ -26,7 +26,7 @@ _DEFAULT_UNREADY_COUNT: Final = 3
 def check_autoscaler(state: DoctorState) -> Iterator[Finding]:
     """Check that Cluster Autoscaler is connected and that its flags suit the pools."""
     if state.target.autoscaler is None:
-        return
+        return  # The user named no Deployment to check.
     name = "/".join(state.target.autoscaler)
     if state.autoscaler is None:
         yield problem_finding(DoctorCheck.AUTOSCALER, "there is no such Deployment, or this user may not read it", name)

@@ -85,7 +85,7 @@ def check_manager(state: DoctorState) -> Iterator[Finding]:
             f"no manager has looked at {', '.join(unreconciled)}: start one, or let it serve namespace "
             f"{state.target.pools_namespace} (--namespace, --all-namespaces)",
         )
-    lease = state.leader
+    lease = state.leader_lease
     if lease is None:
         text = f"there is no Lease of a manager in namespace {state.target.own_namespace}, or this user may not read it"
         yield skipped_finding(DoctorCheck.MANAGER, f"{text}; --own-namespace names another one")
@@ -175,7 +175,7 @@ def check_clocks(state: DoctorState) -> Iterator[Finding]:
             f"this computer is {abs(state.local_clock_skew):.0f} s {direction} the API server: times typed here are, "
             "too",
         )
-    for name, lease in sorted((state.leases or {}).items()):
+    for name, lease in sorted((state.kubelet_leases or {}).items()):
         renewed = lease.spec.renew_time
         ahead = (renewed - state.at).total_seconds() if renewed else 0.0
         if ahead > _MAX_SKEW_SECONDS:

@@ -39,7 +39,8 @@ def check_devices(state: DoctorState) -> Iterator[Finding]:
         if slot.spec.power is None:
             continue
         condition = next((entry for entry in slot.status.conditions if entry.type == SlotCondition.POWER), None)
-        if slot.name in state.unanswered:  # The probe that `--ask-devices` requested gave no result in time.
+        if slot.name in state.slots_without_probe_result:
+            # The probe that `--ask-devices` requested gave no result in time.
             has_problem = True
             text = "no answer came: is the slot at work or its owner's, and can power Jobs run?"
             yield problem_finding(DoctorCheck.DEVICES, text, f"node.infra/{slot.name}")

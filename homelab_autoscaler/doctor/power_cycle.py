@@ -61,6 +61,7 @@ def power_cycle_blockers(
         f"slot {name} of its pool is being rehearsed: one at a time"
         for name in _slots_under_test(client, slot_state.slot)
     )
+    # A running machine is powered off first, so it must be possible to drain its node.
     if slot_state.node is not None and restorable_claim(slot_state):
         yield from _node_blockers(client, slot_state.node)
 
@@ -68,12 +69,16 @@ def power_cycle_blockers(
 def _slots_under_test(client: Client, slot: Node) -> Iterator[str]:
     """Yield the names of the pool's slots that are being tested or are still booting after a test."""
     for other in client.list(Node, slot.namespace).items:
-        if other.group == slot.group and names.ANNOTATION_REHEARSAL in other.metadata.annotations:
+        if other.group == slot.group and names.ANNOTATION_POWER_CYCLE_TEST in other.metadata.annotations:
             yield other.name
     for claim in client.list(NodeClaim, slot.namespace).items:
         # The operator puts the annotation on a claim that it re-creates after a test.
         is_starting = claim.active and claim.phase is not ClaimPhase.READY
-        if is_starting and claim.spec.group == slot.group and names.ANNOTATION_REHEARSAL in claim.metadata.annotations:
+        if (
+            is_starting
+            and claim.spec.group == slot.group
+            and names.ANNOTATION_POWER_CYCLE_TEST in claim.metadata.annotations
+        ):
             yield claim.slot_name
 
 

@@ -80,13 +80,13 @@ class DoctorState:
         local_clock_skew: Seconds by which this computer's clock is ahead of the API server's.
         crds: The CRDs by name, or None if they may not be read.
         webhook_denial: The API server's error for a test slot that only the webhook rejects. "" if the slot was
-            accepted.
+            accepted. It can also be an unrelated error, such as a missing permission.
         webhook: The webhook configuration, or None if it is missing or may not be read.
-        leader: The leader election Lease, or None if it is missing or may not be read.
-        leases: The kubelet Leases by node name, or None if they may not be read.
+        leader_lease: The leader election Lease, or None if it is missing or may not be read.
+        kubelet_leases: The kubelet Leases by node name, or None if they may not be read.
         autoscaler: Cluster Autoscaler's Deployment, or None if it was not named, is missing or may not be read.
-        unanswered: The names of slots whose power device was probed without a result. `read_doctor_state` runs
-            no probes and leaves this empty.
+        slots_without_probe_result: The names of slots whose power device was probed without a result.
+            `read_doctor_state` runs no probes and leaves this empty.
     """
 
     target: DoctorTarget
@@ -99,10 +99,10 @@ class DoctorState:
     crds: dict[str, CrdWithSchemas] | None = None
     webhook_denial: str = ""
     webhook: ValidatingWebhookConfiguration | None = None
-    leader: Lease | None = None
-    leases: dict[str, Lease] | None = None
+    leader_lease: Lease | None = None
+    kubelet_leases: dict[str, Lease] | None = None
     autoscaler: Deployment | None = None
-    unanswered: frozenset[str] = frozenset()
+    slots_without_probe_result: frozenset[str] = frozenset()
 
 
 def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> DoctorState:
@@ -126,8 +126,8 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         crds=None if crds is None else {crd.name: crd for crd in crds},
         webhook_denial=_read_webhook_denial(client, target.pools_namespace),
         webhook=_read_if_available(lambda: client.get(ValidatingWebhookConfiguration, WEBHOOK_CONFIGURATION_NAME)),
-        leader=_read_if_available(lambda: client.get(Lease, LEADER_LEASE, target.own_namespace)),
-        leases=None if leases is None else {lease.name: lease for lease in leases},
+        leader_lease=_read_if_available(lambda: client.get(Lease, LEADER_LEASE, target.own_namespace)),
+        kubelet_leases=None if leases is None else {lease.name: lease for lease in leases},
         autoscaler=_read_autoscaler(client, target),
     )
 

@@ -105,13 +105,13 @@ class Metering:
         """
         if not slot.spec.may_have_meter or slot.status.energy is None:
             return None
-        interval_start = slot.status.energy.without_days().open.start
+        open_interval = slot.status.energy.without_days().open
         jobs_by_end: dict[datetime, Job] = {}
         for job in jobs:
             ended_at = job_ended_at(job) if job.succeeded and job_type(job) == wanted_type else None
             if ended_at is not None:
                 jobs_by_end[ended_at] = job
-        if not jobs_by_end or max(jobs_by_end) < interval_start:
+        if not jobs_by_end or max(jobs_by_end) < open_interval.start:
             return None
         job = jobs_by_end[max(jobs_by_end)]
         # The reading is in the power driver's termination message, which is known only after the pods were observed.
@@ -125,6 +125,7 @@ class Metering:
 
 
 def _energy_state(snapshot: SlotSnapshot) -> EnergyState:
+    """Return whether the machine counts as on, off or unknown for energy accounting."""
     phase = derive(snapshot.decision_input())
     if phase is SlotPhase.RECLAIMED:
         return EnergyState.UNKNOWN  # The owner controls the power.

@@ -58,14 +58,14 @@ def agent_objects(
         older_kernels: See `agent_daemon_set`.
     """
     return [
-        *agent_account(),
+        *agent_namespace_and_service_account(),
         *agent_roles(namespaces),
         *agent_policy(),
         agent_daemon_set(image, older_kernels=older_kernels),
     ]
 
 
-def agent_account() -> list[JsonObject]:
+def agent_namespace_and_service_account() -> list[JsonObject]:
     """Return the agents' Namespace and ServiceAccount.
 
     Kernel process events are available only in the host's PID and network namespaces, which require the `privileged`

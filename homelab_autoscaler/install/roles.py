@@ -153,7 +153,7 @@ def cluster_api_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
 
 
 def web_ui_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
-    """Return the roles and bindings for a web UI that listens on a non-loopback address."""
+    """Return the roles and bindings for a web UI that listens on a non-loopback address. Their suffix is "page"."""
     return [
         *_grant_to_manager("page", _in_scope(PermissionScope.CLUSTER, WEB_UI_PERMISSIONS), _CLUSTER_WIDE, namespaces),
         *_grant_to_manager(
@@ -203,14 +203,14 @@ def _service_account_subject(name: str, namespace: str) -> JsonObject:
 
 
 def _grant_to_manager(
-    suffix: str, permissions: Iterable[Permission], role_namespace: str | None, install: InstallNamespaces
+    suffix: str, permissions: Iterable[Permission], role_namespace: str | None, namespaces: InstallNamespaces
 ) -> list[JsonObject]:
     """Return a role and its binding to the operator's ServiceAccount.
 
     The role's name ends in `suffix`, except that "manager" selects the operator's main role, which has no suffix.
     """
     name = MANAGER if suffix == "manager" else f"{MANAGER}-{suffix}"
-    return _role_and_binding(name, permissions, role_namespace, _service_account_subject(MANAGER, install.manager))
+    return _role_and_binding(name, permissions, role_namespace, _service_account_subject(MANAGER, namespaces.manager))
 
 
 def _role_and_binding(

@@ -35,7 +35,7 @@ POOL_PODS_POLICY: Final = f"{MANAGER}-pool-pods"
 WAKE_PODS_POLICY: Final = f"{MANAGER}-wake-pods"
 """Defines which pods may use `hostNetwork`."""
 WAKE_IMAGE_POLICY: Final = f"{MANAGER}-wake-image"
-"""Restricts the image of the `hostNetwork` pods of startup Jobs."""
+"""Restricts the image of the `hostNetwork` pods of startup Jobs. For probes, only `WAKE_JOBS_POLICY` protects it."""
 WAKE_JOBS_POLICY: Final = f"{MANAGER}-wake-jobs"
 """Restricts who may create Jobs whose pods use `hostNetwork`."""
 CONNECTIONS_POLICY: Final = f"{MANAGER}-pool-connections"
@@ -102,8 +102,8 @@ def wake_on_lan_policies(
             },
             # If the Deployment is missing, every request that matches this binding is denied, regardless of
             # matchConditions. The selector therefore matches as few pods as possible.
-            parameters={"name": MANAGER, "namespace": install.manager, "parameterNotFoundAction": "Deny"},
-            selector={"matchLabels": {names.LABEL_JOB_TYPE: names.JOB_TYPE_STARTUP}},
+            param_ref={"name": MANAGER, "namespace": install.manager, "parameterNotFoundAction": "Deny"},
+            object_selector={"matchLabels": {names.LABEL_JOB_TYPE: names.JOB_TYPE_STARTUP}},
         ),
         *_policy_and_binding(
             WAKE_JOBS_POLICY,
@@ -293,17 +293,20 @@ def _policy_and_binding(
     namespaces: Sequence[str],
     spec: JsonObject,
     *,
-    parameters: JsonObject | None = None,
-    selector: JsonObject | None = None,
+    param_ref: JsonObject | None = None,
+    object_selector: JsonObject | None = None,
 ) -> list[JsonObject]:
-    """Return a policy and its binding. The binding selects the namespaces by their immutable name label."""
+    """Return a policy and its binding. The binding selects the namespaces by their immutable name label.
+
+    `spec` is the policy's spec. `param_ref` and `object_selector` set the binding's fields of the same names.
+    """
     name_requirement = {"key": "kubernetes.io/metadata.name", "operator": "In", "values": list(namespaces)}
     match_resources: JsonObject = {"namespaceSelector": {"matchExpressions": [name_requirement]}}
-    if selector:
-        match_resources["objectSelector"] = selector
+    if object_selector:
+        match_resources["objectSelector"] = object_selector
     binding: JsonObject = {"policyName": name}
-    if parameters:
-        binding["paramRef"] = parameters
+    if param_ref:
+        binding["paramRef"] = param_ref
     binding["matchResources"] = match_resources
     binding["validationActions"] = ["Deny"]
     metadata = {"name": name, "labels": _LABELS}

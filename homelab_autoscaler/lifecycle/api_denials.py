@@ -1,12 +1,12 @@
 """Tracks requests that the API server persistently denies, for example through RBAC, quota or admission.
 
-The API client reports every response to `ApiDenials.observe`. A denial is stored under the slot being reconciled, and
+The API client reports every response to `ApiDenials.observe`. A denial is stored under the object being reconciled, and
 controllers show it as a condition and an event. It is removed in one of three ways:
 
 - The same request succeeds (`_record_success`, `record_pod_created`).
 - A reconcile after the retry time no longer makes the request (`finish_reconcile`). A reconcile that cannot tell
   whether the denial still applies calls one of the `keep_` methods to prevent this.
-- It belongs to no slot and has not recurred for a while (`for_slot`).
+- It belongs to no object and has not recurred for a while (`visible_denials`).
 
 Denials are not an input of the decision table. They only limit retries and supply the server's message. They are kept
 in memory, so after a restart each request is tried once more.
@@ -50,7 +50,7 @@ _WEBHOOK_GRACE_SECONDS: Final = 30.0
 _WARMUP_SECONDS: Final = 60.0
 """How long a new process needs to rediscover the denials that its predecessor knew."""
 _GLOBAL_EXPIRY_SECONDS: Final = 90.0
-"""A denial without a slot, such as a watch, expires if it does not recur this long after its retry time."""
+"""A denial under `GLOBAL_KEY`, such as a watch, expires if it does not recur this long after its retry time."""
 _MAX_MESSAGE_LENGTH: Final = 600
 _MAX_BACKOFF_DOUBLINGS: Final = 20
 """Keeps the exponent small, however often a request is denied."""
@@ -58,18 +58,18 @@ _KINDS_WITHOUT_STABLE_NAME: Final = frozenset({Job})
 """Kinds that get a new name for each attempt. Their denials are tracked regardless of the name."""
 
 
-class SlotKey(NamedTuple):
-    """The key under which denials are stored, usually a slot's.
+class DenialKey(NamedTuple):
+    """The object under which denials are stored, usually a slot.
 
-    Groups and ScheduledMachines use their name with a prefix for the kind.
-    `GLOBAL_KEY` is for requests outside any reconcile.
+    Groups, ScheduledMachines and nodes without a slot use their name with a prefix for the kind. `GLOBAL_KEY` is for
+    requests that belong to no object, such as those outside a reconcile.
     """
 
     namespace: str
     name: str
 
 
-GLOBAL_KEY: Final = SlotKey("", "")
+GLOBAL_KEY: Final = DenialKey("", "")
 
 
 class _RequestKey(NamedTuple):
@@ -129,7 +129,7 @@ class ApiDenial:
 class _Reconcile(NamedTuple):
     """The reconcile that is running in this thread, and the denials that it repeated or asked to keep."""
 
-    slot_key: SlotKey
+    denial_key: DenialKey
     controller: str
     still_denied: set[_RequestKey]
 
@@ -146,7 +146,7 @@ class ApiDenials:
         max_backoff: Upper limit of the backoff in seconds, normally the idle resync period.
 
     Attributes:
-        on_change: Called with the slot's key after a denial is recorded or removed.
+        on_change: Called with the `DenialKey` after a denial is recorded or removed.
     """
 
     def __init__(self, clock: Clock, initial_backoff: float, max_backoff: float) -> None:
@@ -154,40 +154,40 @@ class ApiDenials:
         self._initial_backoff = initial_backoff
         self._max_backoff = max_backoff
         self._lock = threading.Lock()
-        self._by_slot: dict[SlotKey, dict[_RequestKey, ApiDenial]] = {}
+        self._by_key: dict[DenialKey, dict[_RequestKey, ApiDenial]] = {}
         self._started_at = clock.monotonic()
-        self.on_change: Callable[[SlotKey], None] = lambda _: None
+        self.on_change: Callable[[DenialKey], None] = lambda _: None
 
-    def tracking(self, slot_key: SlotKey, controller: str) -> DenialContext:
-        """Return a context manager that attributes the requests inside it to this slot and controller."""
-        return DenialContext(self, slot_key, controller)
+    def tracking(self, denial_key: DenialKey, controller: str) -> DenialContext:
+        """Return a context manager that attributes the requests inside it to this object and controller."""
+        return DenialContext(self, denial_key, controller)
 
     def observe(self, request: RequestInfo, error: ApiError | None) -> None:
         """Record the outcome of a request. Register this as a response observer of the API client."""
         reconcile = _current_reconcile.get()
-        slot_key = GLOBAL_KEY if reconcile is None else reconcile.slot_key
-        key = _request_key(request)
+        denial_key = GLOBAL_KEY if reconcile is None else reconcile.denial_key
+        request_key = _request_key(request)
         if error is None:
-            if slot_key in self._by_slot:
-                self._record_success(slot_key, key)
+            if denial_key in self._by_key:
+                self._record_success(denial_key, request_key)
             return
         if not _should_track(request, error):
             return
         if reconcile is not None:
-            reconcile.still_denied.add(key)
+            reconcile.still_denied.add(request_key)
         subresource = f"/{request.subresource}" if request.subresource else ""
         description = f"{request.verb} {request.kind.resource.kind}{subresource} {request.name}".rstrip()
         controller = "" if reconcile is None else reconcile.controller
         self._record_denial(
-            slot_key,
-            key,
+            denial_key,
+            request_key,
             description=description,
             reason=denial_reason(error),
             message=error.message,
             controller=controller,
         )
 
-    def _record_success(self, slot_key: SlotKey, key: _RequestKey) -> None:
+    def _record_success(self, denial_key: DenialKey, request_key: _RequestKey) -> None:
         """Remove the denials that a successful request disproves.
 
         A patch denial that blocks Jobs stays until its retry time, because the successful patch may have changed other
@@ -195,25 +195,26 @@ class ApiDenials:
         """
         now = self._clock.now()
 
-        def is_resolved(denied_key: _RequestKey, denial: ApiDenial) -> bool:
+        def is_resolved(denied_request: _RequestKey, denial: ApiDenial) -> bool:
             is_blocking = denial.blocks_jobs and now < denial.retry_at
-            if is_blocking and denied_key.verb == "patch" and denied_key != _UNSUSPEND_JOB:
+            if is_blocking and denied_request.verb == "patch" and denied_request != _UNSUSPEND_JOB:
                 return False
             # A real request that succeeds also disproves the denial of its dry run, but not the other way round.
-            return denied_key in {key, key._replace(dry_run=True)}
+            return denied_request in {request_key, request_key._replace(dry_run=True)}
 
-        self._remove_matching(slot_key, is_resolved)
+        self._remove_matching(denial_key, is_resolved)
 
     def observe_watch_error(self, kind: type[KubeObject], error: Exception) -> None:
         """Record a failed list or watch. Register this as an error observer of the cache."""
+        # On a list or watch, a 422 rejects only the options of the request, so it is not reported as a denial.
         if isinstance(error, ApiError) and error.refused and not isinstance(error, InvalidError):
-            key = _RequestKey("watch", kind.resource.kind, subresource="", name="", dry_run=False)
+            request_key = _RequestKey("watch", kind.resource.kind, subresource="", name="", dry_run=False)
             description = f"watch {kind.resource.plural}"
             self._record_denial(
-                GLOBAL_KEY, key, description=description, reason=denial_reason(error), message=error.message
+                GLOBAL_KEY, request_key, description=description, reason=denial_reason(error), message=error.message
             )
 
-    def record_pod_denied(self, slot_key: SlotKey, job_name: str, message: str) -> None:
+    def record_pod_denied(self, slot_key: DenialKey, job_name: str, message: str) -> None:
         """Record that the Job controller is not allowed to create the pod of this unsuspended Job."""
         self._record_denial(
             slot_key,
@@ -224,10 +225,10 @@ class ApiDenials:
             controller=_POD_DENIAL_CONTROLLER,
         )
 
-    def record_pod_created(self, slot_key: SlotKey) -> None:
+    def record_pod_created(self, slot_key: DenialKey) -> None:
         """Clear the pod denial, because a lifecycle Job of the slot now has a pod."""
-        if slot_key in self._by_slot:
-            self._remove_matching(slot_key, lambda key, _: key == _CREATE_POD)
+        if slot_key in self._by_key:
+            self._remove_matching(slot_key, lambda request_key, _: request_key == _CREATE_POD)
 
     def keep_pod_denial(self) -> None:
         """Keep the pod denial after this reconcile. Call this while a new Job has neither a pod nor a denial yet."""
@@ -246,9 +247,9 @@ class ApiDenials:
             return
         retry_at = self._clock.now() + timedelta(seconds=self._max_backoff)
         with self._lock:
-            denials = self._by_slot.get(reconcile.slot_key, {})
-            for key in reconcile.still_denied & denials.keys():
-                denials[key] = replace(denials[key], blocks_jobs=True, retry_at=retry_at)
+            denials = self._by_key.get(reconcile.denial_key, {})
+            for request_key in reconcile.still_denied & denials.keys():
+                denials[request_key] = replace(denials[request_key], blocks_jobs=True, retry_at=retry_at)
 
     def keep_blocking_denials(self) -> None:
         """Keep the denials that block Jobs through a reconcile that stops before it can retry their requests."""
@@ -256,26 +257,34 @@ class ApiDenials:
         if reconcile is None:
             return
         with self._lock:
-            denials = self._by_slot.get(reconcile.slot_key, {})
-            reconcile.still_denied.update(key for key, denial in denials.items() if denial.blocks_jobs)
+            denials = self._by_key.get(reconcile.denial_key, {})
+            reconcile.still_denied.update(request_key for request_key, denial in denials.items() if denial.blocks_jobs)
 
     def _record_denial(
-        self, slot_key: SlotKey, key: _RequestKey, *, description: str, reason: str, message: str, controller: str = ""
+        self,
+        denial_key: DenialKey,
+        request_key: _RequestKey,
+        *,
+        description: str,
+        reason: str,
+        message: str,
+        controller: str = "",
     ) -> None:
         now = self._clock.now()
         with self._lock:
-            denials = self._by_slot.setdefault(slot_key, {})
-            previous = denials.get(key)
+            denials = self._by_key.setdefault(denial_key, {})
+            previous = denials.get(request_key)
             count = previous.count + 1 if previous else 1
-            blocks_jobs = key in {_CREATE_POD, _UNSUSPEND_JOB} or (previous is not None and previous.blocks_jobs)
+            was_blocking = previous is not None and previous.blocks_jobs
+            blocks_jobs = request_key in {_CREATE_POD, _UNSUSPEND_JOB} or was_blocking
             doublings = min(count - 1, _MAX_BACKOFF_DOUBLINGS)
             backoff = min(self._max_backoff, self._initial_backoff * 2.0**doublings)
             if blocks_jobs:
                 backoff = self._max_backoff
             since = previous.since if previous else now
-            denials[key] = ApiDenial(
+            denials[request_key] = ApiDenial(
                 # Each retry uses a new Job. Keep the first description so that it reads as one denial.
-                request=previous.request if previous is not None and key == _CREATE_POD else description,
+                request=previous.request if previous is not None and request_key == _CREATE_POD else description,
                 reason=reason,
                 message=sanitize_message(message, _MAX_MESSAGE_LENGTH),
                 since=since,
@@ -285,18 +294,18 @@ class ApiDenials:
                 visible=reason != _WEBHOOK_UNREACHABLE or now >= since + timedelta(seconds=_WEBHOOK_GRACE_SECONDS),
                 blocks_jobs=blocks_jobs,
             )
-        self.on_change(slot_key)
+        self.on_change(denial_key)
 
-    def _remove_matching(self, slot_key: SlotKey, predicate: Callable[[_RequestKey, ApiDenial], bool]) -> None:
+    def _remove_matching(self, denial_key: DenialKey, predicate: Callable[[_RequestKey, ApiDenial], bool]) -> None:
         with self._lock:
-            denials = self._by_slot.get(slot_key, {})
-            removed = [key for key, denial in denials.items() if predicate(key, denial)]
-            for key in removed:
-                del denials[key]
+            denials = self._by_key.get(denial_key, {})
+            removed = [request_key for request_key, denial in denials.items() if predicate(request_key, denial)]
+            for request_key in removed:
+                del denials[request_key]
             if not denials:
-                self._by_slot.pop(slot_key, None)
+                self._by_key.pop(denial_key, None)
         if removed:
-            self.on_change(slot_key)
+            self.on_change(denial_key)
 
     def finish_reconcile(self, reconcile: _Reconcile) -> None:
         """After a successful reconcile, remove the denials of requests that are no longer made.
@@ -305,60 +314,60 @@ class ApiDenials:
         Another controller's denial stays until its retry time plus the maximum backoff. If that controller has not
         retried by then, the object is gone or the operation is over.
         """
-        if reconcile.slot_key not in self._by_slot:
+        if reconcile.denial_key not in self._by_key:
             return
         now = self._clock.now()
         stale_before = now - timedelta(seconds=self._max_backoff)
 
-        def is_obsolete(key: _RequestKey, denial: ApiDenial) -> bool:
-            if key in reconcile.still_denied:
+        def is_obsolete(request_key: _RequestKey, denial: ApiDenial) -> bool:
+            if request_key in reconcile.still_denied:
                 return False
             if denial.controller == reconcile.controller:
                 return denial.retry_at <= now
             return denial.retry_at <= stale_before
 
-        self._remove_matching(reconcile.slot_key, is_obsolete)
+        self._remove_matching(reconcile.denial_key, is_obsolete)
 
-    def for_slot(self, slot_key: SlotKey) -> tuple[ApiDenial, ...]:
-        """Return the slot's visible denials, oldest first. For `GLOBAL_KEY`, first remove those that have expired."""
+    def visible_denials(self, denial_key: DenialKey) -> tuple[ApiDenial, ...]:
+        """Return the key's visible denials, oldest first. For `GLOBAL_KEY`, first remove those that have expired."""
         now = self._clock.now()
-        if slot_key == GLOBAL_KEY and slot_key in self._by_slot:
+        if denial_key == GLOBAL_KEY and denial_key in self._by_key:
             self._remove_matching(
-                slot_key, lambda _, denial: now >= denial.retry_at + timedelta(seconds=_GLOBAL_EXPIRY_SECONDS)
+                denial_key, lambda _, denial: now >= denial.retry_at + timedelta(seconds=_GLOBAL_EXPIRY_SECONDS)
             )
         with self._lock:
-            denials = [denial for denial in self._by_slot.get(slot_key, {}).values() if denial.visible]
+            denials = [denial for denial in self._by_key.get(denial_key, {}).values() if denial.visible]
         return tuple(sorted(denials, key=lambda denial: (denial.since, denial.request)))
 
-    def summary(self, slot_key: SlotKey) -> str:
+    def summary(self, denial_key: DenialKey) -> str:
         """Return a message with the oldest denial and the number of others, or "" if there are none."""
-        denials = self.for_slot(slot_key)
+        denials = self.visible_denials(denial_key)
         more = f" (and {len(denials) - 1} more)" if len(denials) > 1 else ""
         return f"{denials[0].describe()}{more}" if denials else ""
 
-    def next_retry_at(self, slot_key: SlotKey, controller: str = "") -> datetime | None:
-        """Return the next retry time of the slot's denials, or None if there are none.
+    def next_retry_at(self, denial_key: DenialKey, controller: str = "") -> datetime | None:
+        """Return the next retry time of the key's denials, or None if there are none.
 
         If `controller` is given, only its denials count. If all retries are overdue, the result is one initial backoff
         from now. The reconcile then stopped before it reached the request, so an immediate requeue would be a hot loop.
         """
         now = self._clock.now()
         with self._lock:
-            denials = list(self._by_slot.get(slot_key, {}).values())
+            denials = list(self._by_key.get(denial_key, {}).values())
         retry_times = [denial.retry_at for denial in denials if controller in {"", denial.controller}]
         if not retry_times:
             return None
         future_times = [retry_at for retry_at in retry_times if retry_at > now]
         return min(future_times, default=now + timedelta(seconds=self._initial_backoff))
 
-    def jobs_blocked_until(self, slot_key: SlotKey, now: datetime) -> datetime | None:
+    def jobs_blocked_until(self, slot_key: DenialKey, now: datetime) -> datetime | None:
         """Return until when no lifecycle Job should be created for the slot, or None.
 
         This applies after a pod or an unsuspend patch was denied, or after another denial caused a rollback. A dry-run
         create of the Job cannot predict these.
         """
         with self._lock:
-            denials = list(self._by_slot.get(slot_key, {}).values())
+            denials = list(self._by_key.get(slot_key, {}).values())
         return max(
             (denial.retry_at for denial in denials if denial.blocks_jobs and now < denial.retry_at), default=None
         )
@@ -372,9 +381,9 @@ class ApiDenials:
 class DenialContext:
     """The context manager returned by `ApiDenials.tracking`."""
 
-    def __init__(self, registry: ApiDenials, slot_key: SlotKey, controller: str) -> None:
+    def __init__(self, registry: ApiDenials, denial_key: DenialKey, controller: str) -> None:
         self._registry = registry
-        self._reconcile = _Reconcile(slot_key, controller, still_denied=set())
+        self._reconcile = _Reconcile(denial_key, controller, still_denied=set())
 
     def __enter__(self) -> Self:
         self._token: Token[_Reconcile | None] = _current_reconcile.set(self._reconcile)

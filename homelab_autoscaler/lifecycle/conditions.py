@@ -3,7 +3,7 @@
 Events expire after an hour, so every wait is also a condition for as long as it lasts. The conditions are only
 informational. Times in their messages must stay the same between reconciles, or every reconcile would write the status.
 
-A "lock window" is `Settings.lock_timeout`, the time after which a slot lock expires.
+In reasons and messages, a "lock window" is `Settings.lock_timeout`, the time after which a slot lock expires.
 """
 
 from __future__ import annotations
@@ -69,8 +69,8 @@ def never_used(until: datetime) -> Condition:
     return new_condition(SlotCondition.WAITING, True, "NeverUsed", message)
 
 
-def lock_window(until: datetime) -> Condition:
-    """Return the condition for a claim that found its machine on and waits in case it is still shutting down."""
+def earlier_shutdown_possible(until: datetime) -> Condition:
+    """Return the condition for a claim that waits one lock window in case its machine is still shutting down."""
     message = (
         "the machine was on before it was asked for, and a power-off may be under way that nobody sees any more: "
         f"its claim goes on at {format_time(until)}"

@@ -75,6 +75,19 @@ class Dependencies:
     """The objects that a manager creates once and passes to every lifecycle function.
 
     The manager's informers must be registered first, with the indexes that `controllers.setup` adds.
+
+    Attributes:
+        started_at: When this manager started.
+        slots: Lists slots from the cache. `claims` and `nodes` do the same for NodeClaims and Kubernetes Nodes.
+        denials: Tracks the requests that the API server denies, so that they can be reported.
+        pods: Inspects the pods of lifecycle Jobs. Workload pods are handled by `evictor` and `drainer`.
+        unlaunched: The startups that have recorded a pending shutdown but have not created their Job.
+        device_cooldown: Enforces the pause between two Jobs for the same power device.
+        jobs: Creates and changes lifecycle Jobs.
+        node_patcher: Patches and deletes Kubernetes Nodes.
+        evictor: Evicts the pods of a node.
+        drainer: Runs the drain before a shutdown, using `evictor`.
+        node_deleter: Deletes the Node of a machine that is off, after waiting for its volumes to detach.
     """
 
     def __init__(
@@ -91,7 +104,7 @@ class Dependencies:
         # Observations that are kept in memory. A restart loses them, which can delay an operation but is safe.
         self.denials = ApiDenials(clock, settings.retry_interval, settings.idle_resync)
         client.on_response(self.denials.observe)
-        cache.on_failure(self.denials.observe_watch_error)
+        cache.add_error_observer(self.denials.observe_watch_error)
         self.heartbeats = HeartbeatTracker(client, clock, settings.lease_silence)
         self.pods = JobPodInspector(client, settings)
         self.power_status = PowerConditionTracker(self.pods)
@@ -99,8 +112,8 @@ class Dependencies:
         self.unlaunched = UnlaunchedStartups()
 
         # Readers.
-        self.identities = IdentityChecker.from_cache(cache)
-        reader_args = (self.heartbeats, clock, settings.off_settle, self.identities)
+        self.identity_checker = IdentityChecker.from_cache(cache)
+        reader_args = (self.heartbeats, clock, settings.off_settle, self.identity_checker)
         self.snapshots = CachedSnapshotReader(cache, *reader_args, dry_run=options.dry_run)
         self.uncached_snapshots = UncachedSnapshotReader(client, *reader_args, dry_run=options.dry_run)
         self.device_cooldown = DeviceCooldown(cache.lister(Job), settings.device_pause)

@@ -125,11 +125,13 @@ TRANSITIONS: Final = (
         EndEvent.JOB_FAILED, STARTINGUP, SHUTDOWN,
         before=(startup_monitor.fail_claim, startup_monitor.unlock),
     ),
+    # The Node did not pass the readiness gate in time.
     Transition(
         EndEvent.JOB_TIMEOUT, STARTINGUP, SHUTDOWN,
         conditions=(readiness.gate_timed_out,),
         before=(readiness.remove_own_cordon, readiness.fail_claim, startup_monitor.unlock),
     ),
+    # The Job itself timed out.
     Transition(
         EndEvent.JOB_TIMEOUT, STARTINGUP, SHUTDOWN,
         before=(startup_monitor.fail_claim, startup_monitor.unlock),

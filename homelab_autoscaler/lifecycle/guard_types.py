@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Node, NodeClaim, SlotCondition
-from homelab_autoscaler.lifecycle.api_denials import SlotKey
+from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import pool_claims
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 
@@ -78,7 +78,7 @@ class Blocked:
 class OperatorState:
     """What guards need to know beyond the slot's snapshot.
 
-    The answers of this base class never cause a guard to block. The `explain` command uses it, because that command
+    This base class returns defaults that never cause a guard to block. The `explain` command uses it, because it
     runs outside the operator. The operator uses `RunningOperatorState`.
     """
 
@@ -107,8 +107,8 @@ class OperatorState:
         """Return the error that acquiring the slot's lock would raise, or None."""
         return None
 
-    def throttle(self, _snapshot: SlotSnapshot, _job: Job | None, /) -> ThrottleWait | None:
-        """Return why the startup has to wait for other startups, or None."""
+    def request_startup(self, _snapshot: SlotSnapshot, _job: Job | None, /) -> ThrottleWait | None:
+        """Ask the boot throttle for a turn, which may queue the startup. Return why it has to wait, or None."""
         return None
 
     def cooldown_until(self, _job: Job, _now: datetime, /) -> datetime | None:
@@ -117,7 +117,7 @@ class OperatorState:
 
 
 class RunningOperatorState(OperatorState):
-    """The answers of a running operator.
+    """Reads the state from the caches and the memory of the running operator.
 
     Args:
         deps: The lifecycle's dependencies.
@@ -143,14 +143,17 @@ class RunningOperatorState(OperatorState):
 
     def denied_until(self, snapshot: SlotSnapshot, /) -> datetime | None:
         """Look up the denials that this process has seen."""
-        return self._deps.denials.jobs_blocked_until(SlotKey(*snapshot.key), snapshot.now)
+        return self._deps.denials.jobs_blocked_until(DenialKey(*snapshot.key), snapshot.now)
 
     def lock_conflict(self, slot: Node, /) -> LockHeldError | None:
         """Compare the lock with this process's identity and Lease."""
         return self._deps.locks.conflict(slot)
 
-    def throttle(self, snapshot: SlotSnapshot, job: Job | None, /) -> ThrottleWait | None:
-        """Check the boot throttle. With cached reads, queue a startup that has no Job yet, and let any other pass."""
+    def request_startup(self, snapshot: SlotSnapshot, job: Job | None, /) -> ThrottleWait | None:
+        """Queue the startup in the boot throttle or, in the uncached check, verify the throttle's limits.
+
+        A startup that already has a suspended Job is not queued again. Only the uncached check can still delay it.
+        """
         if self._uncached:
             return self._deps.startup_throttle.check_uncached(snapshot)
         return self._deps.startup_throttle.enqueue(snapshot) if job is None else None

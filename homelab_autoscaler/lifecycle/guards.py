@@ -11,7 +11,7 @@ A block's effect decides what happens to an operation that has begun but has not
 - `Effect.CANCEL` deletes the suspended Job and uncordons the Node.
 
 To add a guard, write a function that returns `Blocked` or None, add it to a list, and add a case to
-test/faults/slots/test_guards.py. A guard must not write anything. See docs/design/state-machine.md.
+test/faults/slots/test_guards.py. A guard must not write to the API server. See docs/design/state-machine.md.
 """
 
 from __future__ import annotations
@@ -148,15 +148,19 @@ def node_renamed(inputs: GuardInput) -> Blocked | None:
     the pods on the renamed Node, which was never drained.
     """
     snapshot, other_name = inputs.snapshot, inputs.snapshot.identity.other_node_name
-    if not other_name or snapshot.node is None or snapshot.is_proven_off or inputs.operator.has_slot_for(other_name):
+    may_run_under_other_name = other_name and snapshot.node is not None and not snapshot.is_proven_off
+    if not may_run_under_other_name or inputs.operator.has_slot_for(other_name):
         return None
     until = inputs.after(inputs.settings.monitor_poll)
     return Blocked.unreported("NodeRenamed", f'the machine runs as node "{other_name}"', Effect.DELAY, until)
 
 
 def startup_throttled(inputs: GuardInput) -> Blocked | None:
-    """Respect the boot limit of the electrical circuit and the pool's `bootSpacing`."""
-    wait = inputs.operator.throttle(inputs.snapshot, inputs.suspended_job)
+    """Respect the boot limit of the electrical circuit and the pool's `bootSpacing`.
+
+    This guard has a side effect. It can add the startup to the boot throttle's in-memory queue.
+    """
+    wait = inputs.operator.request_startup(inputs.snapshot, inputs.suspended_job)
     return replace(Blocked.from_condition(wait.condition, wait.until), is_throttled=True) if wait else None
 
 
@@ -187,6 +191,7 @@ def never_used(inputs: GuardInput) -> Blocked | None:
 
 
 def _is_new_slot(snapshot: SlotSnapshot) -> bool:
+    """Return whether the slot was never used, unless it is being deleted or its Node is another slot's machine."""
     return snapshot.never_used and not snapshot.slot.deleting and not snapshot.identity.wrong_machine_message
 
 
@@ -204,6 +209,7 @@ def mass_failure(inputs: GuardInput) -> Blocked | None:
     if claim is not None and claim.active:
         return None
     failure = detect_mass_failure(inputs.operator.pool_claims(snapshot.slot), inputs.settings)
+    # Position 0 means that the shutdown waits only for the common delay, and not for other delayed operations.
     until = delayed_until(failure, position=0, now=snapshot.now, settings=inputs.settings)
     return Blocked.from_condition(conditions.mass_failure_suspected(until), until) if until else None
 

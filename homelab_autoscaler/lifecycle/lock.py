@@ -64,17 +64,22 @@ class SlotLocks:
         clock: A clock that follows the API server's time.
         leadership: This process's leader election state.
         timeout: Seconds until a lock expires unless it is renewed. An unparsable lock is respected for this long.
-        limit: Maximum number of seconds for which any lock is respected.
+        max_timeout: Maximum number of seconds for which any lock is respected.
     """
 
     def __init__(
-        self, client: Client, clock: Clock, leadership: Leadership, timeout: float, limit: float = _MAX_LOCK_SECONDS
+        self,
+        client: Client,
+        clock: Clock,
+        leadership: Leadership,
+        timeout: float,
+        max_timeout: float = _MAX_LOCK_SECONDS,
     ) -> None:
         self._client = client
         self._clock = clock
         self._leadership = leadership
         self._timeout = timeout
-        self._max_timeout = limit
+        self._max_timeout = max_timeout
 
     @property
     def owner(self) -> str:

@@ -103,7 +103,7 @@ class SlotSnapshot:
 
     @cached_property
     def extra_claims(self) -> list[NodeClaim]:
-        """Active claims other than the owning claim."""
+        """Active claims other than the owning claim. The claim controller will fail them as superseded."""
         return superseded_claims(self.claims)
 
     @property
@@ -323,8 +323,8 @@ class SlotSnapshot:
         may only be hung or cut off from the network. A claim that is being deleted therefore gets one shutdown attempt
         first, which is harmless for a machine that is already off.
         """
-        stopped = self.power is PowerState.OFF and self.heartbeat is Heartbeat.STOPPED
-        stopped_counts_as_off = stopped and (not claim.deleting or self._shutdown_was_attempted(claim))
+        heartbeat_stopped = self.power is PowerState.OFF and self.heartbeat is Heartbeat.STOPPED
+        stopped_counts_as_off = heartbeat_stopped and (not claim.deleting or self._shutdown_was_attempted(claim))
         return needs_shutdown(
             claim, self.jobs, heartbeat_lost=stopped_counts_as_off, record=PendingShutdown.read(self.slot)
         )
@@ -386,8 +386,8 @@ class SlotSnapshot:
     def is_proven_off(self) -> bool:
         """Whether a shutdown Job succeeded after the Node was created and after the last power-on.
 
-        A stopped heartbeat alone is not proof. The last power-on matters because a machine that sleeps keeps the same
-        Node across boots.
+        This is independent of "confirmed off" (`Input.off_confirmed`), which is based on the kubelet's heartbeat. The
+        last power-on matters because a machine that sleeps keeps the same Node across boots.
         """
         powered_off_at = _latest(
             *(job_ended_at(job) for job in self._shutdown_jobs if job.succeeded),
@@ -555,14 +555,17 @@ def _is_deleted_automatically(claim: NodeClaim) -> bool:
 
 
 def responsible_claim(claim: NodeClaim | None) -> NodeClaim | None:
-    """Return the claim if it is responsible for the machine (it is active or still has the finalizer), otherwise None.
+    """Return the claim if it is responsible for the machine (it is active or committed), otherwise None.
+
+    A committed claim still has the operator's finalizer, because its machine may have been powered on.
 
     A claim that a reclaim ended is never responsible. When the owner returns the machine, it is then unclaimed and
     gets the return grace period. With a terminal claim it would be powered off immediately, in front of its owner.
     """
     if claim is None or claim.active:
         return claim
-    return claim if claim.committed and claim.status.reason is not Reason.EMERGENCY_RECLAIM else None
+    ended_by_reclaim = claim.status.reason is Reason.EMERGENCY_RECLAIM
+    return claim if claim.committed and not ended_by_reclaim else None
 
 
 def recorded_node_name(claim: NodeClaim | None, slot: Node) -> str:

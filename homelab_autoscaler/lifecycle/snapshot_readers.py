@@ -85,10 +85,14 @@ def read_heartbeat(heartbeats: HeartbeatTracker, claim: NodeClaim | None, node: 
 
     It is not needed while the Node is Ready or a claim is pending or booting. For an unclaimed machine, Ready=Unknown
     is accepted without reading the kubelet's Lease, so that machines that are off cause no API requests.
+
+    `claim` is the slot's owning claim if it is still responsible for the machine, which means that it is active or has
+    yet to be cleaned up (see `responsible_claim`). Otherwise it is None.
     """
     if observed_power(node) is PowerState.ON:
         return Heartbeat.UNKNOWN
-    if claim is not None and claim.wants_machine and claim.phase is not ClaimPhase.READY:
+    is_pending_or_booting = claim is not None and claim.wants_machine and claim.phase is not ClaimPhase.READY
+    if is_pending_or_booting:
         return Heartbeat.UNKNOWN
     return heartbeats.read(node, verify_lease=claim is not None)
 

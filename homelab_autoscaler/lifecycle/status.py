@@ -5,7 +5,8 @@ Three callers write the phase:
 - The observation controller (`write_observed`) writes it together with `powerState`.
 - The slot controller (`write_reconciled`) writes it only if its snapshot shows the recorded `powerState`. Otherwise the
   two controllers saw different states of the machine, and the observation controller's phase stays.
-- The readiness gate (`write_uncached`) has just read the Node from the API server, so it skips that comparison.
+- The readiness gate (`write_from_uncached_node`) has just read the Kubernetes Node from the API server, so it skips
+  that comparison.
 
 The phase and `powerState` are only informational. No power decision reads them.
 """
@@ -16,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.conditions import merge_conditions, without_conditions
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.phase import derive, expire_history, record, record_energy
+from homelab_autoscaler.phase import derive, expire_history, record_energy, record_phase
 from homelab_autoscaler.runtime import ConflictError, MergePatch
 
 if TYPE_CHECKING:
@@ -62,7 +63,7 @@ class SlotStatusWriter:
             fields["powerState"] = snapshot.power.value
         return self._write(snapshot, fields, changes, drop=())
 
-    def write_uncached(self, snapshot: SlotSnapshot) -> bool:
+    def write_from_uncached_node(self, snapshot: SlotSnapshot) -> bool:
         """Write the phase from an uncached Node, ignoring the recorded `powerState`. Return False on a conflict."""
         return self._write(snapshot, self._phase_fields(snapshot), changes=(), drop=())
 
@@ -73,17 +74,19 @@ class SlotStatusWriter:
         reason = claim.status.reason.value if claim and claim.status.reason else ""
         status = snapshot.slot.status
         phase = derive(inputs)
-        fields = record(status, phase, snapshot.now, inputs.claim, reason, self._settings)
+        fields = record_phase(status, phase, snapshot.now, inputs.claim, reason, self._settings)
         return fields or expire_history(status, snapshot.now, self._settings)
 
     def _write(
         self, snapshot: SlotSnapshot, fields: JsonObject, changes: Iterable[Condition], drop: Sequence[str]
     ) -> bool:
+        """Patch the status with `fields` and the changed conditions, if there is anything. False on a conflict."""
         slot = snapshot.slot
         kept = without_conditions(slot.status.conditions, *drop)
         merged = merge_conditions(kept, changes, snapshot.now)
         status = dict(fields)
         if "phase" in fields or "powerState" in fields:
+            # The energy record is only updated together with one of these fields.
             status |= record_energy(slot, self._metering.sample(snapshot))
         if merged != slot.status.conditions:
             status["conditions"] = [entry.to_json() for entry in merged]

@@ -88,40 +88,40 @@ class ActivityMetrics(Collector):
     def __init__(self) -> None:
         self.boots = Counter(
             "homelab_autoscaler_boot_attempts_total",
-            "Boots that ended: ready, failed, or interrupted through no fault of the machine",
+            "Finished boots, by result: ready, failed, or interrupted (for example, the claim was deleted)",
             ("group", "result"),
             registry=None,
         )
         self.boot_seconds = Histogram(
             "homelab_autoscaler_boot_duration_seconds",
-            "From the release of the startup Job until the machine takes work",
+            "Time from unsuspending the startup Job until the node can accept pods",
             ("group",),
             registry=None,
             buckets=_BOOT_BUCKETS,
         )
         self.drains = Counter(
             "homelab_autoscaler_drains_total",
-            "Drains before a shutdown that ended: cleared, timeout (by their limit), or aborted (the machine stays on)",
+            "Finished drains before a shutdown, by result: cleared, timeout, or aborted (the machine stays on)",
             ("group", "result"),
             registry=None,
         )
         self.drain_seconds = Histogram(
             "homelab_autoscaler_drain_duration_seconds",
-            "From the cordon until the pods have left or the limit is reached",
+            "Time from cordoning a node until its pods are gone or the drain times out",
             ("group",),
             registry=None,
             buckets=_DRAIN_BUCKETS,
         )
         self.jobs = Counter(
             "homelab_autoscaler_jobs_ended_total",
-            f"Jobs ({', '.join(_OPERATIONS)}) that ended: succeeded, failed, timeout, withdrawn before their release, "
-            "or deleted after it",
+            f"Jobs ({', '.join(_OPERATIONS)}) that ended, by result: succeeded, failed, timeout, "
+            "withdrawn (deleted while suspended), or deleted (while running)",
             ("group", "operation", "result"),
             registry=None,
         )
         self.claims = Counter(
             "homelab_autoscaler_claims_ended_total",
-            "Claims that ended, failed or completed, by reason",
+            "Finished claims, by phase (completed or failed) and reason",
             ("group", "phase", "reason"),
             registry=None,
         )
@@ -165,6 +165,7 @@ class ActivityRecorder:
     The handlers are fast enough to run on the informers' threads.
 
     Attributes:
+        activity: The metrics to update.
         label: Computes a pool's value of the `group` label.
         is_leader: Returns whether this process is the leader. A standby receives the same events but counts nothing.
     """

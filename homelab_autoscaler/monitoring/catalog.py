@@ -59,8 +59,9 @@ def list_metrics() -> list[MetricDescription]:
     # These constructors register their metrics.
     Metrics(registry)
     ProviderMetrics(registry)
+    empty_fleet_collector = FleetCollector(read=FleetSnapshot)  # `FleetSnapshot()` has no pools and no slots.
     descriptions = []
-    for collector in (*registry.collectors, *ActivityMetrics().series, FleetCollector(read=FleetSnapshot)):
+    for collector in (*registry.collectors, *ActivityMetrics().series, empty_fleet_collector):
         for family in _collect_with_samples(collector):
             name = f"{family.name}_total" if family.type == "counter" else family.name
             if not name.startswith(("process_", "python_")):

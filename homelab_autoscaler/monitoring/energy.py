@@ -1,4 +1,8 @@
-"""Energy metrics, computed from the slots' energy records on each scrape. Unknown values have no series."""
+"""Energy metrics, computed from the slots' energy records on each scrape. Unknown values have no series.
+
+Energy is either measured by a meter or estimated from the watts that the user entered in the slot's `spec.watts`. The
+API and the `source` label call an estimated value "declared". See docs/design/energy.md.
+"""
 
 from __future__ import annotations
 
@@ -25,11 +29,21 @@ LabeledSlot = tuple[tuple[str, str], "Node"]
 
 
 class _SlotEnergy(NamedTuple):
-    """The values of one slot. `watts` is its estimated power now. `has_estimate` means that `watts.idle` is set."""
+    """The values to export for one slot.
+
+    Attributes:
+        labels: The values of the `group` and `slot` labels.
+        counters: The totals since this process became the leader.
+        current_watts: The estimated power draw now, or None if it is unknown.
+        has_estimate: The slot sets `spec.watts.idle`, the power draw of the running machine without load. The estimate
+            for a running machine is based on it.
+        may_have_meter: A smart plug powers the machine on. Only some plugs have an energy meter.
+        currency: The currency of the pool's energy price, or None if there is none.
+    """
 
     labels: tuple[str, str]
     counters: CounterValues
-    watts: int | None
+    current_watts: int | None
     has_estimate: bool
     may_have_meter: bool
     currency: str | None
@@ -50,36 +64,37 @@ def energy_families(
     rows = list(_read_slots(slots, groups, *leader_period)) if leader_period else []
     yield _counter(
         "energy_joules",
-        "Energy of a machine, measured or declared; a meter's comes at the shutdown",
+        "Energy used by a machine. The source is declared (estimated from spec.watts) or measured "
+        "(read from a meter at shutdown)",
         _joules_samples(rows),
-        "source",  # An extra label.
+        extra_labels=("source",),
     )
     yield _counter(
         "energy_saved_joules",
-        "Energy that a machine would have used more, had it idled instead of being off; by declared watts",
+        "Energy saved by powering a machine off instead of leaving it idle, estimated from spec.watts",
         ((row.labels, row.counters.saved_joules) for row in rows if row.has_estimate),
     )
     yield _counter(
-        "on_seconds", "Time for which a machine was on", ((row.labels, row.counters.on_seconds) for row in rows)
+        "on_seconds", "Time for which a machine was powered on", ((row.labels, row.counters.on_seconds) for row in rows)
     )
     yield _counter(
         "cost",
-        "What a machine's energy cost, at its pool's price",
+        "Cost of the energy that a machine used, at the price set for its pool",
         (
             ((*row.labels, row.currency), row.counters.cost_micros / 1e6)
             for row in rows
             if row.currency and (row.has_estimate or row.may_have_meter)
         ),
-        "currency",  # An extra label.
+        extra_labels=("currency",),
     )
     power_gauge = GaugeMetricFamily(
         "homelab_autoscaler_slot_power_watts",
-        "What a machine draws now; always declared, since no meter is polled",
+        "Current power draw of a machine. It is always estimated from spec.watts, because meters are not polled",
         labels=("group", "slot", "source"),
     )
     for row in rows:
-        if row.watts is not None:
-            power_gauge.add_metric((*row.labels, EnergySource.DECLARED), row.watts)
+        if row.current_watts is not None:
+            power_gauge.add_metric((*row.labels, EnergySource.DECLARED), row.current_watts)
     yield power_gauge
 
 
@@ -90,12 +105,12 @@ def _read_slots(
     for slot_labels, slot in slots:
         group = pools.get((slot.namespace, slot.group))
         values = energy_counters(slot, group, since, now)
-        if values is None:
+        if values is None:  # The slot has no energy record yet.
             continue
-        counters, watts = values
+        counters, current_watts = values
         has_estimate = estimated_watts(slot, EnergyState.ON).used is not None
         currency = pool_tariff(group).currency
-        yield _SlotEnergy(slot_labels, counters, watts, has_estimate, slot.spec.may_have_meter, currency)
+        yield _SlotEnergy(slot_labels, counters, current_watts, has_estimate, slot.spec.may_have_meter, currency)
 
 
 def _joules_samples(rows: Iterable[_SlotEnergy]) -> Iterator[tuple[tuple[str, ...], float]]:
@@ -107,10 +122,13 @@ def _joules_samples(rows: Iterable[_SlotEnergy]) -> Iterator[tuple[tuple[str, ..
             yield (*row.labels, EnergySource.MEASURED), row.counters.measured_joules
 
 
-def _counter(name: str, help_text: str, series: Iterable[tuple[tuple[str, ...], float]], *extra_labels: str) -> Metric:
+def _counter(
+    name: str, help_text: str, series: Iterable[tuple[tuple[str, ...], float]], extra_labels: tuple[str, ...] = ()
+) -> Metric:
+    """Build a counter family. `series` has (label values, value) pairs: group and slot, then the `extra_labels`."""
     family = CounterMetricFamily(
         f"homelab_autoscaler_slot_{name}_total",
-        f"{help_text}. Restarts with the manager",
+        f"{help_text}. Resets when the operator restarts or the leader changes",
         labels=("group", "slot", *extra_labels),
     )
     for label_values, value in series:

@@ -59,6 +59,7 @@ class FleetSnapshot:
     """The objects for one scrape.
 
     Attributes:
+        label: Computes the value of the `group` label.
         leader_period: When this process became the leader, and the current time. None on a standby, which then exports
             no energy metrics.
     """
@@ -93,13 +94,13 @@ class FleetCollector(Collector):
 def _state_metrics(slots: Sequence[LabeledSlot]) -> Iterator[Metric]:
     yield _gauge(
         "slot_phase",
-        f"1 for the phase that a slot is in: {', '.join(SlotPhase)}",
+        f"1 for the current phase of a slot. Phases: {', '.join(SlotPhase)}",
         ("group", "slot", "phase"),
         (((*slot_labels, slot.status.phase), 1) for slot_labels, slot in slots if slot.status.phase),
     )
-    yield _gauge(
+    yield _gauge(  # The power state is stored as the reason of the slot's Observed condition.
         "slot_power_state",
-        f"1 for what is known of a machine's power: {', '.join(POWER_REASONS.values())}",
+        f"1 for the observed power state of a machine. States: {', '.join(POWER_REASONS.values())}",
         ("group", "slot", "state"),
         (
             ((*slot_labels, condition.reason), 1)
@@ -110,7 +111,7 @@ def _state_metrics(slots: Sequence[LabeledSlot]) -> Iterator[Metric]:
     )
     yield _gauge(
         "slot_condition",
-        "1 for each condition that holds of a slot",
+        "1 for each slot condition whose status is True",
         ("group", "slot", "condition"),
         (
             ((*slot_labels, condition.type), 1)
@@ -126,7 +127,7 @@ def _attempt_metrics(slots: Sequence[LabeledSlot], claims: Sequence[NodeClaim]) 
     ready_slots = {(claim.namespace, claim.slot_name) for claim in claims if claim.active and claim.status.ready_at}
     yield _gauge(
         "slot_failed_boot_attempts",
-        "Boots of a machine that failed in a row; 0 once it was ready",
+        "Consecutive failed boots of a machine. Reset to 0 when the machine becomes ready",
         ("group", "slot"),
         (
             (slot_labels, 0 if (slot.namespace, slot.name) in ready_slots else _consecutive_boot_failures(slot))
@@ -136,13 +137,13 @@ def _attempt_metrics(slots: Sequence[LabeledSlot], claims: Sequence[NodeClaim]) 
     attempts_by_claim = {claim.uid: claim.status.shutdown_attempts for claim in claims}
     yield _gauge(
         "slot_shutdown_attempts",
-        "Shutdown Jobs so far of a machine that is to go off; 0 of any other",
+        "Attempts made in the current shutdown of a machine. 0 unless the slot is in the draining phase",
         ("group", "slot"),
         ((slot_labels, _shutdown_attempts(slot, attempts_by_claim)) for slot_labels, slot in slots),
     )
     boots = CounterMetricFamily(
         "homelab_autoscaler_slot_activations_total",
-        "Boots of a machine since its slot exists; outlasts the manager",
+        "Boots of a machine since its slot was created. Not reset when the operator restarts",
         labels=("group", "slot"),
     )
     for slot_labels, slot in slots:
@@ -182,7 +183,7 @@ def _pool_metrics(fleet: FleetSnapshot) -> Iterator[Metric]:
     )
     yield _gauge(
         "group_claims",
-        f"Claims that want a machine now, by who asked: {', '.join(Call)}",
+        f"Active claims that are not being deleted, by claim source: {', '.join(Call)}",
         ("group", "call"),
         ((key, claim_counts[key]) for key in product(status_by_pool, Call)),
     )

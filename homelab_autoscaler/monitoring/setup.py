@@ -25,10 +25,10 @@ def add_machine_metrics(manager: Manager, namespace: str | None) -> None:
     cache = manager.cache
     # Pools in different namespaces can have the same name.
     pool_label = PoolLabel(qualified=namespace is None)
-    groups = cache.registered(Group)
-    slots = cache.registered(Node)
-    claims = cache.registered(NodeClaim)
-    jobs = cache.registered(Job)
+    groups = cache.require_informer(Group)
+    slots = cache.require_informer(Node)
+    claims = cache.require_informer(NodeClaim)
+    jobs = cache.require_informer(Job)
 
     def read_fleet() -> FleetSnapshot:
         if not manager.leadership.is_leader():

@@ -65,4 +65,6 @@ class CertificateExpiryMonitor:
 
     def _warn(self, text: str) -> None:
         for group in self._groups.list():
-            self._recorder.event(group, "Warning", CERTIFICATE_EXPIRING, text, dedupe=(text,), window=_DEDUPE_WINDOW)
+            self._recorder.event(
+                group, "Warning", CERTIFICATE_EXPIRING, text, dedupe=(text,), dedupe_window=_DEDUPE_WINDOW
+            )

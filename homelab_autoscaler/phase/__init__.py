@@ -1,7 +1,10 @@
 """Pure functions that decide a slot's phase, its state and its next power operation.
 
-The phase is only reported in the slot's status. The state (`MachineState`) is where the slot's state machine starts a
-reconcile.
+Three functions evaluate the decision table for an `Input`:
+
+- `derive` returns the `SlotPhase` that the slot reports in its status. The phase never drives a decision.
+- `state` returns the `MachineState` in which the slot's state machine starts a reconcile.
+- `next_event` returns the `Operation` that is due now (`StartNode` or `ShutdownNode`), or None if none is due.
 
 Nothing in this package reads a clock, a cache or a file, or has side effects. Start with `decision_table`. `input`
 defines what the table may read and picks a slot's owning claim. `usable` decides whether a node can accept pods.
@@ -19,7 +22,13 @@ from homelab_autoscaler.phase.decision_table import (
     next_event,
     state,
 )
-from homelab_autoscaler.phase.history import HistoryLimits, expire_history, next_history_expiry, record, record_energy
+from homelab_autoscaler.phase.history import (
+    HistoryLimits,
+    expire_history,
+    next_history_expiry,
+    record_energy,
+    record_phase,
+)
 from homelab_autoscaler.phase.input import (
     ClaimInput,
     ClaimKind,
@@ -65,8 +74,8 @@ __all__ = [
     "next_history_expiry",
     "observed_power",
     "owning_claim_input",
-    "record",
     "record_energy",
+    "record_phase",
     "state",
     "superseded_claims",
     "unusable_reason",

@@ -290,8 +290,9 @@ def state(inputs: Input) -> MachineState:
     """Return the state in which the slot's state machine starts a reconcile.
 
     The state stays `startingup` or `shuttingdown` until the end of the operation has been recorded, whatever happens to
-    the machine and the claim in the meantime. If the rule calls for a shutdown while one is in flight, the state is
-    also `shuttingdown`, so that no second shutdown can be triggered.
+    the machine and the claim in the meantime. If the rule calls for a shutdown while one is in flight (its Job is
+    unfinished or its settle time has not passed), the state is also `shuttingdown`, so that no second shutdown can be
+    triggered.
     """
     if inputs.unrecorded_operation is not None:
         is_startup = inputs.unrecorded_operation is Operation.START_NODE

@@ -2,8 +2,9 @@
 
 The record has one open interval, during which the machine is on, off or in an unknown state. When the state changes,
 `advance_energy_record` adds that interval to the daily totals and opens the next one. A *session* is an interval
-during which the machine is on. A *tally* is the `EnergyTotals` of some period. An *outage* is a period in which
-no manager was the leader, so the machine's state was not observed.
+during which the machine is on. A *tally* is the `EnergyTotals` of some period. Its `unrated_seconds` are the time on
+with neither a meter nor known watts. An *outage* is a period in which no manager was the leader, so the machine's state
+was not observed.
 
 Energy is *measured* if the startup and shutdown Jobs both read the total of a smart plug's meter. Otherwise it is
 estimated from the slot's `spec.watts`, which the API calls *declared*. The record also holds the counters behind the
@@ -115,7 +116,7 @@ def energy_source(tally: EnergyTotals) -> EnergySource:
 
 @dataclass(frozen=True, slots=True)
 class EnergyInterval:
-    """A period that a machine spent in one state.
+    """A period that a machine spent in one state. Unlike the stored `OpenInterval`, it has an end.
 
     Attributes:
         watts: The estimated power use, or None if unknown.
@@ -233,8 +234,8 @@ class CounterValues(NamedTuple):
     cost_micros: int
 
 
-def add_to_counters(record: EnergyRecord, added: EnergyTotals, tariff: Tariff, since: datetime) -> CounterValues:
-    """Return the record's counters plus `added`, for the manager that became leader at `since`.
+def add_to_counters(record: EnergyRecord, added: EnergyTotals, tariff: Tariff, leader_since: datetime) -> CounterValues:
+    """Return the record's counters plus `added`, for the manager that became leader at `leader_since`.
 
     Counters stored by an earlier leader are ignored, so they restart at zero.
     """
@@ -244,7 +245,7 @@ def add_to_counters(record: EnergyRecord, added: EnergyTotals, tariff: Tariff, s
         added.on_seconds, added.measured_joules, added.joules - added.measured_joules, added.saved_joules, cost
     )
     stored = record.counters
-    if stored is None or epoch_seconds(stored.since) != epoch_seconds(since):
+    if stored is None or epoch_seconds(stored.since) != epoch_seconds(leader_since):
         return increase
     return CounterValues(*(getattr(stored, name) + value for name, value in increase._asdict().items()))
 
@@ -286,11 +287,11 @@ def claim_energy(
         return None
     start = epoch_seconds(max(status.started_at, status.power_requested_at or status.started_at))
     record = slot.status.energy.without_days()
-    open_interval = EnergyInterval.from_open(slot, record.open, epoch_seconds(now), outages)
+    until_now = EnergyInterval.from_open(slot, record.open, epoch_seconds(now), outages)
     parts = []
-    if open_interval.state is EnergyState.ON:
-        measured = metered_joules(record.open, meter_joules, open_interval.end)
-        parts.append(replace(open_interval, measured_joules=measured))
+    if until_now.state is EnergyState.ON:
+        measured = metered_joules(record.open, meter_joules, until_now.end)
+        parts.append(replace(until_now, measured_joules=measured))
     if record.last_session is not None:  # The record may already have closed the claim's session.
         parts.append(
             EnergyInterval(
@@ -299,7 +300,7 @@ def claim_energy(
                 state=EnergyState.ON,
                 watts=record.last_session.watts,
                 measured_joules=record.last_session.measured_joules,
-                unobserved=open_interval.unobserved,
+                unobserved=until_now.unobserved,
             )
         )
     used = sum_tallies(part.tally(start) for part in parts)
@@ -349,9 +350,9 @@ def advance_energy_record(slot: Node, observation: EnergyObservation) -> EnergyR
     stored = slot.status.energy
     if stored is None:
         return EnergyRecord(
-            since=_from_epoch_seconds(now), open=_open_interval(slot, observation, observation.state, now)
+            since=_from_epoch_seconds(now), open=_new_open_interval(slot, observation, observation.state, now)
         )
-    record = stored.without_days()
+    record = stored.without_days()  # The status is kept packed in memory, with the daily totals in `stored.days()`.
     if record.open.state is observation.state and not record.open.is_provisional:
         return None
     observation = _without_earlier_startup(observation, record.last_session)
@@ -367,7 +368,7 @@ def advance_energy_record(slot: Node, observation: EnergyObservation) -> EnergyR
         closed.append(finished)
         if finished.state is EnergyState.ON:
             last_session = _to_session(finished)
-        current = _open_interval(slot, observation, observation.state, finished.end)
+        current = _new_open_interval(slot, observation, observation.state, finished.end)
 
     # The metrics already include the open interval. The totals must grow by at least that published amount, or they
     # would appear to decrease.
@@ -407,9 +408,9 @@ def _split_at_startup(
         powered_on_at = start  # The machine runs without a known Job, so assume that it was on all the time.
     else:
         powered_on_at = now  # Nothing has powered the machine on so far.
-    off = _open_interval(slot, observation, EnergyState.OFF, start)
+    off = _new_open_interval(slot, observation, EnergyState.OFF, start)
     before_startup = EnergyInterval.from_open(slot, off, powered_on_at, observation.outages)
-    return before_startup, _open_interval(slot, observation, EnergyState.ON, powered_on_at)
+    return before_startup, _new_open_interval(slot, observation, EnergyState.ON, powered_on_at)
 
 
 def _close_interval(slot: Node, current: OpenInterval, observation: EnergyObservation) -> EnergyInterval:
@@ -456,7 +457,7 @@ def _clamped_start(open_interval: OpenInterval, now: int) -> int:
     return _clamp(open_interval.start, earliest=0, latest=now)
 
 
-def _open_interval(slot: Node, observation: EnergyObservation, state: EnergyState, start: int) -> OpenInterval:
+def _new_open_interval(slot: Node, observation: EnergyObservation, state: EnergyState, start: int) -> OpenInterval:
     """Return a new open interval. It is provisional until the startup has begun and no meter reading is due."""
     watts = estimated_watts(slot, state)
     meter = observation.startup_joules if state is EnergyState.ON else None

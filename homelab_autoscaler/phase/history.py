@@ -42,7 +42,7 @@ class HistoryLimits(Protocol):
         """Maximum number of timestamps in `recentActivations`."""
 
 
-def record(  # noqa: PLR0917 - all six arguments are required
+def record_phase(  # noqa: PLR0917 - all six arguments are required
     status: SlotStatus,
     phase: SlotPhase,
     at: datetime,

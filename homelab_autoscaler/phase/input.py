@@ -77,18 +77,19 @@ class Input:
     Attributes:
         reclaimed: The machine's owner has reclaimed it. This takes precedence over all other fields.
         claim: The owning claim, or None if there is none.
-        power: The observed power state. See `observed_power`.
-        usable: The node can accept pods. See `is_usable`.
-        off_confirmed: The machine is observed off and its kubelet heartbeat has stopped. Meaningless while `power` is
-            on.
+        power: ON if the Kubernetes Node is Ready. OFF alone does not prove that the machine is off.
+        usable: The node can accept pods.
+        off_confirmed: The node is not Ready and its kubelet heartbeat has stopped. Ignored while `power` is ON.
         shutdown_pending: The operator may have powered the machine on, and nothing has proven that it is off again.
         kubelet_alive: The node is not Ready, but its kubelet is still running. For example, it still renews its Lease.
-        shutdown_in_flight: A shutdown Job is unfinished, or one ended within the settle time and the machine still
-            `counts_as_on`.
+        shutdown_in_flight: A shutdown Job is unfinished, or it ended so recently (within the settle time) that the
+            machine may still be powering off.
         has_duplicate_claims: The slot has more than one active claim. No operation starts until the extra claims are
             superseded.
-        other_job_unfinished: A lifecycle Job of another operation is unfinished. A slot runs one operation at a time.
-        unrecorded_operation: The operation whose end has not been recorded yet. It does not affect the reported phase.
+        other_job_unfinished: A lifecycle Job other than a shutdown Job is unfinished. A slot runs one operation at a
+            time.
+        unrecorded_operation: The startup or shutdown whose Job is still running, or whose result the operator has not
+            stored yet. None if there is none. It does not affect the slot's reported phase.
     """
 
     reclaimed: bool = False

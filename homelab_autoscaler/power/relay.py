@@ -38,7 +38,11 @@ DEFAULT_OFF_WATTS: Final = 5.0
 
 
 class RelaySwitcher(PowerSwitcher):
-    """Powers one machine on or off through a relay."""
+    """Powers one machine on or off through a relay.
+
+    `power_on` and `power_off` return a message for the user. The inherited `confirmed` attribute becomes False if the
+    relay is on but, without `idleBelowWatts`, nothing shows whether the machine is running.
+    """
 
     def read_state(self, policy: ForceOffPolicy) -> DeviceState:
         """Return OFF if the relay is off. Otherwise use the meter, or return UNKNOWN without a meter or a threshold."""
@@ -57,7 +61,7 @@ class RelaySwitcher(PowerSwitcher):
             if policy.idle_below_watts is None:
                 self.confirmed = False
                 return "the relay was on already; whether the machine runs, only its node shows"
-            watts = self._draw_unless_idle(policy.idle_below_watts)
+            watts = self._watts_unless_idle(policy.idle_below_watts)
             if watts is not None:
                 return f"was on already: it draws {watts:.0f} W"
             self._switch(self._driver.power_off, DeviceState.OFF)
@@ -93,14 +97,14 @@ class RelaySwitcher(PowerSwitcher):
 
     def _wait_until_idle(self, threshold: float) -> None:
         """Wait until the draw shows that the machine has shut down. Give up `IDLE_PERIOD` before the deadline."""
-        while (watts := self._draw_unless_idle(threshold)) is not None:
+        while (watts := self._watts_unless_idle(threshold)) is not None:
             if self._clock.monotonic() + IDLE_PERIOD >= self._deadline:
                 raise CommandRejectedError(
                     f"not cut: the machine still draws {watts:.0f} W, and idleBelowWatts is {threshold:.0f}"
                 )
             self._clock.wait(POLL_INTERVAL)
 
-    def _draw_unless_idle(self, threshold: float) -> float | None:
+    def _watts_unless_idle(self, threshold: float) -> float | None:
         """Return the first reading at or above the threshold, or None after 30 seconds of lower readings."""
         low_since: float | None = None
         while True:

@@ -1,4 +1,7 @@
-"""The contract between the operator and a power Job: the request, environment variables and exit codes."""
+"""The contract between the operator and a power Job: the request, environment variables and exit codes.
+
+Some names that are sent to the Job differ from those in the code: "order" is the request, and "way" is its action.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ if TYPE_CHECKING:
 
 ENV_REQUEST: Final = "HOMELAB_POWER_ORDER"
 """The request as JSON. It comes from a pod annotation, because the kubelet would expand `$(VAR)` in a literal."""
-ENV_RELEASED: Final = "HOMELAB_POWER_RELEASED"
+ENV_UNSUSPEND_TOKEN: Final = "HOMELAB_POWER_RELEASED"  # noqa: S105 - the name of a variable
 """The token that the operator sets when it unsuspends the Job. Without it, the Job sends no command."""
 ENV_SECRETS: Final = "HOMELAB_POWER_SECRETS"
 """A colon-separated list of directories, one per Secret and named after it."""

@@ -36,7 +36,14 @@ from homelab_autoscaler.power.drivers import driver_class
 from homelab_autoscaler.power.meter import MeterReading
 from homelab_autoscaler.power.redaction import RedactedStream
 from homelab_autoscaler.power.relay import RelaySwitcher
-from homelab_autoscaler.power.request import ENV_MESSAGE, ENV_RELEASED, ENV_REQUEST, ENV_SECRETS, Action, PowerRequest
+from homelab_autoscaler.power.request import (
+    ENV_MESSAGE,
+    ENV_REQUEST,
+    ENV_SECRETS,
+    ENV_UNSUSPEND_TOKEN,
+    Action,
+    PowerRequest,
+)
 from homelab_autoscaler.power.switching import ForceOffPolicy, PowerSwitcher
 
 if TYPE_CHECKING:
@@ -193,7 +200,7 @@ def main(environment: Mapping[str, str], *, query_only: bool = False) -> int:
     Args:
         environment: The process's environment variables.
         query_only: Allow only a query of the power state, as for a probe. Any other Job needs the token in
-            `ENV_RELEASED`, which shows that the operator unsuspended it.
+            `ENV_UNSUSPEND_TOKEN`, which shows that the operator unsuspended it.
     """
     clock = JobClock()
     signal.signal(signal.SIGTERM, clock.terminate)
@@ -204,7 +211,7 @@ def main(environment: Mapping[str, str], *, query_only: bool = False) -> int:
     # Redact credentials from all output. The original streams are never restored, because libraries also write from
     # other threads and during interpreter exit.
     sys.stdout, sys.stderr = (RedactedStream(stream, context.redactor) for stream in (sys.stdout, sys.stderr))
-    if not query_only and not environment.get(ENV_RELEASED):
+    if not query_only and not environment.get(ENV_UNSUSPEND_TOKEN):
         text = "this Job was not released by the manager: nothing was sent; claims switch machines"
         return _report(ExitCode.SETTING, text, message_path, context)
     try:

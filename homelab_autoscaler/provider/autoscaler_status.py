@@ -30,29 +30,30 @@ _STARTUP_TAINT_PREFIXES: Final = (
     "ignore-taint.cluster-autoscaler.kubernetes.io/",
 )
 """Cluster Autoscaler treats taints with these prefixes as startup taints even without a flag."""
-HEARTBEAT_TIMEOUT: Final = 600.0
+DISCONNECTED_AFTER: Final = 600.0
 """Seconds without a call after which the autoscaler counts as disconnected. It normally calls every 10 seconds."""
 
 
-class AutoscalerHeartbeat:
+class AutoscalerCallTracker:
     """Tracks when Cluster Autoscaler last called. Thread-safe; shared by the provider and the Group controller."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._quiet_since = clock.monotonic()
+        self._waiting_for_call_since = clock.monotonic()
         self._last_call: datetime | None = None
 
     def record_call(self) -> None:
         """Record a `Refresh` call, which the autoscaler makes at the start of each loop."""
-        self._quiet_since = self._clock.monotonic()
+        self._waiting_for_call_since = self._clock.monotonic()
         self._last_call = self._clock.now()
 
     def conditions(self, current: Sequence[Condition]) -> list[Condition]:
         """Return the AutoscalerConnected condition, or nothing while a new leader waits for its first call.
 
-        The message changes only when the state does. Otherwise every autoscaler loop would cause a status write.
+        `current` holds the Group's stored conditions. The message changes only when the state does. Otherwise every
+        autoscaler loop would cause a status write.
         """
-        if self._clock.monotonic() - self._quiet_since < HEARTBEAT_TIMEOUT:
+        if self._clock.monotonic() - self._waiting_for_call_since < DISCONNECTED_AFTER:
             if self._last_call is None:
                 return []
             message = "Cluster Autoscaler asks for this pool"

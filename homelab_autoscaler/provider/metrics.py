@@ -20,26 +20,26 @@ class ProviderMetrics:
         registry = registry if registry is not None else CollectorRegistry()
         self._calls = Counter(
             "homelab_autoscaler_provider_calls",
-            "Calls of the autoscaler by status code",
+            "gRPC calls from Cluster Autoscaler, by method and status code",
             ("method", "code"),
             registry=registry,
         )
         self._durations = Histogram(
             "homelab_autoscaler_provider_call_seconds",
-            "Time to answer a call, without the wire",
+            "Time to handle a gRPC call, excluding network time",
             ("method",),
             registry=registry,
             buckets=_BUCKETS,
         )
         self._expiry = Gauge(
             "homelab_autoscaler_provider_certificate_expiry_timestamp_seconds",
-            "Until when a certificate is valid (Unix time)",
+            "Expiry time of a certificate, as a Unix timestamp",
             ("certificate",),
             registry=registry,
         )
         self._unused_connections = Gauge(
             "homelab_autoscaler_provider_silent_tls_connections",
-            "TLS connections so far that made no call: turned away, given up, or probes",
+            "Total TLS connections that made no gRPC call, for example failed handshakes and port checks",
             registry=registry,
         )
 

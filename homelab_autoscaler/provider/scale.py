@@ -22,7 +22,7 @@ from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
-from homelab_autoscaler.provider.state.view import has_own_node
+from homelab_autoscaler.provider.state.view import is_node_ready_or_new
 from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import ApiError, NotFoundError
@@ -318,7 +318,7 @@ class Scaler:
             node = self._client.get(CoreNode, name) if name else None
         except NotFoundError:
             node = None
-        return not has_own_node(claim, node)
+        return not is_node_ready_or_new(claim, node)
 
     @contextmanager
     def _locked(self, group_id: str) -> Iterator[None]:

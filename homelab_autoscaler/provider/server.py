@@ -17,7 +17,7 @@ from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection
 
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
-from homelab_autoscaler.provider.autoscaler_status import AutoscalerHeartbeat
+from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
 from homelab_autoscaler.provider.leader import LeaderLabel
 from homelab_autoscaler.provider.metrics import ProviderMetrics
 from homelab_autoscaler.provider.scale import Scaler
@@ -128,7 +128,7 @@ class ProviderServer:
         clock: The manager's clock.
         settings: The operator's settings.
         recorder: Publishes rejected calls as events on Groups. None disables the events.
-        namespace: The pool's namespace. With None, all namespaces are served and group IDs are `<namespace>/<name>`.
+        namespace: The namespace whose pools are served. With None, all are, and group IDs are `<namespace>/<name>`.
         options: The server's settings.
         registry: The registry for the provider's metrics.
     """
@@ -150,8 +150,8 @@ class ProviderServer:
         self.pool = PoolState(self.index, clock, settings, namespace, dry_run=options.dry_run)
         self.scaler = Scaler(client, self.pool, clock, settings)
         self.leader_label = LeaderLabel.from_environment(client)
-        self.heartbeat = AutoscalerHeartbeat(clock)
-        """Tracks when Cluster Autoscaler last called. Unrelated to the kubelet's heartbeat."""
+        self.call_tracker = AutoscalerCallTracker(clock)
+        """Tracks when Cluster Autoscaler last called."""
         self._client = client
         self._clock = clock
         self._recorder = recorder
@@ -224,7 +224,7 @@ class ProviderServer:
             connections=self._connections,
             allowed_clients=clients,
             call_timeout=self.options.call_timeout,
-            on_refresh=self.heartbeat.record_call,
+            on_refresh=self.call_tracker.record_call,
         )
         pb_grpc.add_CloudProviderServicer_to_server(service, server)  # type: ignore[no-untyped-call]  # generated
         health_service = health.HealthServicer()

@@ -77,7 +77,7 @@ class CloudProviderService:
 
     Args:
         client: The API client. Only `Refresh` uses it.
-        pool: The in-memory state of all groups. It answers reads.
+        state: The in-memory state of all groups. It answers reads.
         scaler: Performs writes.
         metrics: Records every call.
         publish_warning: Reports rejected scaling calls as events.
@@ -91,7 +91,7 @@ class CloudProviderService:
     def __init__(
         self,
         client: Client,
-        pool: PoolState,
+        state: PoolState,
         scaler: Scaler,
         metrics: ProviderMetrics,
         publish_warning: WarningPublisher,
@@ -103,7 +103,7 @@ class CloudProviderService:
         on_refresh: Callable[[], None] = lambda: None,
     ) -> None:
         self._client = client
-        self._pool = pool
+        self._state = state
         self._scaler = scaler
         self._metrics = metrics
         self._publish_warning = publish_warning
@@ -124,11 +124,11 @@ class CloudProviderService:
             try:
                 with time_limit(self._clock, self._call_timeout):
                     # Only success matters. The selector matches one group at most, so the response stays small.
-                    self._client.list(Group, self._pool.namespace, field_selector="metadata.name=reachability-check")
+                    self._client.list(Group, self._state.namespace, field_selector="metadata.name=reachability-check")
                     self._reread_unconfirmed()
             except ApiError as error:
                 raise to_call_error("the pool cannot be read", error) from error
-            self._pool.refresh()
+            self._state.refresh()
             self._prune_cached_messages()
             return pb.RefreshResponse()
 
@@ -139,7 +139,7 @@ class CloudProviderService:
         return self._handle_call(
             "NodeGroups",
             context,
-            lambda: pb.NodeGroupsResponse(nodeGroups=[self._group_message(view) for view in self._pool.views()]),
+            lambda: pb.NodeGroupsResponse(nodeGroups=[self._group_message(view) for view in self._state.views()]),
         )
 
     def NodeGroupForNode(
@@ -148,7 +148,7 @@ class CloudProviderService:
         """Return the group of a node or instance, or an empty group if the autoscaler must not manage the node."""
 
         def respond() -> pb.NodeGroupForNodeResponse:
-            view = self._pool.group_of(_to_node_ref(request.node))
+            view = self._state.group_of(_to_node_ref(request.node))
             message = pb.NodeGroup() if view is None else self._group_message(view)
             return pb.NodeGroupForNodeResponse(nodeGroup=message)
 
@@ -161,7 +161,7 @@ class CloudProviderService:
         return self._handle_call(
             "NodeGroupTargetSize",
             context,
-            lambda: pb.NodeGroupTargetSizeResponse(targetSize=self._pool.view(request.id).target),
+            lambda: pb.NodeGroupTargetSizeResponse(targetSize=self._state.view(request.id).target),
         )
 
     def NodeGroupNodes(
@@ -172,7 +172,7 @@ class CloudProviderService:
             "NodeGroupNodes",
             context,
             lambda: pb.NodeGroupNodesResponse(
-                instances=[_to_instance_message(instance) for instance in self._pool.view(request.id).instances]
+                instances=[_to_instance_message(instance) for instance in self._state.view(request.id).instances]
             ),
         )
 
@@ -182,10 +182,10 @@ class CloudProviderService:
         """Return the group's template node, in both the legacy and the current field."""
 
         def respond() -> pb.NodeGroupTemplateNodeInfoResponse:
-            view = self._pool.view(request.id)
+            view = self._state.view(request.id)
             cached = self._templates.get(view.id)
             if cached is None or cached.view is not view:
-                nodes = [self._pool.index.node(slot.spec.kubernetes_node_name) for slot in view.slots]
+                nodes = [self._state.index.node(slot.spec.kubernetes_node_name) for slot in view.slots]
                 template = template_node(view.group, view.slots, [node for node in nodes if node is not None])
                 cached = _CachedTemplate(view, template.SerializeToString(deterministic=True))
                 self._templates[view.id] = cached
@@ -199,7 +199,7 @@ class CloudProviderService:
         """Return the group's autoscaling options, or UNIMPLEMENTED if it sets none."""
 
         def respond() -> pb.NodeGroupAutoscalingOptionsResponse:
-            group = self._pool.view(request.id).group
+            group = self._state.view(request.id).group
             if not has_autoscaling_options(group.spec):
                 raise CallError(ErrorCode.UNIMPLEMENTED, f'group "{request.id}" sets no scaling options')
             defaults = request.defaults if request.HasField("defaults") else None
@@ -226,7 +226,7 @@ class CloudProviderService:
     def NodeGroupDeleteNodes(
         self, request: pb.NodeGroupDeleteNodesRequest, context: grpc.ServicerContext
     ) -> pb.NodeGroupDeleteNodesResponse:
-        """Delete the claims of the given nodes."""
+        """Delete the claims of the given nodes. Publish a warning for each machine that is unexpectedly kept."""
 
         def respond() -> pb.NodeGroupDeleteNodesResponse:
             call_time_limit = time_limit(self._clock, self._call_timeout)
@@ -257,7 +257,7 @@ class CloudProviderService:
 
         def respond() -> pb.PricingNodePriceResponse:
             node = request.node
-            price = node_price(self._pool.views(), node.name, dict(node.labels), _period_in_hours(request))
+            price = node_price(self._state.views(), node.name, dict(node.labels), _period_in_hours(request))
             return pb.PricingNodePriceResponse(price=price)
 
         return self._handle_call("PricingNodePrice", context, respond)
@@ -269,7 +269,7 @@ class CloudProviderService:
         return self._handle_call(
             "PricingPodPrice",
             context,
-            lambda: pb.PricingPodPriceResponse(price=pod_price(self._pool.views(), _period_in_hours(request))),
+            lambda: pb.PricingPodPriceResponse(price=pod_price(self._state.views(), _period_in_hours(request))),
         )
 
     def GPULabel(self, _request: pb.GPULabelRequest, context: grpc.ServicerContext) -> pb.GPULabelResponse:
@@ -293,7 +293,7 @@ class CloudProviderService:
     def warn(self, group_id: str, reason: str, text: str) -> None:
         """Publish a warning event on the group, if it exists, so that users can see why it does not scale."""
         try:
-            group = self._pool.view(group_id).group
+            group = self._state.view(group_id).group
         except CallError:
             return
         self._publish_warning(group, reason, text)
@@ -318,21 +318,21 @@ class CloudProviderService:
 
     def _prune_cached_messages(self) -> None:
         """Drop the cached messages of deleted groups."""
-        existing = {view.id for view in self._pool.views()}
+        existing = {view.id for view in self._state.views()}
         for group_id in (self._group_messages.keys() | self._templates.keys()) - existing:
             self._group_messages.pop(group_id, None)
             self._templates.pop(group_id, None)
 
     def _groups(self) -> list[Group]:
-        return [view.group for view in self._pool.views()]
+        return [view.group for view in self._state.views()]
 
     def _reread_unconfirmed(self) -> None:
         """Read again the objects that are known only from an API response and not yet from a watch event.
 
         They may have been deleted without an event, and would then stay in the index.
         """
-        index = self._pool.index
-        index.prune_overlay()
+        index = self._state.index
+        index.prune_overlay()  # First drop the responses that a watch event has confirmed in the meantime.
         for indexed in index.unconfirmed():
             try:
                 found = self._client.get(type(indexed), indexed.name, indexed.namespace or None)

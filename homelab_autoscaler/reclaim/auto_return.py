@@ -10,7 +10,8 @@ There are two exceptions. Enabling the schedule never ends a manual reclaim, bec
 next window opens.
 
 A ScheduledMachine refers to a slot or creates a Cluster API ("capi") machine. For both, the functions here compute the
-reclaim record, `status.reclaim`.
+reclaim record, `status.reclaim`. Its `handled_at` is None until the reclaim is complete, `returned_at` is set once an
+automatic return is counted in `returns`, and `by_hand` marks the manual reclaim of a Cluster API machine.
 
 See docs/design/reclaim.md. The design follows the emergency reclaim documentation of the finos/5-spot project, sections
 "Why the exit is Disabled, not Pending" and "User-facing re-enable flow".
@@ -116,7 +117,10 @@ _DELAY_RESET_AFTER: Final = timedelta(hours=1)
 def slot_reclaim_status(
     machine: ScheduledMachine, reclaim: NodeReclaim, handled: HandledReclaimRequest, now: datetime
 ) -> ReclaimStatus:
-    """Return `status.reclaim` for a completed slot reclaim. An existing record of the same request is kept."""
+    """Return `status.reclaim` for a completed slot reclaim. An existing record of the same request is kept.
+
+    `handled` is the most recent request that the slot records as handled.
+    """
     previous = machine.status.reclaim
     if previous is not None and (previous.node_uid, previous.requested_at) == (handled.node_uid, handled.requested_at):
         return previous
@@ -179,7 +183,7 @@ def return_delayed_condition(until: datetime) -> Condition:
     return new_condition(MachineCondition.SCHEDULED, False, MachineReason.RETURN_SPACED, text)
 
 
-def reset_return_count(machine: ScheduledMachine) -> ReclaimStatus | None:
+def with_return_count_reset(machine: ScheduledMachine) -> ReclaimStatus | None:
     """Return `status.reclaim` with the return count reset after a manual return, or None if nothing changes.
 
     A manual return is recognized by the missing reclaim-disabled annotation. The automatic return of a slot leaves that
@@ -199,7 +203,7 @@ def capi_return_time(machine: ScheduledMachine) -> datetime | None:
     return record.handled_at + _return_delay(record)
 
 
-def count_return(record: ReclaimStatus, now: datetime) -> ReclaimStatus | None:
+def with_return_counted(record: ReclaimStatus, now: datetime) -> ReclaimStatus | None:
     """Return the record with an automatic return counted, or None if it is already counted.
 
     Store the result before acting on the return. After a crash, the next manager then continues the return without
@@ -218,8 +222,8 @@ def _return_delay(record: ReclaimStatus) -> timedelta:
     return _RETURN_DELAYS[max(0, min(earlier_returns, len(_RETURN_DELAYS) - 1))]
 
 
-def new_reclaim_status(machine: ScheduledMachine, request: ReclaimRequest, now: datetime) -> ReclaimStatus:
-    """Return the initial `status.reclaim` for a request. Store it before acting on the request."""
+def new_capi_reclaim_status(machine: ScheduledMachine, request: ReclaimRequest, now: datetime) -> ReclaimStatus:
+    """Return the initial `status.reclaim` of a Cluster API machine. Store it before acting on the request."""
     return ReclaimStatus(
         node_name=request.node,
         node_uid=request.node_uid,
@@ -231,23 +235,23 @@ def new_reclaim_status(machine: ScheduledMachine, request: ReclaimRequest, now: 
 
 
 def slot_return_time(
-    machine: ScheduledMachine, reclaim: NodeReclaim, status: ReclaimStatus, *, window_open: bool
+    machine: ScheduledMachine, reclaim: NodeReclaim, record: ReclaimStatus, *, window_requests_machine: bool
 ) -> datetime | None:
     """Return when a slot's machine returns automatically, or None if no automatic return is pending.
 
     Args:
         machine: The slot's ScheduledMachine.
         reclaim: The slot's NodeReclaim.
-        status: The result of `slot_reclaim_status`.
-        window_open: Whether a window is open in which the schedule would claim the machine.
+        record: The result of `slot_reclaim_status`.
+        window_requests_machine: Whether a window is open in which the schedule would claim the machine.
     """
-    handled_at = status.handled_at
+    handled_at = record.handled_at
     if handled_at is None:
         return None
-    if reclaim.spec.source is ReclaimSource.POWER_BUTTON:
-        return handled_at if window_open else None
+    if reclaim.spec.source is ReclaimSource.POWER_BUTTON:  # The owner only powered the machine on.
+        return handled_at if window_requests_machine else None
     if reclaim.spec.source is not ReclaimSource.AGENT or not was_reenabled(machine):
         return None
-    if not _was_disabled_by(machine, status, reclaim.uid):
+    if not _was_disabled_by(machine, record, reclaim.uid):
         return None
-    return handled_at + _return_delay(status)
+    return handled_at + _return_delay(record)

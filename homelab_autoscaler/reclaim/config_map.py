@@ -61,4 +61,5 @@ _MAX_NAME_LENGTH: Final = 253
 
 def config_map_name(node: str) -> str:
     """Return `reclaim-agent-<node>`, shortened to the maximum length of an object name."""
-    return truncate_name(f"reclaim-agent-{node}", node, _MAX_NAME_LENGTH)
+    # `uid` only provides the suffix that keeps shortened names distinct, and the node's name is unique too.
+    return truncate_name(f"reclaim-agent-{node}", uid=node, limit=_MAX_NAME_LENGTH)

@@ -59,6 +59,9 @@ class Ejector:
     """Ejects workloads from the machines of reclaimed slots.
 
     Args:
+        deps: The manager's shared clients, clock and settings.
+        disabler: Disables the slot's schedules, so that they do not claim the machine again.
+        agent_config: Removes the agent's label and ConfigMap.
         protection: Identifies the manager's own pod, which is deleted last.
     """
 
@@ -76,7 +79,7 @@ class Ejector:
         self._volumes = VolumeReader(deps.client)
         self._force_after = timedelta(seconds=deps.settings.eject_force_after)
         self._lock = threading.Lock()
-        self._started_at: dict[str, float] = {}
+        self._started_at: dict[str, float] = {}  # Monotonic start time of each ejection, by NodeReclaim UID.
 
     def eject(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, request_id: str) -> EjectProgress:
         """Send the remaining writes of the ejection and return its progress.
@@ -104,7 +107,7 @@ class Ejector:
             for schedule in snapshot.schedules:
                 self._disabler.disable(schedule, request_id, reason)
         job_pods_running = self._deps.jobs.stop_orphaned_pods(snapshot.slot)
-        timed_out = self._has_timed_out(reclaim.uid)
+        timed_out = self._start_or_check_timeout(reclaim.uid)
         if snapshot.node is not None and (timed_out or not remaining):
             # A rescheduled pod cannot start while its volume is still attached here. Check this last, because it lists
             # all VolumeAttachments in the cluster.
@@ -157,7 +160,7 @@ class Ejector:
         node, _ = self._deps.node_patcher.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoSchedule"))
         return self._deps.evictor.eject(node, keep=self._protection.is_own_pod, force_after=self._force_after)
 
-    def _has_timed_out(self, reclaim_uid: str) -> bool:
+    def _start_or_check_timeout(self, reclaim_uid: str) -> bool:
         """Return whether the wait has timed out. The first call for a reclaim starts its timer.
 
         The timer is in memory, so a new leader waits the full time again.
@@ -179,6 +182,7 @@ def _progress_condition(condition_type: ReclaimCondition, remaining: list[str], 
 
 
 _MANAGER_TOLERATION: Final = ("node-role.kubernetes.io/control-plane", "NoSchedule")
+"""Key and effect of the taint that the manager's default Deployment tolerates."""
 _PROTECTION_RECHECK_INTERVAL: Final = 60.0
 
 

@@ -16,8 +16,8 @@ from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import NodeReclaim, ReclaimCondition
 from homelab_autoscaler.claim.names import job_name
-from homelab_autoscaler.lifecycle import conditions as waits
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.conditions import job_cannot_start
 from homelab_autoscaler.lifecycle.jobs.client import template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import PowerCommand
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
@@ -83,6 +83,7 @@ class LeaveJobRunner:
             retry_at = (job_ended_at(job) or snapshot.now) + _RETRY_DELAY
             if snapshot.now < retry_at:
                 return _in_progress(f"Job {name} failed{self._failure_details(job)}, and is tried again", retry_at)
+        # This is the first attempt, or the latest attempt's Job has failed or no longer exists.
         return self._start_attempt(snapshot, reclaim, pod_spec, attempts + 1)
 
     def _start_attempt(
@@ -115,7 +116,7 @@ class LeaveJobRunner:
         problem, requeue_at = self._deps.pods.check_start_problem(job, snapshot.now)
         if not problem:
             return _in_progress(f"Job {job.name} runs", requeue_at)
-        text = waits.job_cannot_start(job.name, problem).message
+        text = job_cannot_start(job.name, problem).message
         cannot_start = new_condition(ReclaimCondition.LEFT_CLUSTER, False, events.JOB_CANNOT_START, text)
         already_reported = any(existing.message == cannot_start.message for existing in reclaim.status.conditions)
         if not already_reported:

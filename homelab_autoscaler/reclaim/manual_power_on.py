@@ -42,7 +42,7 @@ class ManualPowerOn:
         text = f"{reason}: it is not switched off. To have it in the pool, `homelab-autoscaler return {slot.name}`"
         self._events.event(slot, "Normal", events.OWNER_AT_WORK, text)
 
-    def lend_to_schedule(self, slot: Node, handled: HandledReclaimRequest) -> None:
+    def record_taken_by_schedule(self, slot: Node, handled: HandledReclaimRequest) -> None:
         """Record that a schedule window takes the machine, although its owner has not returned it.
 
         Call this before deleting the NodeReclaim, so that the machine stays with its owner if this write fails.

@@ -88,9 +88,9 @@ class HealthChecks:
 
     def _add(self, endpoint: str, name: str, check: Check) -> None:
         if self._frozen:
-            raise RuntimeError(f'check "{name}" comes too late: {endpoint} is being served')
+            raise RuntimeError(f'too late to add check "{name}": the {endpoint} endpoint is already running')
         if not name or "/" in name or name in self._checks[endpoint]:
-            raise ValueError(f'"{name}" cannot be the name of a check of {endpoint}: empty, with a slash, or taken')
+            raise ValueError(f'invalid {endpoint} check name "{name}": it is empty, contains a slash or is taken')
         self._checks[endpoint][name] = check
 
     @staticmethod

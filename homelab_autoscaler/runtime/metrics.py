@@ -1,7 +1,4 @@
-"""Prometheus metrics with the names that controller-runtime and client-go use, so existing dashboards work.
-
-In the help texts, a "pass" is one reconcile.
-"""
+"""Prometheus metrics with the names that controller-runtime and client-go use, so existing dashboards work."""
 
 from __future__ import annotations
 
@@ -49,42 +46,51 @@ class Metrics:
         by_controller = ("controller",)
         self.workqueue = WorkqueueMetrics(registry)
         self.reconcile_total = _counter(
-            "controller_runtime_reconcile_total", "Passes by result", (*by_controller, "result"), registry
+            "controller_runtime_reconcile_total", "Reconciles by result", (*by_controller, "result"), registry
         )
         self.reconcile_time = Histogram(
             "controller_runtime_reconcile_time_seconds",
-            "Length of passes",
+            "Duration of reconciles",
             by_controller,
             registry=registry,
             buckets=RECONCILE_BUCKETS,
         )
         self.active_workers = Gauge(
-            "controller_runtime_active_workers", "Workers with a request", by_controller, registry=registry
+            "controller_runtime_active_workers",
+            "Workers that are running a reconcile",
+            by_controller,
+            registry=registry,
         )
         self.reconcile_errors = _counter(
-            "controller_runtime_reconcile_errors_total", "Passes that failed", by_controller, registry
+            "controller_runtime_reconcile_errors_total", "Reconciles that failed", by_controller, registry
         )
         self.terminal_errors = _counter(
-            "controller_runtime_terminal_reconcile_errors_total", "Passes that failed for good", by_controller, registry
+            "controller_runtime_terminal_reconcile_errors_total",
+            "Reconciles that failed with a terminal error, which is not retried",
+            by_controller,
+            registry,
         )
         self.reconcile_panics = _counter(
             "controller_runtime_reconcile_panics_total",
-            "Passes that ended in a bug (an unexpected exception)",
+            "Reconciles that raised an unexpected exception",
             by_controller,
             registry,
         )
         self.reconcile_timeouts = _counter(
             "controller_runtime_reconcile_timeouts_total",
-            "Passes that ran over their time limit",
+            "Reconciles that exceeded their timeout",
             by_controller,
             registry,
         )
         self.max_concurrent = Gauge(
-            "controller_runtime_max_concurrent_reconciles", "Workers of a controller", by_controller, registry=registry
+            "controller_runtime_max_concurrent_reconciles",
+            "Maximum number of concurrent reconciles",
+            by_controller,
+            registry=registry,
         )
         self.stale_skips = _counter(
             "controller_runtime_reconcile_stale_cache_skips_total",
-            "Passes put off because the cache had not yet seen the writes of the one before",
+            "Reconciles postponed because the cache did not yet contain the writes of the previous reconcile",
             by_controller,
             registry,
         )
@@ -93,44 +99,55 @@ class Metrics:
         )
         self.refused_writes = _counter(
             "rest_client_refused_writes_total",
-            "Writes that the API server, a policy, a quota or a missing right refused for good",
+            "Writes that the API server denied permanently, for example because of RBAC, a policy or a quota",
             ("kind", "verb", "reason"),
             registry,
         )
         self.refused_reads = _counter(
             "rest_client_refused_reads_total",
-            "Reads, lists and watches that the API server refused for good",
+            "Reads, lists and watches that the API server denied permanently",
             ("kind", "verb", "reason"),
             registry,
         )
-        self.leader = Gauge("leader_election_master_status", "1 while this process leads", ("name",), registry=registry)
+        self.leader = Gauge(
+            "leader_election_master_status",
+            "1 if this process is the leader, otherwise 0",
+            ("name",),
+            registry=registry,
+        )
         self.leader_slowpath = _counter(
-            "leader_election_slowpath_total", "Renewals that needed a read first", ("name",), registry
+            "leader_election_slowpath_total", "Lease renewals that had to read the Lease first", ("name",), registry
         )
         self.webhook_latency = Histogram(
-            "controller_runtime_webhook_latency_seconds", "Length of admission calls", ("webhook",), registry=registry
+            "controller_runtime_webhook_latency_seconds",
+            "Duration of admission requests",
+            ("webhook",),
+            registry=registry,
         )
         self.webhook_requests = _counter(
-            "controller_runtime_webhook_requests_total", "Admission calls", ("webhook", "code"), registry
+            "controller_runtime_webhook_requests_total",
+            "Admission requests by HTTP status code",
+            ("webhook", "code"),
+            registry,
         )
         self.webhook_in_flight = Gauge(
             "controller_runtime_webhook_requests_in_flight",
-            "Admission calls under way",
+            "Admission requests in progress",
             ("webhook",),
             registry=registry,
         )
         self.webhook_panics = _counter(
             "controller_runtime_webhook_panics_total",
-            "Admission calls that ended in a bug",
+            "Admission requests that raised an unexpected exception",
             labels=(),
             registry=registry,
         )
         self.certificate_reads = _counter(
-            "certwatcher_read_certificate_total", "Certificates read", labels=(), registry=registry
+            "certwatcher_read_certificate_total", "Attempts to read the TLS certificate", labels=(), registry=registry
         )
         self.certificate_errors = _counter(
             "certwatcher_read_certificate_errors_total",
-            "Certificates that could not be read",
+            "Failed attempts to read the TLS certificate",
             labels=(),
             registry=registry,
         )
@@ -143,7 +160,7 @@ class Metrics:
         self._informers = _InformerCollector()
         registry.register(self._informers)
 
-    def watch_cache(self, cache: Cache) -> None:
+    def export_informer_metrics(self, cache: Cache) -> None:
         """Export the state of the informers of a cache."""
         self._informers.cache = cache
 
@@ -159,7 +176,7 @@ class Metrics:
         if isinstance(error, ApiError) and error.refused:
             self.refused_reads.labels(kind.resource.kind, "watch", error.reason).inc()
 
-    def observe_request(self, host: str) -> RequestObserver:
+    def make_request_observer(self, host: str) -> RequestObserver:
         """Return a `Transport` observer that counts the requests to a host."""
         # The status is 0 if there was no response.
         return lambda method, status: self.rest_requests.labels(status or "<error>", method, host).inc()
@@ -174,12 +191,14 @@ class _InformerCollector(Collector):
     def collect(self) -> Iterable[Metric]:
         labels = ["name", "group", "version", "resource"]
         queued = GaugeMetricFamily("informer_queued_items", "Events not yet delivered to handlers", labels=labels)
-        objects = GaugeMetricFamily("informer_store_objects", "Objects in the store", labels=labels)
+        objects = GaugeMetricFamily("informer_store_objects", "Objects in the cache of the informer", labels=labels)
         version = GaugeMetricFamily(
-            "informer_store_resource_version", "Version the store is in step with", labels=labels
+            "informer_store_resource_version", "Latest resourceVersion that the informer has stored", labels=labels
         )
         silence = GaugeMetricFamily(
-            "informer_silence_seconds", "Seconds since the server last said anything", labels=labels
+            "informer_silence_seconds",
+            "Seconds since the informer last received data from the API server",
+            labels=labels,
         )
         for informer in self.cache.informers() if self.cache else ():
             resource = informer.kind.resource
@@ -188,7 +207,7 @@ class _InformerCollector(Collector):
             objects.add_metric(label_values, len(informer.store))
             resource_version = informer.store.version
             version.add_metric(label_values, float(resource_version) if resource_version.isdigit() else 0.0)
-            silence.add_metric(label_values, informer.silence)
+            silence.add_metric(label_values, informer.seconds_since_contact)
         return queued, objects, version, silence
 
 

@@ -48,7 +48,7 @@ class ServerClock(Clock):
         self._last_date = ""
         self._listeners: list[Callable[[float], None]] = []
 
-    def on_step(self, listener: Callable[[float], None]) -> None:
+    def on_jump(self, listener: Callable[[float], None]) -> None:
         """Register a callback that receives the size in seconds of each jump of `now`.
 
         Code that waits until a timestamp can then recalculate its delay. The callback must be fast, because it runs in

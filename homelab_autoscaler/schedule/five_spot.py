@@ -31,9 +31,9 @@ class FiveSpotDetector:
         self._client = client
         self._lock = threading.Lock()
         self._checked_at: datetime | None = None
-        self._cached_result: str | None = None
+        self._cached_message: str | None = None
 
-    def active_controller(self, now: datetime) -> str | None:
+    def describe_active_controller(self, now: datetime) -> str | None:
         """Return a message that identifies the active 5-spot controller, or None if there is none.
 
         Raises:
@@ -43,11 +43,11 @@ class FiveSpotDetector:
             # A negative age means that the clock was set back, so the result does not count as fresh.
             fresh = self._checked_at is not None and timedelta() <= now - self._checked_at < _CACHE_TTL
             if not fresh:
-                self._cached_result = self._check_lease(now)
+                self._cached_message = self._describe_lease_holder(now)
                 self._checked_at = now
-            return self._cached_result
+            return self._cached_message
 
-    def _check_lease(self, now: datetime) -> str | None:
+    def _describe_lease_holder(self, now: datetime) -> str | None:
         try:
             leases = self._client.list(Lease, namespace=None, field_selector=f"metadata.name={FIVE_SPOT_LEASE}").items
         except ApiError as error:

@@ -25,9 +25,9 @@ if TYPE_CHECKING:
 _NO_CREATION_TIME: Final = datetime.min.replace(tzinfo=UTC)
 
 
-def effective_schedule(machines: Iterable[ScheduledMachine]) -> ScheduledMachine | None:
+def effective_schedule(schedules: Iterable[ScheduledMachine]) -> ScheduledMachine | None:
     """Return the ScheduledMachine that the slot follows, out of all that refer to it, or None."""
-    candidates = [schedule for schedule in machines if not schedule.deleting]
+    candidates = [schedule for schedule in schedules if not schedule.deleting]
     return min(candidates, key=_creation_order, default=None)
 
 
@@ -42,12 +42,12 @@ class ClosedSchedule:
     Attributes:
         message: A human-readable explanation, worded to follow `<slot name>: `.
         until: When the next window opens. None if there is none, or if a user must change the spec first.
-        killed: The kill switch is on, so even a claim that is annotated to run outside the window is rejected.
+        kill_switch: The kill switch is on, so even a claim that is annotated to run outside the window is rejected.
     """
 
     message: str
     until: datetime | None
-    killed: bool = False
+    kill_switch: bool = False
 
 
 class SlotSchedules:
@@ -56,19 +56,21 @@ class SlotSchedules:
     def __init__(self, states: ScheduleStateCache) -> None:
         self._states = states
 
-    def closed_reason(self, machines: Iterable[ScheduledMachine], now: datetime) -> ClosedSchedule | None:
+    def closed_reason(self, schedules: Iterable[ScheduledMachine], now: datetime) -> ClosedSchedule | None:
         """Return why the schedule does not allow claiming the slot now, or None if it does."""
-        schedule = effective_schedule(machines)
+        schedule = effective_schedule(schedules)
         if schedule is None:
             return None
         state = self._states.get(schedule, now)
         if state.is_open:
             return None
-        return ClosedSchedule(_closed_message(schedule, state), until=_next_opening(state), killed=state.kill_switch)
+        return ClosedSchedule(
+            _closed_message(schedule, state), until=_next_opening(state), kill_switch=state.kill_switch
+        )
 
-    def describe(self, machines: Iterable[ScheduledMachine], now: datetime) -> str:
+    def describe(self, schedules: Iterable[ScheduledMachine], now: datetime) -> str:
         """Return a human-readable summary of the slot's schedule, or "" if it has none."""
-        schedule = effective_schedule(machines)
+        schedule = effective_schedule(schedules)
         if schedule is None:
             return ""
         state = self._states.get(schedule, now)
@@ -80,58 +82,62 @@ class SlotSchedules:
             return summary
         return f"{summary} until {format_window_time(state.change.at, state.calendar.zone)}"
 
-    def requires_machine(self, machines: Iterable[ScheduledMachine], now: datetime) -> bool:
+    def requires_machine(self, schedules: Iterable[ScheduledMachine], now: datetime) -> bool:
         """Return whether the schedule has mode Always and its window is open, even if the slot is already claimed."""
-        schedule = effective_schedule(machines)
+        schedule = effective_schedule(schedules)
         return schedule is not None and schedule.spec.mode is Mode.ALWAYS and self._states.get(schedule, now).is_open
 
-    def is_claim_due(self, machines: Iterable[ScheduledMachine], now: datetime) -> bool:
+    def is_claim_due(self, schedules: Iterable[ScheduledMachine], now: datetime) -> bool:
         """Return whether the schedule should claim the machine now.
 
         After a user deletes the schedule's claim, the schedule does not create another before `status.skipUntil`.
         """
-        schedules = tuple(machines)
+        schedules = tuple(schedules)  # They are iterated twice.
         schedule = effective_schedule(schedules)
         skip_until = schedule.status.skip_until if schedule is not None else None
         return self.requires_machine(schedules, now) and (skip_until is None or now >= skip_until)
 
-    def next_change_at(self, machines: Iterable[ScheduledMachine], now: datetime) -> datetime | None:
+    def next_change_at(self, schedules: Iterable[ScheduledMachine], now: datetime) -> datetime | None:
         """Return when the window next opens or closes, or None if it never does.
 
         The result is also None if the schedule is disabled or its kill switch is on.
         """
-        schedule = effective_schedule(machines)
+        schedule = effective_schedule(schedules)
         if schedule is None:
             return None
         state = self._states.get(schedule, now)
         return state.change.at if state.change is not None and state.in_effect else None
 
 
-def schedules_for_slot(machines: Lister[ScheduledMachine], slot: Node) -> list[ScheduledMachine]:
+def schedules_for_slot(lister: Lister[ScheduledMachine], slot: Node) -> list[ScheduledMachine]:
     """Return the cached ScheduledMachines that refer to the slot."""
-    return machines.by_index(INDEX_SCHEDULED_SLOT, f"{slot.namespace}/{slot.name}")
+    return lister.by_index(INDEX_SCHEDULED_SLOT, f"{slot.namespace}/{slot.name}")
 
 
 class CachedScheduleLookup:
     """Implements the lifecycle's `ScheduleLookup` protocol with the cached ScheduledMachines and the current time."""
 
-    def __init__(self, machines: Lister[ScheduledMachine], states: ScheduleStateCache, clock: Clock) -> None:
-        self._machines = machines
+    def __init__(self, lister: Lister[ScheduledMachine], states: ScheduleStateCache, clock: Clock) -> None:
+        self._lister = lister
         self._states = states
-        self._schedules = SlotSchedules(states)
+        self._slot_schedules = SlotSchedules(states)
         self._clock = clock
 
     def requires_machine(self, slot: Node) -> bool:
         """Return whether a schedule currently requests the slot's machine."""
-        return self._schedules.requires_machine(schedules_for_slot(self._machines, slot), self._clock.now())
+        return self._slot_schedules.requires_machine(schedules_for_slot(self._lister, slot), self._clock.now())
 
     def is_claim_due(self, slot: Node) -> bool:
         """Return whether a schedule is about to create a claim for the slot."""
-        return self._schedules.is_claim_due(schedules_for_slot(self._machines, slot), self._clock.now())
+        return self._slot_schedules.is_claim_due(schedules_for_slot(self._lister, slot), self._clock.now())
 
     def is_closed(self, slot: Node) -> bool:
-        """Return whether the slot follows an enabled, valid schedule whose window is closed."""
-        schedule = effective_schedule(schedules_for_slot(self._machines, slot))
+        """Return whether the slot follows an enabled, valid schedule whose window is closed.
+
+        Unlike `SlotSchedules.closed_reason`, this ignores the kill switch and is False for a disabled or invalid
+        schedule.
+        """
+        schedule = effective_schedule(schedules_for_slot(self._lister, slot))
         if schedule is None:
             return False
         state = self._states.get(schedule, self._clock.now())

@@ -17,7 +17,10 @@ if TYPE_CHECKING:
     from homelab_autoscaler.schedule.backend.base import ObservedMachine
     from homelab_autoscaler.schedule.evaluation import ScheduleState
 
-_REMOVAL_CAUSES = {ScheduleAction.KILL: RemovalCause.KILL_SWITCH, ScheduleAction.REMOVE: RemovalCause.DELETION}
+_REMOVAL_CAUSES = {
+    ScheduleAction.REMOVE_FOR_KILL_SWITCH: RemovalCause.KILL_SWITCH,
+    ScheduleAction.REMOVE_FOR_DELETION: RemovalCause.DELETION,
+}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -59,10 +62,14 @@ class ScheduleSnapshot:
     def in_grace_period(self) -> bool:
         """Whether the window has closed but the grace period is still running."""
         grace_end = self.timestamps.grace_ends_at
-        return self.rule.action is ScheduleAction.END and grace_end is not None and self.now < grace_end
+        return (
+            self.rule.action is ScheduleAction.REMOVE_AFTER_GRACE_PERIOD
+            and grace_end is not None
+            and self.now < grace_end
+        )
 
     @property
-    def has_unrecorded_shutdown(self) -> bool:
+    def must_store_shutdown_start(self) -> bool:
         """Whether a shutdown is starting and its start time is not stored in the status yet."""
         started = self.timestamps.shutdown_started_at
         return started is not None and started != self.machine.status.shutdown_started_at
@@ -127,12 +134,14 @@ def _shutdown_timestamps(
     """Return the start of the shutdown and the end of the grace period, as far as the rule needs them."""
     started = machine.status.shutdown_started_at
     match rule.action:
-        case ScheduleAction.END:
+        case ScheduleAction.REMOVE_AFTER_GRACE_PERIOD:
             period = grace_period(machine, schedule, now, may_run_pods=observed.may_run_pods)
             return ScheduleTimestamps(shutdown_started_at=period.started_at, grace_ends_at=period.ends_at)
-        case ScheduleAction.REMOVE | ScheduleAction.KILL if observed.exists:
+        case ScheduleAction.REMOVE_FOR_DELETION | ScheduleAction.REMOVE_FOR_KILL_SWITCH if observed.exists:
             return ScheduleTimestamps(shutdown_started_at=started or now.replace(microsecond=0))
-        case ScheduleAction.FINISH_REMOVAL | ScheduleAction.KILL | ScheduleAction.REMOVE:
+        case (
+            ScheduleAction.CONTINUE_REMOVAL | ScheduleAction.REMOVE_FOR_KILL_SWITCH | ScheduleAction.REMOVE_FOR_DELETION
+        ):
             # The removal has already begun or nothing is left to remove, so no new shutdown starts.
             return ScheduleTimestamps(shutdown_started_at=started)
         case _:

@@ -14,10 +14,10 @@ _RESERVATION_TTL: Final = timedelta(minutes=1)
 
 
 class StartupStagger:
-    """Hands out start times at least `spread` seconds apart, first come, first served. Thread-safe."""
+    """Hands out start times at least `interval_seconds` apart, first come, first served. Thread-safe."""
 
-    def __init__(self, spread: float) -> None:
-        self._spread = timedelta(seconds=spread)
+    def __init__(self, interval_seconds: float) -> None:
+        self._interval = timedelta(seconds=interval_seconds)
         self._lock = threading.Lock()
         self._last_reserved: datetime | None = None
         self._reservations: dict[str, datetime] = {}
@@ -28,7 +28,7 @@ class StartupStagger:
         A result of `now` means that the machine may start, and uses up the reservation. With a later time, call again
         at that time.
         """
-        if not self._spread:
+        if not self._interval:
             return now
         with self._lock:
             expired_keys = [other_key for other_key, at in self._reservations.items() if at + _RESERVATION_TTL < now]
@@ -36,7 +36,7 @@ class StartupStagger:
                 del self._reservations[expired_key]
             start_at = self._reservations.get(key)
             if start_at is None:
-                start_at = now if self._last_reserved is None else max(now, self._last_reserved + self._spread)
+                start_at = now if self._last_reserved is None else max(now, self._last_reserved + self._interval)
                 self._last_reserved = self._reservations[key] = start_at
             if start_at > now:
                 return start_at

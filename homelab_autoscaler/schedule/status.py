@@ -2,6 +2,9 @@
 
 This module does no I/O. The timestamps that must survive a manager restart are computed in `snapshot.py` and only
 copied into the status here. The "backend" adds and removes the machine, through either a claim or Cluster API objects.
+
+Three properties of `ScheduleState` have similar names. `in_window` means that the current time is in a window.
+`in_effect` means that the schedule is enabled and the kill switch is off. `is_open` means both.
 """
 
 from __future__ import annotations
@@ -41,7 +44,12 @@ _PHASE_REASONS: Final = {
 }
 """The default reason of each phase, used for the phase change event and the Ready condition."""
 _REMOVAL_ACTIONS: Final = frozenset(
-    {ScheduleAction.REMOVE, ScheduleAction.KILL, ScheduleAction.END, ScheduleAction.FINISH_REMOVAL}
+    {
+        ScheduleAction.REMOVE_FOR_DELETION,
+        ScheduleAction.REMOVE_FOR_KILL_SWITCH,
+        ScheduleAction.REMOVE_AFTER_GRACE_PERIOD,
+        ScheduleAction.CONTINUE_REMOVAL,
+    }
 )
 _FIXED_MESSAGES: Final = {
     MachinePhase.TERMINATED: "the kill switch keeps the machine away: set spec.killSwitch to false to bring it back",
@@ -72,6 +80,7 @@ def build_schedule_status(snapshot: ScheduleSnapshot, result: BackendResult) -> 
     machine, schedule, observed = snapshot.machine, snapshot.schedule, snapshot.observed
     timestamps = snapshot.timestamps
     phase = _phase(snapshot, result)
+    # Conditions from the backend's action replace those that it observed before the action.
     reported = {entry.type: entry for entry in (*observed.conditions, *result.conditions)}
     # The backend's Scheduled condition explains why there is no machine, but it only applies in an open window.
     scheduled = reported.pop(MachineCondition.SCHEDULED, None)
@@ -121,6 +130,7 @@ def _closes_at(schedule: ScheduleState) -> datetime | None:
 
 
 def _phase(snapshot: ScheduleSnapshot, result: BackendResult) -> MachinePhase:
+    """Return the phase, which mostly follows from `snapshot.rule`, the matching rule in `schedule/table.py`."""
     if result.error:
         return MachinePhase.ERROR
     action = snapshot.rule.action
@@ -132,7 +142,11 @@ def _phase(snapshot: ScheduleSnapshot, result: BackendResult) -> MachinePhase:
 
 def _reason(phase: MachinePhase, snapshot: ScheduleSnapshot, result: BackendResult) -> MachineReason:
     if phase is not MachinePhase.ERROR:
-        return MachineReason.DELETED if snapshot.rule.action is ScheduleAction.REMOVE else _PHASE_REASONS[phase]
+        return (
+            MachineReason.DELETED
+            if snapshot.rule.action is ScheduleAction.REMOVE_FOR_DELETION
+            else _PHASE_REASONS[phase]
+        )
     if result.reason is not None:
         return result.reason
     if snapshot.rule.action in _REMOVAL_ACTIONS:

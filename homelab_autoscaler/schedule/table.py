@@ -20,15 +20,15 @@ class ScheduleAction(StrEnum):
     """The action that a reconcile takes. The rules in `SCHEDULE_RULES` describe each one."""
 
     RECLAIM = "reclaim"
-    REMOVE = "remove"
-    KILL = "kill"
+    REMOVE_FOR_DELETION = "remove"
+    REMOVE_FOR_KILL_SWITCH = "kill"
     REPORT_INVALID = "stand"
     IDLE = "rest"
-    END = "end"
+    REMOVE_AFTER_GRACE_PERIOD = "end"
     STAY_RECLAIMED = "hold"
     CREATE = "create"
     WAIT = "wait"
-    FINISH_REMOVAL = "leave"
+    CONTINUE_REMOVAL = "leave"
     MAINTAIN = "serve"
 
 
@@ -112,7 +112,7 @@ SCHEDULE_RULES: Final[tuple[ScheduleRule, ...]] = (
     ScheduleRule(
         "2",
         {"deleting": True},
-        ScheduleAction.REMOVE,
+        ScheduleAction.REMOVE_FOR_DELETION,
         (MachinePhase.SHUTTING_DOWN,),
         "The ScheduledMachine is being deleted.",
         "delete the schedule's own claim, or drain and delete the Cluster API objects, then remove the finalizer",
@@ -120,7 +120,7 @@ SCHEDULE_RULES: Final[tuple[ScheduleRule, ...]] = (
     ScheduleRule(
         "3",
         {"kill_switch": True},
-        ScheduleAction.KILL,
+        ScheduleAction.REMOVE_FOR_KILL_SWITCH,
         (MachinePhase.TERMINATED,),
         "The kill switch is on.",
         "remove the machine without grace period or drain; for a slot, delete all claims",
@@ -144,7 +144,7 @@ SCHEDULE_RULES: Final[tuple[ScheduleRule, ...]] = (
     ScheduleRule(
         "6",
         {"open": False, "exists": True, "terminating": False},
-        ScheduleAction.END,
+        ScheduleAction.REMOVE_AFTER_GRACE_PERIOD,
         (MachinePhase.SHUTTING_DOWN,),
         "The window has closed or the schedule was disabled, and the machine is still in the cluster.",
         "wait for the grace period, drain the node and remove the machine; remove it immediately if it is not ready",
@@ -176,7 +176,7 @@ SCHEDULE_RULES: Final[tuple[ScheduleRule, ...]] = (
     ScheduleRule(
         "8",
         {"terminating": True},
-        ScheduleAction.FINISH_REMOVAL,
+        ScheduleAction.CONTINUE_REMOVAL,
         (MachinePhase.SHUTTING_DOWN,),
         "The machine is being removed.",
         "finish the removal, then request the machine again if a window is open",

@@ -145,11 +145,13 @@ def _read_uid(value: object) -> str:
     return value if isinstance(value, str) and len(value) <= _MAX_UID_LENGTH else ""
 
 
-def completes_shutdown(job: Job, claim: NodeClaim) -> bool:
+def completes_claim_shutdown(job: Job, claim: NodeClaim) -> bool:
     """Return whether the Job is a successful shutdown that followed the claim's commit.
 
     The claim's own shutdown Jobs always count. Any other Job must have been created in a later second than the commit.
     Timestamps have a resolution of one second, so a Job from the same second may have come before the commit.
+
+    This takes the commit time from the claim. `PendingShutdown.is_completed_by` takes it from the slot's annotation.
     """
     if job_type(job) != names.JOB_TYPE_SHUTDOWN or not job.succeeded:
         return False
@@ -178,7 +180,7 @@ def needs_shutdown(
         return False
     if record is not None and record.claim_uid == claim.uid and not record.is_pending:
         return False
-    if any(completes_shutdown(job, claim) for job in jobs):
+    if any(completes_claim_shutdown(job, claim) for job in jobs):
         return False
     # Only a ready claim can fail with MACHINE_GONE.
     was_ready = claim.phase is ClaimPhase.READY or claim.status.reason is Reason.MACHINE_GONE
@@ -198,7 +200,7 @@ def completed_annotation(slot: Node, at: datetime) -> dict[str, str | None]:
 
 
 def is_completed_by(slot: Node, job: Job) -> bool:
-    """Return whether the Job is a successful shutdown created after the pending shutdown was recorded."""
+    """Apply `PendingShutdown.is_completed_by` to the slot's annotation. Return False if the slot has none."""
     record = PendingShutdown.read(slot)
     return record is not None and record.is_completed_by(job)
 

@@ -42,7 +42,7 @@ class PowerCycleTestAnnotation:
     def read(cls, slot: Node) -> PowerCycleTestAnnotation | None:
         """Read the annotation, or return None if it is absent or invalid."""
         try:
-            body = annotation_values.parse_json(slot.metadata.annotations[names.ANNOTATION_REHEARSAL])
+            body = annotation_values.parse_json(slot.metadata.annotations[names.ANNOTATION_POWER_CYCLE_TEST])
             until = annotation_values.read_time(body["until"])
             stored_call = body["found"]
             started_by = str(body["by"])

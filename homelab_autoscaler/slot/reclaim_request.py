@@ -125,17 +125,17 @@ def is_already_handled(request: ReclaimRequest, slot: Node) -> bool:
     return last is not None and (last.node_uid, last.requested_at) == (request.node_uid, request.requested_at)
 
 
-def is_reclaimable(slot: Node, machines: Iterable[ScheduledMachine]) -> bool:
+def is_reclaimable(slot: Node, schedules: Iterable[ScheduledMachine]) -> bool:
     """Return whether the slot or one of its ScheduledMachines enables reclaim by setting `killIfCommands`."""
-    return bool(slot.spec.kill_if_commands) or any(entry.spec.kill_if_commands for entry in machines)
+    return bool(slot.spec.kill_if_commands) or any(schedule.spec.kill_if_commands for schedule in schedules)
 
 
 def pending_reclaim_request(
-    node: CoreNode | None, slot: Node, machines: Iterable[ScheduledMachine]
+    node: CoreNode | None, slot: Node, schedules: Iterable[ScheduledMachine]
 ) -> ReclaimRequest | None:
     """Return the node's reclaim request if the slot is reclaimable and has not handled it yet, or None."""
     request = read_reclaim_request(node)
-    if request is None or not is_reclaimable(slot, machines) or is_already_handled(request, slot):
+    if request is None or not is_reclaimable(slot, schedules) or is_already_handled(request, slot):
         return None
     return request
 

@@ -67,14 +67,19 @@ class MachineDetailReader:
         self._cached_termination_message = lru_cache(_MESSAGE_CACHE_SIZE)(self._read_termination_message)
 
     def read(self, machine: MachineObjects, snapshot: PoolSnapshot) -> MachineDetail:
-        """Return the details of a machine from this snapshot."""
+        """Return the details of a machine from this snapshot.
+
+        The snapshot can lack whole kinds, for example if the user may not list them (see `has_read`). The fields that
+        depend on such a kind are None.
+        """
         now = machine.at
         slot_schedules = SlotSchedules(self._schedule_cache)
         schedule_text = slot_schedules.describe(machine.schedules, now)
         closed_schedule = slot_schedules.closed_reason(machine.schedules, now)
         jobs_newest_first = sorted(machine.jobs, key=lambda job: job.metadata.creation_timestamp or now, reverse=True)
+        has_decision_input = machine.has_read(*DECISION_KINDS)  # The kinds that the decision table needs.
         with time_limit(self._clock, _REQUEST_TIME_LIMIT):
-            slot_snapshot = self._slot_snapshot(machine, snapshot) if machine.has_read(*DECISION_KINDS) else None
+            slot_snapshot = self._slot_snapshot(machine, snapshot) if has_decision_input else None
             job_reports = tuple(self._job_report(job, machine) for job in jobs_newest_first)
         report = machine_report(machine, machine_energy(machine), self._schedule_cache, self._settings)
         explanation = None
@@ -96,6 +101,7 @@ class MachineDetailReader:
 
     def _slot_snapshot(self, machine: MachineObjects, pool_snapshot: PoolSnapshot) -> SlotSnapshot:
         """Build the slot's state as the controllers see it, which `explain_slot` needs."""
+        # None if there is no owning claim, or if it is terminal and no longer has to shut the machine down.
         claim = responsible_claim(find_owning_claim(machine.claims))
         identities = IdentityChecker.from_lists(pool_snapshot.slots, pool_snapshot.nodes)
         node = identities.get_node(recorded_node_name(claim, machine.slot))
@@ -155,9 +161,9 @@ def _claim_reports(machine: MachineObjects) -> Iterator[ClaimReport]:
         yield ClaimReport(
             name=last_claim.name,
             phase=last_claim.phase,
-            call=last_claim.call,
+            call=last_claim.call,  # The claim source.
             reason=last_claim.reason,
-            withdrawn=last_claim.withdrawn_at is not None,
+            withdrawn=last_claim.withdrawn_at is not None,  # The claim was released.
             requested_at=last_claim.requested_at,
             deadline_at=None,
             expires_at=None,

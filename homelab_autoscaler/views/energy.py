@@ -1,7 +1,8 @@
 """Computes uptime, energy, cost and savings for machines, pools and claims.
 
 A slot's energy record (`status.energy`) has totals up to the machine's last change of power state. The time since then
-is the "open interval", which this module adds to those totals. A "tally" holds the seconds and joules of a period.
+is the "open interval" (`record.open`), which this module adds to those totals. A "tally" holds the seconds and joules
+of a period. "Manager outages" are the times in which the operator was not running.
 
 Unknown values are None, never 0. Cost uses the pool's current price. See docs/design/energy.md.
 """
@@ -100,12 +101,12 @@ def slot_energy(
 ) -> EnergyUsage:
     """Return the energy use of one machine, by default for all periods. `group` is its pool."""
     tariff = pool_tariff(group)
-    packed_record = slot.status.energy
+    stored_record = slot.status.energy
     zone = zone_or_utc(tariff.time_zone)
-    if packed_record is None:
+    if stored_record is None:
         return EnergyUsage(dict.fromkeys(periods, Figures()), time_zone=str(zone))
-    record = packed_record.without_days()
-    tallies_by_iso_date = packed_record.days()
+    record = stored_record.without_days()  # The daily tallies are kept apart from the rest of the record.
+    tallies_by_iso_date = stored_record.days()
     today = now.astimezone(zone).date()
     open_interval = EnergyInterval.from_open(slot, record.open, epoch_seconds(now), manager_outages(group))
     has_estimate = estimated_watts(slot, EnergyState.ON).used is not None
@@ -119,7 +120,7 @@ def slot_energy(
             tariff,
             has_estimate=has_estimate,
         )
-    total_joules = record.total_joules + _confirmed_interval(slot, record, now).tally().joules
+    total_joules = record.total_joules + _countable_interval(slot, record, now).tally().joules
     kwh_total = total_joules / JOULES_PER_KWH if total_joules or has_estimate else None
     return EnergyUsage(
         figures, time_zone=str(zone), since=record.since, watts_now=_watts_now(slot, record), kwh_total=kwh_total
@@ -160,12 +161,15 @@ def energy_counters(
     if slot.status.energy is None:
         return None
     record = slot.status.energy.without_days()
-    unrecorded = _confirmed_interval(slot, record, now).tally(epoch_seconds(since))
+    unrecorded = _countable_interval(slot, record, now).tally(epoch_seconds(since))
     return add_to_counters(record, unrecorded, pool_tariff(group), since), _watts_now(slot, record)
 
 
-def _confirmed_interval(slot: Node, record: EnergyRecord, now: datetime) -> EnergyInterval:
-    """Return the part of the open interval that is safe to add to a total that must never decrease."""
+def _countable_interval(slot: Node, record: EnergyRecord, now: datetime) -> EnergyInterval:
+    """Return the part of the open interval that is safe to add to a total that must never decrease.
+
+    This leaves out the last few seconds and values that may still be corrected, such as a metered machine's estimate.
+    """
     open_interval = EnergyInterval.from_open(slot, record.open, end=epoch_seconds(now) - _TOTALS_LAG)
     return open_interval.without_provisional(record.open)
 
@@ -243,7 +247,7 @@ def _sum_known(values: Iterable[float | None]) -> float | None:
 
 
 class ClaimEnergyRow(NamedTuple):
-    """A claim and its total energy use."""
+    """A claim and its total energy use. `ended` is None while the claim is active."""
 
     name: str
     slot: str

@@ -4,8 +4,8 @@ An explanation is a list of lines, each with a title and a text. The `explain` c
 is one explanation for slots, and one for Cluster API ("capi") machines, which have no slot.
 
 Some titles differ from the terms in the code: "held" is reclaimed, "hours" is the schedule, "row" is the matching rule,
-"fires now" is the operation that is due, and "owed" is the pending shutdown. See docs/design/decision-table.md for the
-rules.
+"reports" is the phase, "runs" is the rule's action, "fires now" is the operation that is due, and "owed" is the pending
+shutdown. See docs/design/decision-table.md for the rules.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from homelab_api.fivespot.v1alpha1 import MachineCondition
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Node, NodeReclaim, ReclaimCondition, SlotCondition
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
-from homelab_autoscaler.controllers.slot import conditions as slot_checks
+from homelab_autoscaler.controllers.slot import conditions as slot_conditions
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards import first_blocker
@@ -66,7 +66,7 @@ _GUARD_CONDITIONS: Final = (SlotCondition.WAITING, SlotCondition.LOCKED, SlotCon
 
 
 def explain_slot(
-    snapshot: SlotSnapshot, settings: Settings, schedule_text: str = "", closure: ClosedSchedule | None = None
+    snapshot: SlotSnapshot, settings: Settings, schedule_text: str = "", closed_schedule: ClosedSchedule | None = None
 ) -> list[Line]:
     """Return the slot's inputs, the matching rule, its operations and deadlines, and a suggested action.
 
@@ -74,7 +74,7 @@ def explain_slot(
         snapshot: The slot and its related objects.
         settings: The operator's settings.
         schedule_text: The state of the slot's schedule, or "" if it has none.
-        closure: Why the schedule forbids a claim now, or None if it allows one.
+        closed_schedule: Why the schedule forbids a claim now, or None if it allows one.
     """
     inputs = snapshot.decision_input()
     matched_rule = matching_rule(inputs)
@@ -99,7 +99,7 @@ def explain_slot(
         detail = condition.message or condition.reason
         lines.append(Line("condition", f"{condition.type}: {detail}"))
     lines += _deadline_lines(snapshot, settings)
-    lines.append(Line("you can", _suggested_action(snapshot, matched_rule.name, closure)))
+    lines.append(Line("you can", _suggested_action(snapshot, matched_rule.name, closed_schedule)))
     return lines
 
 
@@ -123,34 +123,34 @@ def _input_lines(snapshot: SlotSnapshot, schedule_text: str) -> list[Line]:
     return lines
 
 
-def suggested_commands(snapshot: SlotSnapshot, closure: ClosedSchedule | None) -> tuple[str, ...]:
+def suggested_commands(snapshot: SlotSnapshot, closed_schedule: ClosedSchedule | None) -> tuple[str, ...]:
     """Return shell commands for the slot: those in the suggested action, and others that apply now."""
     slot = snapshot.slot
     rule = matching_rule(snapshot.decision_input())
-    commands = _COMMAND_IN_TEXT.findall(_suggested_action(snapshot, rule.name, closure))
+    commands = _COMMAND_IN_TEXT.findall(_suggested_action(snapshot, rule.name, closed_schedule))
     if snapshot.is_reclaimable and not snapshot.is_reclaimed and not slot.deleting:
         commands.append(f"homelab-autoscaler reclaim {slot.name}")
     commands.append(f"homelab-autoscaler explain {slot.name}")
     return tuple(f"{command} -n {slot.namespace}" for command in commands)
 
 
-def _suggested_action(snapshot: SlotSnapshot, rule_name: RuleName, closure: ClosedSchedule | None) -> str:
+def _suggested_action(snapshot: SlotSnapshot, rule_name: RuleName, closed_schedule: ClosedSchedule | None) -> str:
     """Return what the user can do. A slot that is being deleted accepts no new claims."""
     if snapshot.slot.deleting:
         abandon_hint = f'annotate the slot with {names.ANNOTATION_ABANDON}="{snapshot.slot.uid}"'
         return f"wait: it goes when its machine is off; to let it go with the machine as it is, {abandon_hint}"
     text = _USER_ACTIONS[rule_name]
     claim_command = "homelab-autoscaler claim {slot}"
-    if closure is not None and text.startswith(claim_command):
+    if closed_schedule is not None and text.startswith(claim_command):
         # The schedule forbids claims now. `--force` overrides a closed window, but not the kill switch.
-        forced_command = f"{claim_command} --force"
-        text = "switch the schedule's killSwitch off" if closure.killed else text.replace(claim_command, forced_command)
+        forced_text = text.replace(claim_command, f"{claim_command} --force")
+        text = "switch the schedule's killSwitch off" if closed_schedule.kill_switch else forced_text
     return text.format(slot=snapshot.slot.name)
 
 
 def _describe_pending_shutdown(snapshot: SlotSnapshot) -> list[str]:
     """Describe the slot's pending shutdown, if it has one."""
-    messages = [entry.message for entry in slot_checks.pending_shutdown_conditions(snapshot)]
+    messages = [entry.message for entry in slot_conditions.pending_shutdown_conditions(snapshot)]
     if not messages and snapshot.has_pending_shutdown:
         messages.append("a shutdown: the machine was committed, and nothing has proven that it went off again")
     return messages

@@ -57,7 +57,7 @@ class PoolReporter:
         entries = list(self._cache.values())
         unread_kinds = snapshot.unread
         schedules = sorted(snapshot.schedules, key=lambda schedule: (schedule.namespace, schedule.name))
-        refusals: list[Refusal] = []
+        refusals: list[Refusal] = []  # The conditions that report a problem or a blocked operation.
         for group in snapshot.groups:
             refusals += blocking_conditions(group, GroupCondition, group.status.conditions)
         for entry in entries:
@@ -66,13 +66,14 @@ class PoolReporter:
             refusals += blocking_conditions(schedule, MachineCondition, schedule.status.conditions)
         schedule_reports = tuple(schedule_report(schedule, self._schedule_cache, snapshot.at) for schedule in schedules)
         reclaim_reports = tuple(sorted(_reclaim_reports(snapshot), key=lambda report: (report.namespace, report.name)))
+        refusals_are_complete = unread_kinds.isdisjoint({Group, NodeClaim, ScheduledMachine})
         return PoolReport(
             counts=_count_machines(entries, snapshot),
             energy=energy_report(sum_energy([entry.energy for entry in entries])),
             groups=tuple(_group_reports(entries, snapshot)),
             machines=tuple(entry.report for entry in entries),
             refusals=tuple(refusals),
-            refusing=len(refusals) if unread_kinds.isdisjoint({Group, NodeClaim, ScheduledMachine}) else None,
+            refusing=len(refusals) if refusals_are_complete else None,
             reclaims=None if NodeReclaim in unread_kinds else reclaim_reports,
             schedules=None if ScheduledMachine in unread_kinds else schedule_reports,
         )
@@ -101,6 +102,7 @@ def _group_reports(entries: Sequence[_CachedReport], snapshot: PoolSnapshot) -> 
 
 
 def _count_machines(entries: Sequence[_CachedReport], snapshot: PoolSnapshot) -> Counts:
+    """Count the machines by state. A count is None if it depends on a kind that the snapshot did not read."""
     reports = [entry.report for entry in entries]
     unread_kinds = snapshot.unread
     return Counts(
@@ -125,7 +127,8 @@ def _reclaim_reports(snapshot: PoolSnapshot) -> Iterator[ReclaimReport]:
     for schedule in snapshot.schedules:
         reclaim_status = schedule.status.reclaim
         if schedule.spec.slot_ref is None and reclaim_status is not None and is_capi_reclaimed(schedule):
-            phase = ReclaimPhase.HELD if reclaim_status.handled_at else ReclaimPhase.EJECTING
+            is_complete = reclaim_status.handled_at is not None
+            phase = ReclaimPhase.HELD if is_complete else ReclaimPhase.EJECTING
             source = ReclaimSource.MANUAL if reclaim_status.by_hand else ReclaimSource.AGENT
             yield ReclaimReport(
                 namespace=schedule.namespace,

@@ -1,4 +1,11 @@
-"""Builds the reports for a single machine, claim or schedule, and for energy use and blocking conditions."""
+"""Builds the reports for a single machine, claim or schedule, and for energy use and blocking conditions.
+
+The reports' field names are JSON keys, and some differ from the project's terms. `band` is the phase timeline,
+`refusals` are the blocking conditions, `call` is the claim source, `withdrawn` means released, and `wanted` means that
+a claim requests the machine.
+
+A kind is *not read* if the snapshot lacks it. Values that depend on such a kind are reported as None.
+"""
 
 from __future__ import annotations
 
@@ -84,12 +91,12 @@ def _is_available(machine: MachineObjects, slot_schedules: SlotSchedules, settin
         return None
     reclaimed = machine.reclaim is not None
     now = machine.at
-    slot_state = AvailabilityInput(
+    availability = AvailabilityInput(
         machine.slot, machine.claims, machine.jobs, machine.node, reclaimed, machine.duplicate_slots
     )
     return (
         machine.group is not None
-        and not any(find_obstacles(slot_state, now, settings))
+        and not any(find_obstacles(availability, now, settings))
         and slot_schedules.closed_reason(machine.schedules, now) is None
         and find_active_freeze(machine.group, now, dry_run=is_pool_in_dry_run(machine.group)) is None
     )

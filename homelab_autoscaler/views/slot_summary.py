@@ -1,4 +1,8 @@
-"""Summarizes a slot in one row: its phase, power state and claim, and the reason for the phase."""
+"""Summarizes a slot in one row: its phase, power state and claim, and the reason for the phase.
+
+A snapshot can lack whole kinds, for example if the user may not list them. `MachineObjects.has_read` distinguishes an
+object that does not exist from one whose kind was not read.
+"""
 
 from __future__ import annotations
 
@@ -60,12 +64,12 @@ class SlotSummary:
 
 def summarize_slots(snapshot: PoolSnapshot) -> list[SlotSummary]:
     """Return one row per slot, sorted by namespace, pool and name."""
-    windows = SlotSchedules(ScheduleStateCache())
-    return [summarize_slot(machine, windows) for machine in group_by_slot(snapshot)]
+    slot_schedules = SlotSchedules(ScheduleStateCache())
+    return [summarize_slot(machine, slot_schedules) for machine in group_by_slot(snapshot)]
 
 
-def summarize_slot(machine: MachineObjects, windows: SlotSchedules) -> SlotSummary:
-    """Return the row for one slot. `windows` tells whether the window of the slot's schedule is open."""
+def summarize_slot(machine: MachineObjects, slot_schedules: SlotSchedules) -> SlotSummary:
+    """Return the row for one slot. `slot_schedules` evaluates whether its schedule's window is open."""
     slot, claim = machine.slot, machine.claim
     return SlotSummary(
         slot=slot.name,
@@ -75,7 +79,7 @@ def summarize_slot(machine: MachineObjects, windows: SlotSchedules) -> SlotSumma
         claim=claim.name if claim else "",
         claim_deleting=claim is not None and claim.deleting,
         since=slot.status.last_transition_time,
-        reason=_blocking_reason(slot, claim) or _phase_reason(machine, windows),
+        reason=_blocking_reason(slot, claim) or _phase_reason(machine, slot_schedules),
     )
 
 
@@ -89,12 +93,12 @@ def _describe_power(machine: MachineObjects) -> str:
     return wording.power_from_node(machine.node, powered_off=unclaimed and wording.last_claim_powered_off(machine.slot))
 
 
-def _phase_reason(machine: MachineObjects, windows: SlotSchedules) -> str:  # noqa: PLR0911 - one return per phase
+def _phase_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> str:  # noqa: PLR0911 - one return per phase
     match machine.slot.status.phase:
         case None:
             return "not looked at yet: does a manager run?"
         case SlotPhase.OFF:
-            return _off_reason(machine, windows)
+            return _off_reason(machine, slot_schedules)
         case SlotPhase.PENDING:
             return _describe_request(machine)
         case SlotPhase.BOOTING:
@@ -117,11 +121,11 @@ def _blocking_reason(slot: Node, claim: NodeClaim | None) -> str:
     return ""
 
 
-def _off_reason(machine: MachineObjects, windows: SlotSchedules) -> str:
+def _off_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> str:
     slot = machine.slot
     if slot.spec.paused:
         return "paused: no claims are offered"
-    closed_schedule = windows.closed_reason(machine.schedules, machine.at)
+    closed_schedule = slot_schedules.closed_reason(machine.schedules, machine.at)
     if closed_schedule is not None:
         return f"not offered: {closed_schedule.message}"
     lock = read_lock(slot)

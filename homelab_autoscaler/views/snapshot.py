@@ -27,7 +27,7 @@ SNAPSHOT_KINDS: tuple[type[KubeObject], ...] = (
     Job,
     Pod,
 )
-"""The kinds that a snapshot contains."""
+"""The kinds that a `PoolSnapshot` contains."""
 _MIN_TIME = datetime.min.replace(tzinfo=UTC)
 
 
@@ -98,7 +98,7 @@ def read_remaining_objects(client: Client, namespace: str | None) -> PoolSnapsho
 
 
 def snapshot_from_cache(cache: Cache, now: datetime) -> PoolSnapshot:
-    """Build a snapshot from informer caches. Kinds that are not watched or not yet synced are marked unread."""
+    """Build a snapshot from informer caches. Kinds that are not watched or not yet synced are listed in `unread`."""
     synced = {informer.kind for informer in cache.informers() if informer.has_synced()}
 
     def list_cached(kind: type[T]) -> tuple[T, ...]:

@@ -1,6 +1,6 @@
 """Access control for the web UI.
 
-A server that listens on loopback only checks the Host header. On any other address, the API server authenticates and
+On a loopback address, only the Host header is checked. On any other address, the API server authenticates and
 authorizes each client's bearer token, which this module calls a "review".
 """
 
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 _log = structlog.get_logger("homelab_autoscaler.web")
 
 DASHBOARD: Final = "/dashboard"
+"""The URL path of the web UI, and the nonResourceURL that a user must be allowed to get."""
 _API_PREFIX: Final = "/api/v1/"
 _SUMMARY_PATH: Final = "/api/v1/summary"
 REVIEW_CACHE_SECONDS: Final = 10.0

@@ -51,7 +51,7 @@ class Document(JsonView):
 class Summary(Counts, Document):
     """GET /api/v1/summary: totals without any names. The fields are described in EnergyReport and Figures."""
 
-    refusing: int | None
+    refusing: int | None  # The number of API denials. See `PoolReport.refusing`.
     watts: float | None
     kwh_today: float | None
     """Resets at midnight in timeZone."""

@@ -21,7 +21,7 @@ from homelab_autoscaler.views.models import MachineReport, PoolReport
 from homelab_autoscaler.views.pool import PoolReporter
 from homelab_autoscaler.views.snapshot import snapshot_from_cache
 from homelab_autoscaler.web.rendering import html_page, render
-from homelab_autoscaler.web.streams import MAX_STREAMS, EventStreams, event
+from homelab_autoscaler.web.streams import MAX_STREAMS, EventStreams, encode_event
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -57,6 +57,8 @@ class _ShownEvents(NamedTuple):
 
 
 class _CachedPage(NamedTuple):
+    """A rendered machine page. `version` stands for the data that it shows, and is only compared for equality."""
+
     version: object
     html: bytes
 
@@ -149,17 +151,21 @@ class OverviewPage:
         previous = self._data[element_id]
         if previous is value:  # The reporter reuses a machine's report until the machine's objects change.
             return False
-        # A machine's page shows more than its row, so each new report is published even if it equals the previous one.
+        # Publish each new report, even if it equals the previous one. An open machine page shows more than the row,
+        # and reloads when its row is published.
         return isinstance(value, MachineReport) or previous != value
 
     def _fragment_data(self, report: PoolReport) -> Iterator[tuple[str, str, object]]:
-        """Yield (element id, template, data) for each fragment. The id starts with the name of its macro."""
+        """Yield (element id, template, data) for each fragment.
+
+        `template` names a file in `templates/`. The id, up to its first slash, names the Jinja macro in that file.
+        """
         events = self._source.events
-        yield "standing", "shared", self._source.data_status()
+        yield "standing", "shared", self._source.data_status()  # The banner about incomplete or stale data.
         shown_events = _ShownEvents(events.latest()[:_EVENTS_SHOWN], events.since) if events else None
         yield "events", "shared", shown_events
         yield "totals", "pool", (report.counts, report.energy)
-        yield "refusals", "shared", report.refusals
+        yield "refusals", "shared", report.refusals  # Requests that the API server denies.
         yield "energy", "shared", report.energy
         yield "reclaims", "pool", report.reclaims
         yield "schedules", "pool", report.schedules
@@ -169,8 +175,13 @@ class OverviewPage:
             yield f"row/{machine.namespace}/{machine.name}", "pool", machine
 
     def _change_event(self, fragments: dict[str, Markup] | None) -> bytes:
-        """Encode the current revision for page.js. Without `fragments`, a client that is behind reloads the page."""
-        return event("change", json.dumps({"life": self._instance_id, "number": self._revision, "parts": fragments}))
+        """Encode the current revision for page.js. Without `fragments`, a client that is behind reloads the page.
+
+        In the JSON, `life` identifies this process, `number` is the revision, and `parts` has the HTML by element id.
+        """
+        return encode_event(
+            "change", json.dumps({"life": self._instance_id, "number": self._revision, "parts": fragments})
+        )
 
 
 def _row_ids_by_header(report: PoolReport) -> dict[str, list[str]]:

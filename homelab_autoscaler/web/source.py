@@ -67,7 +67,7 @@ class DataSource:
     _listeners: list[Callable[[], None]] = field(default_factory=list, init=False)
 
     def __post_init__(self) -> None:
-        self.cache.on_failure(self._on_watch_failure)
+        self.cache.add_error_observer(self._on_watch_failure)
 
     def data_status(self) -> DataStatus:
         """Return how complete and how current the data is."""
@@ -77,7 +77,8 @@ class DataSource:
         stale = tuple(
             informer.kind.resource.group_resource
             for informer in self.cache.informers()
-            if informer.kind in self._failed_at and now - self._failed_at[informer.kind] < informer.silence
+            if informer.kind in self._failed_at
+            and now - self._failed_at[informer.kind] < informer.seconds_since_contact
         )
         return DataStatus(self.is_leader(), self.left_out, stale)
 

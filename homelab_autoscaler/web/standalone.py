@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.cache.store import Transform
     from homelab_autoscaler.settings import Settings
 
-_API_GROUPS: Final = frozenset({Node.resource.group, ScheduledMachine.resource.group})
+_PROJECT_API_GROUPS: Final = frozenset({Node.resource.group, ScheduledMachine.resource.group})
 
 
 def standalone_source(client: Client, namespace: str, clock: Clock, settings: Settings) -> DataSource:
@@ -51,7 +51,7 @@ def standalone_source(client: Client, namespace: str, clock: Clock, settings: Se
             left_out.append(kind.resource.group_resource)
         else:
             cache.informer(kind, namespace=watched_namespace, transform=transforms.get(kind))
-    event_informer = cache.covering(CoreEvent, namespace)
+    event_informer = cache.find_informer(CoreEvent, namespace)
     events = _ListedEvents(cache, clock) if event_informer else None
     return DataSource(cache, client, clock, settings, events, left_out=tuple(left_out))
 
@@ -86,7 +86,7 @@ class _ListedEvents:
             api_group = involved.api_version.partition("/")[0]
             last_observed = event.series.last_observed_time if event.series else None
             at = last_observed or event.last_timestamp or event.event_time or event.metadata.creation_timestamp
-            if at is None or api_group not in _API_GROUPS:
+            if at is None or api_group not in _PROJECT_API_GROUPS:
                 continue
             slot_name = slot_names.get((involved.kind, involved.name))
             events.append(

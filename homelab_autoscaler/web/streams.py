@@ -19,22 +19,22 @@ if TYPE_CHECKING:
 MAX_STREAMS: Final = 32
 RETRY_AFTER: Final = 15
 """Seconds after which a rejected client may try again."""
-QUEUE_EVENTS: Final = 64
-QUEUE_BYTES: Final = 1 << 20
-"""A client has fallen behind when its queue reaches this size or `QUEUE_EVENTS` events."""
+MAX_QUEUED_EVENTS: Final = 64
+MAX_QUEUED_BYTES: Final = 1 << 20
+"""A client has fallen behind when its queue reaches this size or `MAX_QUEUED_EVENTS` events."""
 _KEEPALIVE: Final = b":\n\n"
 """An empty comment, which clients ignore."""
 _KEEPALIVE_INTERVAL: Final = 25.0
 """Seconds. Proxies often close a connection that is idle for 30 or 60 seconds."""
 
 
-def event(name: str, data: str) -> bytes:
+def encode_event(name: str, data: str) -> bytes:
     """Encode one event. A line break in `data` cannot end the event or start another."""
     lines = "".join(f"data: {line}\n" for line in re.split(r"\r\n|\r|\n", data))
     return f"event: {name}\n{lines}\n".encode()
 
 
-RELOAD: Final = event("reload", "load anew")
+RELOAD: Final = encode_event("reload", "load anew")
 """The last event for a client that has fallen behind."""
 
 
@@ -55,8 +55,10 @@ class EventStreams:
         """Whether any client is connected."""
         return bool(self._queues)
 
-    async def serve(self, request: web.Request, first: Callable[[], bytes] = lambda: _KEEPALIVE) -> web.StreamResponse:
-        """Send `first()` and then every published event, until the client disconnects or loses its permission."""
+    async def serve(
+        self, request: web.Request, first_event: Callable[[], bytes] = lambda: _KEEPALIVE
+    ) -> web.StreamResponse:
+        """Send `first_event()` and then every published event, until the client disconnects or loses its permission."""
         if len(self._queues) >= MAX_STREAMS:
             raise web.HTTPServiceUnavailable(
                 text=f"{MAX_STREAMS} streams are open already\n", headers={"Retry-After": str(RETRY_AFTER)}
@@ -68,7 +70,7 @@ class EventStreams:
         try:
             if len(self._queues) == 1:
                 self._on_change()
-            chunk: bytes | None = first()  # Called after subscribing, so that no change is missed.
+            chunk: bytes | None = first_event()  # Called after subscribing, so that no change is missed.
             with suppress(ConnectionError):
                 await response.prepare(request)
                 while chunk is not None and await is_authorized(request):
@@ -100,7 +102,7 @@ class EventQueue:
         """Add encoded events. Call this only on the event loop."""
         if self._overflowed:
             return
-        if len(self._events) >= QUEUE_EVENTS or sum(map(len, self._events)) >= QUEUE_BYTES:
+        if len(self._events) >= MAX_QUEUED_EVENTS or sum(map(len, self._events)) >= MAX_QUEUED_BYTES:
             self._events = deque([RELOAD])
             self._overflowed = True
         else:

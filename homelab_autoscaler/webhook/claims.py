@@ -95,7 +95,7 @@ class ClaimValidator:
         if closed_schedule is None:
             return
         hint = ""
-        if not closed_schedule.killed:  # The annotation cannot override the kill switch.
+        if not closed_schedule.kill_switch:  # The annotation cannot override the kill switch.
             if claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true":
                 return
             hint = f'. To have it now, annotate the claim with {ANNOTATION_OUTSIDE_WINDOW}="true"'

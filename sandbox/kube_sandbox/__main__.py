@@ -18,7 +18,7 @@ from kube_sandbox.cluster.timings import Timings
 from kube_sandbox.kubeconfig import read_kubeconfig
 from kube_sandbox.kubelet.node_agent import NodeSpec
 
-LIMITS: Final = """\
+_HELP_EPILOG: Final = """\
 What it is: a Kubernetes API for one computer, with controllers, a small scheduler, nodes whose pods exist only as
 time, and one that runs the commands of pods as local processes.
 What it is not: it knows no authentication beyond loopback tokens, no containers and no isolation (a pod's command runs
@@ -31,7 +31,7 @@ def build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="python -m kube_sandbox",
         description="Run the embedded control plane.",
-        epilog=LIMITS,
+        epilog=_HELP_EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument("--port", type=int, default=0, help="port of the API server (0: a free one)")

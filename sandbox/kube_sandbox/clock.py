@@ -2,7 +2,7 @@
 
 * `SystemSandboxClock` uses real time.
 * `ManualSandboxClock` moves only when it is advanced, so a test can simulate an hour instantly.
-* `LeapSandboxClock` follows real time and can also be advanced, for testing programs that run in real time.
+* `FastForwardSandboxClock` follows real time and can also be advanced, for testing programs that run in real time.
 
 Only the cluster's own delays use these clocks, such as grace periods, TTLs and Lease renewals. A client's limits, such
 as the `timeoutSeconds` of a watch, use real time.
@@ -123,8 +123,8 @@ class ManualSandboxClock:
             self._elapsed = elapsed
 
 
-class LeapSandboxClock:
-    """A clock that follows real time and can also skip ahead. Skipped timers fire in order.
+class FastForwardSandboxClock:
+    """A clock that follows real time and can also skip ahead with `advance`.
 
     Use it with one event loop, and only from that loop's thread.
     """

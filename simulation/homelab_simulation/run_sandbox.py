@@ -47,10 +47,10 @@ class SandboxFlags:
 
     port: int = 0
     data_dir: Path | None = None
-    names: tuple[str, ...] = ()
-    file: Path | None = None
-    attach: Path | None = None
-    cluster_api: str = ""
+    names: tuple[str, ...] = ()  # --machine: the names of machines with default settings.
+    file: Path | None = None  # --machines: a YAML file that defines more machines.
+    attach: Path | None = None  # The kubeconfig of an existing cluster.
+    cluster_api: str = ""  # The Cluster API version to simulate, or empty for none.
     rbac: bool = False
     time_factor: float = 1.0
 

@@ -77,7 +77,7 @@ class ReclaimBenchmark(ObservedCluster):
             f"--machine-id-path={self.directory / 'machine-id'}",
             "--match-pods",  # The benchmark itself may run in a pod.
         )
-        agent = self.children.run("agent", (sys.executable, "-c", AGENT, *flags))
+        agent = self.children.start_command("agent", (sys.executable, "-c", AGENT, *flags))
 
         def is_ready() -> bool:
             self.children.check()
@@ -103,7 +103,7 @@ class ReclaimBenchmark(ObservedCluster):
         until(lambda: bool(self.client.list(ConfigMap, names.AGENT_NAMESPACE).items))
         self._start_agent()
         revision = self.revision()
-        game = self.children.run("game", ("sh", str(self._game)))
+        game = self.children.start_command("game", ("sh", str(self._game)))
         time.sleep(0.5)  # Polling would load the API server during the measurement.
         until(self._is_reclaimed, every=0.2)
         steps = reclaim_step_times(self.writes(revision))

@@ -64,6 +64,6 @@ def test_documented_power_commands_work_and_do_not_leak_password(lab):
     logs = [path.read_text() for path in lab.directory.rglob("*.log")]
     everything = "\n".join([*outputs, objects, *logs])
     assert "redfish: " in objects, "termination messages are among what is searched"
-    assert any("device asked for its status" in log for log in logs), "and so is the manager's log"
+    assert any("created probe Job" in log for log in logs), "and so is the manager's log"
     for form in (password, *(base64.b64encode(text.encode()).decode() for text in (password, f"demo:{password}"))):
         assert form not in everything

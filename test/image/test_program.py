@@ -17,9 +17,9 @@ from sample_homelab import read_url
 from homelab_api.driver_catalog import DRIVERS
 from homelab_autoscaler.power.request import (
     ENV_MESSAGE,
-    ENV_RELEASED,
     ENV_REQUEST,
     ENV_SECRETS,
+    ENV_UNSUSPEND_TOKEN,
     Action,
     DriverStep,
     PowerRequest,
@@ -78,7 +78,7 @@ print(json.dumps({
 
 def job_environment(driver, settings, action):
     power_request = PowerRequest(action, (DriverStep(driver, settings),), 180)
-    return {ENV_REQUEST: power_request.to_json(), ENV_RELEASED: "lease/1/claim", ENV_MESSAGE: "/dev/null"}
+    return {ENV_REQUEST: power_request.to_json(), ENV_UNSUSPEND_TOKEN: "lease/1/claim", ENV_MESSAGE: "/dev/null"}
 
 
 def test_every_command_prints_help(program):

@@ -46,7 +46,7 @@ class MemoryCache:
         del namespace
         return _MemoryInformer(self, kind)
 
-    def covering(self, kind: type[KubeObject], namespace: str) -> _MemoryInformer:
+    def find_informer(self, kind: type[KubeObject], namespace: str) -> _MemoryInformer:
         """Return the same informer as `informer`."""
         return self.informer(kind, namespace=namespace)
 

@@ -18,7 +18,7 @@ class Container(KubeModel):
     args: list[str] = Field(default_factory=list)
 
 
-class TemplateSpec(KubeModel):
+class TemplatePodSpec(KubeModel):
     """The pod spec inside a pod template."""
 
     containers: list[Container] = Field(default_factory=list)
@@ -27,7 +27,7 @@ class TemplateSpec(KubeModel):
 class Template(KubeModel):
     """A pod template."""
 
-    spec: TemplateSpec = Field(default_factory=TemplateSpec)
+    spec: TemplatePodSpec = Field(default_factory=TemplatePodSpec)
 
 
 class DeploymentSpec(KubeModel):

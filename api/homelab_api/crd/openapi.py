@@ -51,6 +51,7 @@ _MARKERS: Final = (
     ExplicitDefault,
     Unbounded,
 )
+"""The kinds of `Annotated[...]` metadata that affect the schema. Other metadata is ignored."""
 
 
 class SchemaError(TypeError):
@@ -120,7 +121,7 @@ def object_schema(model: type[KubeModel], *, defaults: bool = True, skip: frozen
 
 
 def _without_description(field: JsonObject) -> JsonObject:
-    """Shorten a field that is described elsewhere: drop its description, and messages that an expression replaces."""
+    """Drop a field's description, and the `message` of each rule that has a `messageExpression`, to save space."""
     shortened = {key: value for key, value in field.items() if key != "description"}
     for rule in shortened.get("x-kubernetes-validations", ()):
         if "messageExpression" in rule:
@@ -129,6 +130,7 @@ def _without_description(field: JsonObject) -> JsonObject:
 
 
 def _value_schema(path: str, annotation: Any, markers: list[Any], *, defaults: bool) -> JsonObject:
+    """Return the schema of a type with its markers applied. `path` names the field in error messages."""
     annotation, markers = _unwrap(annotation, markers)
     schema_from = next((marker for marker in markers if isinstance(marker, SchemaFrom)), None)
     if any(isinstance(marker, AnyObject) for marker in markers):
@@ -180,6 +182,7 @@ def _unwrap(annotation: Any, markers: list[Any]) -> tuple[Any, list[Any]]:
 
 
 def _type_schema(path: str, annotation: Any, *, defaults: bool) -> JsonObject:  # noqa: PLR0911 - one branch per type
+    """Return the schema of a bare type, which is not wrapped in `Annotated[...]` or `| None`."""
     origin = get_origin(annotation)
     arguments = get_args(annotation)
     if origin is list:
@@ -202,12 +205,13 @@ def _type_schema(path: str, annotation: Any, *, defaults: bool) -> JsonObject:  
         return {"type": "string", "enum": [entry.value for entry in annotation]}
     if isinstance(annotation, type) and issubclass(annotation, KubeModel):
         schema = object_schema(annotation, defaults=defaults)
-        schema.pop("description")
+        schema.pop("description")  # The description of the field applies, not that of its class.
         return schema
     raise SchemaError(f"{path}: {annotation} has no structural schema: use a model, or mark it with SchemaFrom")
 
 
 def _validations(rules: list[CelRule], existing: list[JsonObject] | None = None) -> JsonObject:
+    """Return the `x-kubernetes-validations` keyword for `existing` followed by `rules`, or {} if both are empty."""
     validations = list(existing or [])
     for rule in rules:
         entry = {"rule": rule.rule, "message": rule.message}

@@ -119,10 +119,12 @@ class GroupHealth(StrEnum):
 class Reason(StrEnum):
     """Values of a claim's `status.reason`, which explains its phase."""
 
+    # Reasons for the phases booting and ready.
     STARTUP_JOB_CREATED = "StartupJobCreated"
     MACHINE_READY = "MachineReady"
     MACHINE_ADOPTED = "MachineAdopted"
 
+    # Reasons for the phase failed.
     DEADLINE_EXCEEDED = "DeadlineExceeded"
     ATTEMPT_LIMIT_EXCEEDED = "AttemptLimitExceeded"
     STARTUP_JOB_FAILED = "StartupJobFailed"
@@ -136,6 +138,7 @@ class Reason(StrEnum):
     SLOT_DELETED = "SlotDeleted"
     EMERGENCY_RECLAIM = "EmergencyReclaim"
 
+    # Reasons for the phase completed. The first two come from Cluster Autoscaler's scale-down calls.
     NODE_DELETED = "NodeDeleted"
     CANCELLED_BY_DECREASE = "CancelledByDecreaseTargetSize"
     DELETED_BY_HAND = "DeletedByHand"

@@ -104,6 +104,7 @@ class Toleration(KubeModel):
 
 # CEL fragments for the rules below. `key` is a resource name, such as `cpu`, `hugepages-2Mi` or `example.com/gpu`.
 # A "device" is what Kubernetes calls an extended resource. Read `!(A) || B` as "if A, then B".
+# The arguments of a CelRule are the rule, a fixed message, and a CEL expression for a message that names the value.
 _IS_DEVICE = "key.contains('/') && !key.contains('kubernetes.io/')"
 _IS_HUGEPAGES = "key.matches('^hugepages-[1-9][0-9]{0,5}[KMG]i$')"
 _VALID_NAME = (
@@ -214,6 +215,7 @@ StringList = Annotated[
 
 # `one` is the volume being checked. The rule of `ContainerSpec.volumes` binds it.
 _UNIQUE_MOUNT_PATH = "self.exists_one(other, other.mountPath == one.mountPath)"
+# The total size is the number of characters in `command`, `args` and the values of `env`.
 _MAX_TOTAL_SIZE = 262144
 _TOTAL_SIZE = " + ".join(
     [

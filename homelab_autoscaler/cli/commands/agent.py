@@ -71,7 +71,7 @@ def _run_agent(options: argparse.Namespace) -> int:
             namespace=namespace,
             machine_id=machine_id,
             match_pods=options.match_pods,
-            events=not options.polling,
+            events=not options.polling,  # The kernel's process events, not Kubernetes Events.
             alive_file=options.alive_file,
         ),
     )
@@ -112,6 +112,7 @@ def _dry_run(options: argparse.Namespace, own_arguments: bytes) -> int:
         ProcessFilter(match_pods=options.match_pods, own_args=own_arguments),
         on_match,
         on_ignored=on_ignored,
+        # A pattern is dropped if it matches the command line of a cluster daemon, such as the kubelet.
         on_pattern_dropped=lambda pattern, daemon: _print_line(
             f"would not look for {pattern!r} in command lines: that of {daemon} has it"
         ),

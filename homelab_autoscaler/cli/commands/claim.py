@@ -17,7 +17,7 @@ from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.commands.freeze import frozen_pool_warning
 from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, connected, find_slot
 from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.cli.lookup import check_schedule_window, unreconciled_slots_warning
+from homelab_autoscaler.cli.lookup import find_closed_schedule, unreconciled_slots_warning
 from homelab_autoscaler.cli.output.times import format_time_span
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.cli.time_flags import parse_future_time
@@ -41,7 +41,7 @@ def claim(
     force: Annotated[
         bool, typer.Option("--force", help="Also outside the hours of the slot's schedule, and past their end.")
     ] = False,
-    length: Annotated[
+    duration: Annotated[
         str | None,
         typer.Option(
             "--for",
@@ -65,7 +65,7 @@ def claim(
     with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):
         slot_read_at = clock.monotonic()
         slot_object = find_slot(client, slot, pools_namespace)
-        expires_at = _parse_expiry(length, until, clock.now())
+        expires_at = _parse_expiry(duration, until, clock.now())
         if expires_at is not None:
             existing = _find_manual_claim(client, slot_object)
             if existing is not None:
@@ -76,7 +76,7 @@ def claim(
             expires_at=expires_at,
             max_node_provision_time=get_max_provision_time(client, slot_object.group, pools_namespace),
             annotations=_outside_window_annotations(
-                check_schedule_window(client, slot_object, clock.now()), force=force
+                find_closed_schedule(client, slot_object, clock.now()), force=force
             ),
         )
         try:
@@ -101,23 +101,23 @@ def claim(
         typer.echo(f"warning: {warning_text}", err=True)
 
 
-def _parse_expiry(length: str | None, until: str | None, now: datetime) -> datetime | None:
+def _parse_expiry(duration: str | None, until: str | None, now: datetime) -> datetime | None:
     """Return the expiry time set by `--for` or `--until`, or None if neither flag is given.
 
     Raises:
         UsageError: Both flags are given, or the value is malformed, in the past or more than a year away.
     """
-    if length is not None and until is not None:
+    if duration is not None and until is not None:
         raise UsageError("--for and --until do not go together: give one of them")
     if until is not None:
         return parse_future_time("--until", until, now, _MAX_CLAIM_DURATION)
-    if length is None:
+    if duration is None:
         return None
     try:
-        parse_duration(length)  # Unlike `--until`, this flag accepts only a duration.
+        parse_duration(duration)  # Unlike `--until`, this flag accepts only a duration.
     except ValueError as error:
         raise UsageError(f"--for: {error}") from error
-    return parse_future_time("--for", length, now, _MAX_CLAIM_DURATION)
+    return parse_future_time("--for", duration, now, _MAX_CLAIM_DURATION)
 
 
 def _describe_created(created: NodeClaim, expires_at: datetime | None, now: datetime) -> str:
@@ -164,8 +164,8 @@ def _outside_window_annotations(closed_schedule: ClosedSchedule | None, *, force
     """
     if closed_schedule is None:
         return {}
-    if closed_schedule.killed or not force:
-        hint = "" if closed_schedule.killed else "; --force claims it all the same, until `unclaim`"
+    if closed_schedule.kill_switch or not force:
+        hint = "" if closed_schedule.kill_switch else "; --force claims it all the same, until `unclaim`"
         raise CommandError(f"the machine is not to be had: {closed_schedule.message}{hint}")
     return {ANNOTATION_OUTSIDE_WINDOW: "true"}
 

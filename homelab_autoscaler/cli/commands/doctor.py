@@ -91,7 +91,7 @@ def doctor(
             state = read_doctor_state(
                 client, clock, DoctorTarget(pools_namespace, own_namespace, autoscaler_deployment)
             )
-            findings = run_checks(replace(state, unanswered=unanswered_slots))
+            findings = run_checks(replace(state, slots_without_probe_result=unanswered_slots))
             if learn_mac:
                 wake_on_lan_slots = [slot for slot in state.slots if uses_wake_on_lan(slot)]
                 probe_results = probe_devices(

@@ -69,21 +69,21 @@ def explain(
         slot_schedules = SlotSchedules(ScheduleStateCache())
         now = clock.now()
         schedule_text = slot_schedules.describe(schedules, now)
-        closed_reason = slot_schedules.closed_reason(schedules, now)
+        closed_schedule = slot_schedules.closed_reason(schedules, now)
     if warning_text:
         typer.echo(f"warning: {warning_text}", err=True)
     if snapshot is not None:  # None if the slot was deleted after the lookup above.
-        Console(highlight=False).print(explanation_table(snapshot, settings, schedule_text, closed_reason))
+        Console(highlight=False).print(explanation_table(snapshot, settings, schedule_text, closed_schedule))
 
 
 def explanation_table(
-    snapshot: SlotSnapshot, settings: Settings, schedule_text: str = "", closure: ClosedSchedule | None = None
+    snapshot: SlotSnapshot, settings: Settings, schedule_text: str = "", closed_schedule: ClosedSchedule | None = None
 ) -> Table:
     """Return the explanation of a slot as a borderless table.
 
-    `schedule_text` summarizes the slot's schedule. `closure` is why that schedule allows no claims now, or None.
+    `schedule_text` summarizes the slot's schedule. `closed_schedule` is why it allows no claims now, or None.
     """
-    return _lines_table(explain_slot(snapshot, settings, schedule_text, closure), snapshot.now)
+    return _lines_table(explain_slot(snapshot, settings, schedule_text, closed_schedule), snapshot.now)
 
 
 def _lines_table(lines: Iterable[Line], now: datetime) -> Table:

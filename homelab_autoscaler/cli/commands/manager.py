@@ -1,7 +1,7 @@
 """The `manager` command, which runs the operator. This module defines the flags, and `cli/manager/` uses them.
 
-The `--page-*` flags configure the web UI. `with_settings_flags` adds one more flag for each field of `Settings`, and
-their values arrive in `**settings`.
+The `--page-*` flags configure the web UI, and `--observe` is the dry run mode. `with_settings_flags` adds one more flag
+for each field of `Settings`, and their values arrive in `**settings`.
 """
 
 from __future__ import annotations

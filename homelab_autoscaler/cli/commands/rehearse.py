@@ -26,7 +26,7 @@ from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.commands.claim import get_max_provision_time
 from homelab_autoscaler.cli.connection import ContextOption, KubeconfigOption, NamespaceOption, connected, find_slot
 from homelab_autoscaler.cli.errors import CommandError
-from homelab_autoscaler.cli.lookup import check_schedule_window
+from homelab_autoscaler.cli.lookup import find_closed_schedule
 from homelab_autoscaler.cli.power_probe import probe_devices
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.doctor.power_cycle import (
@@ -78,7 +78,7 @@ def rehearse(
     Exit codes: 0 if the power cycle succeeded, 1 if it failed or cannot be tested now.
     """
     with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):
-        settings = read_settings(flag_values={})
+        settings = read_settings(flag_values={})  # Only from environment variables and defaults.
         runner = PowerCycleRunner(client, clock, settings, find_slot(client, slot, pools_namespace))
         runner.run(at_the_machine=at_the_machine)
 
@@ -94,18 +94,25 @@ class PowerCycleRunner:
         self._slot = slot
         self._deadline = clock.now() + MAX_POWER_CYCLE_TEST_DURATION
         self._printed_steps: set[str] = set()
-        self._watts: dict[str, float] = {}
+        self._watts: dict[str, float] = {}  # Meter readings by their field in `spec.watts`.
 
     def run(self, *, at_the_machine: bool) -> None:
         """Run the test and print its progress and recommendations.
+
+        Args:
+            at_the_machine: The user can reach the power button. Required if no claim is known to have booted the
+                machine, because it might not power on again.
 
         Raises:
             CommandError: The machine cannot be tested now, did not boot, or did not power off.
         """
         slot_state = self._read_slot_state()
         self._check_preconditions(slot_state, at_the_machine=at_the_machine)
-        # A machine that is running has a claim. The test releases that claim, and the operator re-creates it when the
-        # annotation expires. For a machine that is off, the test creates its own claim.
+        # There are two sequences:
+        # - The machine is running: release its claim and wait until it is off. Then expire the annotation, which makes
+        #   the operator re-create the claim, and measure that boot.
+        # - The machine is off (`original_claim` is None): create a claim and measure the boot. Then release the claim
+        #   and wait until the machine is off.
         original_claim = restorable_claim(slot_state)
         annotation = PowerCycleTestAnnotation(
             until=self._deadline,
@@ -146,7 +153,7 @@ class PowerCycleRunner:
         """Return the first reason why the machine cannot be tested now, or "" if there is none."""
         now = self._clock.now()
         group = self._get_or_none(Group, self._slot.group, self._slot.namespace)
-        closed_schedule = check_schedule_window(self._client, self._slot, now)
+        closed_schedule = find_closed_schedule(self._client, self._slot, now)
         if closed_schedule:
             return closed_schedule.message
         active_freeze = find_active_freeze(group, now, dry_run=is_pool_in_dry_run(group))
@@ -155,7 +162,7 @@ class PowerCycleRunner:
         return next(power_cycle_blockers(self._client, slot_state, now, self._settings), "")
 
     def _annotate_slot(self, annotation: PowerCycleTestAnnotation) -> None:
-        patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_REHEARSAL: annotation.serialize()}}})
+        patch = MergePatch({"metadata": {"annotations": {names.ANNOTATION_POWER_CYCLE_TEST: annotation.serialize()}}})
         self._slot = self._client.patch(Node, self._slot.name, self._slot.namespace, patch)
 
     def _create_claim(self) -> NodeClaim:
@@ -214,7 +221,11 @@ class PowerCycleRunner:
                 self._watts[watts_field] = watts
 
     def _wait_for(self, description: str, poll: Callable[[], T | None]) -> T:
-        """Call `poll` until it returns a true value. Fail on a reclaim or at the deadline."""
+        """Call `poll` until it returns a truthy value, and return that value.
+
+        Raises:
+            CommandError: The owner reclaimed the machine, or the deadline passed before `description` came true.
+        """
         while not (result := poll()):
             name = self._slot.name
             if self._get_or_none(NodeReclaim, name, self._slot.namespace):
@@ -236,6 +247,7 @@ class PowerCycleRunner:
         return next((claim for claim in self._read_slot_state().claims if claim.wants_machine), None)
 
     def _read_slot_state(self) -> AvailabilityInput:
+        """Read the slot, its claims, its Jobs, its node and whether it is reclaimed from the API server."""
         name, namespace = self._slot.name, self._slot.namespace
         # Read the claims first, so that the other objects are at least as recent as the claims.
         claims = list(list_claims_for_slots(self._client, namespace, {name}))

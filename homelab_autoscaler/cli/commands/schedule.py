@@ -86,13 +86,13 @@ def schedule(
     """
     if sum((at is not None, extend is not None, skip, follow)) > 1:
         raise UsageError("--at, --extend, --skip and --follow do not go together: give one of them")
-    compute_override = _override_action(extend, skip=skip, follow=follow)
+    compute_override = _override_function(extend, skip=skip, follow=follow)
     with connected(kubeconfig, context, namespace) as (client, pools_namespace, clock):
         machine = _find_scheduled_machine(client, name, pools_namespace)
         now = clock.now()
         if compute_override is not None:
             machine = _apply_override(client, machine, now, compute_override)
-    calendar = _parse_schedule(machine)
+    calendar = _require_calendar(machine)
     if compute_override is not None:
         namespace_flag = f" --namespace {namespace}" if namespace else ""
         undo_command = f"homelab-autoscaler schedule {name}{namespace_flag} --follow"
@@ -154,7 +154,7 @@ def _name_with_slot(machine: ScheduledMachine) -> str:
     return f"{machine.name} (slot {machine.spec.slot_ref.name})" if machine.spec.slot_ref else machine.name
 
 
-def _parse_schedule(machine: ScheduledMachine) -> Calendar:
+def _require_calendar(machine: ScheduledMachine) -> Calendar:
     """Return the machine's parsed schedule.
 
     Raises:
@@ -177,7 +177,7 @@ def _schedule_warnings(machine: ScheduledMachine) -> list[str]:
     return messages
 
 
-def _override_action(extend: str | None, *, skip: bool, follow: bool) -> ComputeOverride | None:
+def _override_function(extend: str | None, *, skip: bool, follow: bool) -> ComputeOverride | None:
     """Return a function that computes the new override, or None if the flags request no change."""
     if extend is not None:
         try:
@@ -203,7 +203,7 @@ def _apply_override(
     """
     for _ in range(_MAX_PATCH_ATTEMPTS):
         annotations = machine.metadata.annotations
-        new_override = compute_override(_parse_schedule(machine), now, parse_override(annotations))
+        new_override = compute_override(_require_calendar(machine), now, parse_override(annotations))
         if new_override is not None and not machine.spec.schedule.enabled:
             raise CommandError(
                 f'the schedule of "{machine.name}" is switched off, and no window opens by hand either: set '

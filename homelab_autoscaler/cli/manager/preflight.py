@@ -75,7 +75,7 @@ class CustomResourceDefinition(KubeObject):
         return any(entry.type == "Established" and entry.status == "True" for entry in self.status.conditions or ())
 
 
-class SchemaGuard:
+class CrdVersionChecker:
     """Stops the operator if a CRD is outdated, because the API server would prune fields that the operator writes.
 
     The check runs at startup, on becoming the leader, and every `interval` seconds while leading.
@@ -90,7 +90,7 @@ class SchemaGuard:
         self._interval = interval
 
     def check(self) -> None:
-        """Check the CRDs at startup.
+        """Check the CRDs at startup. Unlike `recheck`, fail if they cannot be read.
 
         Raises:
             CommandError: A CRD is older than this program or cannot be read.

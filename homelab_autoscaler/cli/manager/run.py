@@ -13,7 +13,7 @@ from homelab_autoscaler.cli.commands.version import package_version
 from homelab_autoscaler.cli.connection import check_cluster, cluster_config, parse_autoscaler_flag
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.manager.notifications import NotificationFlags, add_notifications
-from homelab_autoscaler.cli.manager.preflight import SchemaGuard, wait_for_api_server
+from homelab_autoscaler.cli.manager.preflight import CrdVersionChecker, wait_for_api_server
 from homelab_autoscaler.cli.manager.web import add_web_ui
 from homelab_autoscaler.cli.manager.webhook import WebhookFlags, add_webhook, manager_user, service_account_name
 from homelab_autoscaler.cli.ports import check_free
@@ -33,7 +33,7 @@ from homelab_autoscaler.runtime import (
     StopSignal,
     run_process,
 )
-from homelab_autoscaler.runtime.client.config import IN_POD
+from homelab_autoscaler.runtime.client.config import SOURCE_SERVICE_ACCOUNT
 from homelab_autoscaler.runtime.manager.process import stop_on_signals
 
 if TYPE_CHECKING:
@@ -117,14 +117,14 @@ def run_operator(flags: ManagerFlags) -> None:
     for flag, address in _listen_addresses(flags).items():
         check_free(flag, address)
     stop = StopSignal()
-    if config.source == IN_POD:
+    if config.source == SOURCE_SERVICE_ACCOUNT:
         # A pod can start before its network is ready, so wait. Outside a pod, `check_cluster` fails immediately.
         stop_on_signals(stop)
         if not wait_for_api_server(config, pools_namespace, options.clock, stop):
             return  # A stop signal arrived while waiting.
     else:
         check_cluster(config, pools_namespace)
-    crd_checker = SchemaGuard(config, options.clock)
+    crd_checker = CrdVersionChecker(config, options.clock)
     crd_checker.check()
     try:
         manager = _build_manager(
@@ -174,13 +174,13 @@ def _build_manager(
     controller_options = ControllerOptions(
         namespace=pools_namespace,
         jobs=job_options,
-        policy=pod_policy,
+        pod_policy=pod_policy,
         own_node=flags.own_node,
         own_pod=leader_label.pod,
         workers=flags.workers,
         cluster_api=flags.cluster_api,
-        describe_unknown_taints=_startup_taint_check(flags.autoscaler, manager, settings) if flags.autoscaler else None,
-        autoscaler_heartbeat=provider.heartbeat if provider else None,
+        startup_taint_warning=_startup_taint_check(flags.autoscaler, manager, settings) if flags.autoscaler else None,
+        autoscaler_calls=provider.call_tracker if provider else None,
         dry_run=flags.observe,
     )
     setup_controllers(manager, settings, controller_options)

@@ -30,7 +30,15 @@ DEFAULT_ADDRESS_HELP: Final = f"{DEFAULT_ADDRESS}, or a free port if that is tak
 def add_web_ui(
     manager: Manager, settings: Settings, address: str | None, own_namespace: str, hosts: Sequence[str]
 ) -> WebServer:
-    """Add the web UI to the manager and return its server. Raises the same errors as `bind_web_ui`."""
+    """Add the web UI to the manager and return its server. Raises the same errors as `bind_web_ui`.
+
+    Args:
+        manager: A manager that has not started yet.
+        settings: The operator's settings.
+        address: The value of `--page-address`, or None for the default address.
+        own_namespace: The operator's namespace, which holds the web UI's Service and certificate Secret.
+        hosts: Additional DNS names and IP addresses for the certificate.
+    """
     # `events` and `source` need each other. The lambda looks up `source` only when it is called.
     events = RecentEvents(since=manager.clock.now(), on_change=lambda: source.notify_listeners())  # noqa: PLW0108
     source: DataSource = DataSource(

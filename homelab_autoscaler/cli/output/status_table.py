@@ -41,6 +41,7 @@ _POWER_LABELS: Final = {
     "no node": Text("○ no node", style="dim"),
     "unknown": Text("◌ unknown", style="magenta"),
 }
+"""The cell for each value of `wording.KnownPower`. "silent" means that the kubelet's heartbeat is missing."""
 
 
 def pool_table(snapshot: PoolSnapshot) -> Table:

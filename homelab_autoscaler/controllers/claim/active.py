@@ -1,4 +1,8 @@
-"""The checks for an active claim: immediate failures, attempts, finalizer, freezes, expiry, heartbeat and deadline."""
+"""The checks for an active claim: immediate failures, attempts, finalizer, freezes, expiry, heartbeat and deadline.
+
+A claim has two time limits. It fails if it is not ready by its *deadline* (`spec.deadlineAt`). It stops requesting its
+machine at its *expiry* (`spec.expiresAt`).
+"""
 
 from __future__ import annotations
 
@@ -28,7 +32,7 @@ from homelab_autoscaler.controllers.claim.cleanup import (
 )
 from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
 from homelab_autoscaler.controllers.slot import conditions
-from homelab_autoscaler.lifecycle.api_denials import SlotKey
+from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import MergePatch
@@ -99,7 +103,7 @@ def _update_no_deadline_condition(deps: ControllerDependencies, claim: NodeClaim
         deps.claim_status.set_conditions(claim, _DEADLINE_SET)
 
 
-def requeue_by_expiry(
+def limit_requeue_to_expiry(
     deps: ControllerDependencies, claim: NodeClaim, requeue_at: datetime | None, now: datetime
 ) -> datetime | None:
     """Bring the requeue time forward to the claim's expiry if that is earlier.
@@ -113,7 +117,7 @@ def requeue_by_expiry(
 
 
 def _expire(deps: ControllerDependencies, claim: NodeClaim) -> None:
-    """Delete an expired claim, as if its creator had released it.
+    """End a claim that has passed its `spec.expiresAt` by deleting it, as if its creator had released it.
 
     A claim whose startup has not begun is completed instead of deleted. Its outcome then stays visible, and a
     schedule does not mistake it for a claim that a user deleted.
@@ -162,6 +166,7 @@ def _find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot
     owning_claim = snapshot.owning_claim
     if owning_claim is not None and owning_claim.uid != claim.uid:
         return _Failure(Reason.SUPERSEDED, f"claim {owning_claim.name} is newer and owns slot {claim.slot_name}")
+    # New claims are allowed as soon as the owner returns the machine, even while the NodeReclaim still exists.
     if snapshot.reclaim is not None and not snapshot.is_returning:
         reclaim_reason = snapshot.reclaim.spec.reason or "no reason given"
         return _Failure(Reason.EMERGENCY_RECLAIM, f"the machine went back to its owner: {reclaim_reason}")
@@ -169,7 +174,7 @@ def _find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot
         return _Failure(Reason.SLOT_DELETED, f"slot {claim.slot_name} is being deleted")
     if claim.phase is ClaimPhase.PENDING and not claim.committed:
         slots_with_same_node = deps.slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
-        config_error = conditions.find_config_error(snapshot, slots_with_same_node, deps.options.policy)
+        config_error = conditions.find_config_error(snapshot, slots_with_same_node, deps.options.pod_policy)
         if config_error is not None and config_error.type == SlotCondition.INVALID_SLOT:
             return _Failure(Reason.INVALID_SLOT, config_error.message)
     return None
@@ -202,7 +207,7 @@ def _find_exceeded_startup_limit(
 def _describe_missed_deadline(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> _Failure:
     """Return the failure for a missed deadline, with every known cause in its message."""
     requested_at = claim.spec.requested_at or claim.metadata.creation_timestamp or snapshot.now
-    denial_message = deps.denials.summary(SlotKey(*snapshot.key))
+    denial_message = deps.denials.summary(DenialKey(*snapshot.key))
     message = f"not ready {format_duration(snapshot.now - requested_at)} after it was requested"
     lock_message = _describe_delaying_lock(deps, snapshot, claim)
     if lock_message:
@@ -234,6 +239,7 @@ def _describe_delaying_lock(deps: ControllerDependencies, snapshot: SlotSnapshot
         return ""
     # The condition is False, so its last transition is when the wait for the lock ended.
     time_left = claim.spec.deadline_at - locked_condition.last_transition_time
+    # `boot_budget` is the sum of all startup timeouts plus the safety margin `deadline_slack`.
     full_startup_time = timedelta(seconds=deps.settings.boot_budget - deps.settings.deadline_slack)
     return locked_condition.message if time_left < full_startup_time else ""
 

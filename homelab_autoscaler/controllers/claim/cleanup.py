@@ -38,7 +38,7 @@ from homelab_autoscaler.phase import can_finalize_claim
 from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import is_requested_by
-from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, completes_shutdown
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, completes_claim_shutdown
 from homelab_autoscaler.slot.reclaim_request import is_created_in_return_grace
 
 if TYPE_CHECKING:
@@ -51,7 +51,11 @@ _DEFAULT_TTL: Final = NodeClaimSpec.model_fields["ttl_seconds_after_finished"].d
 
 
 def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
-    """Complete a deleted claim once its machine is confirmed off, abandoned, or cannot be shut down."""
+    """Complete a deleted claim once its machine is confirmed off, abandoned, or cannot be shut down.
+
+    Returns:
+        When to check again, or None if the claim was completed.
+    """
     if _is_abandoned(snapshot, claim):
         _complete(deps, claim, Reason.ABANDONED, "given up by hand: the machine may still be on")
         return None
@@ -79,7 +83,11 @@ def complete_expired(deps: ControllerDependencies, claim: NodeClaim) -> None:
 def _complete(
     deps: ControllerDependencies, claim: NodeClaim, reason: Reason, warning: str = "", *, power_unknown: bool = False
 ) -> None:
-    """Complete the claim. `warning` explains why the machine may still be on, or is "" if it is off."""
+    """Complete the claim.
+
+    `warning` explains why the machine may still be on, or is "" if it is off. `power_unknown` also sets the claim's
+    PowerUnknown condition.
+    """
     if warning:
         condition_reason = reason if reason is Reason.ABANDONED else "ShutdownUnproven"
         observed_off = new_condition(ClaimCondition.MACHINE_OBSERVED_OFF, None, condition_reason, warning)
@@ -126,7 +134,7 @@ def reconcile_finished(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
     """Record a finished claim on its slot, then remove its finalizer or delete it. Return when to requeue, or None."""
     if claim in claims_to_summarize(snapshot):
         record_summary(deps, snapshot.slot, claim)
-    if claim.committed:
+    if claim.committed:  # The claim still has its finalizer.
         return _finalize(deps, snapshot, claim)
     if claim.deleting:
         return None
@@ -145,7 +153,12 @@ def record_summary(deps: ControllerDependencies, slot: Node, claim: NodeClaim) -
 
 
 def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
-    """Remove a finished claim's finalizer once the claim is no longer responsible for the machine."""
+    """Remove a finished claim's finalizer once the claim is no longer responsible for the machine.
+
+    Returns:
+        When to check again, or None once the finalizer is removed. `_hand_over` and `_finalize_after_reclaim` return
+        the same.
+    """
     requeue_at = snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
     if _has_unfinished_job(snapshot, claim):
         return requeue_at
@@ -209,9 +222,10 @@ def _clean_up_and_remove_finalizer(
         When to requeue if the node cannot be deleted yet, or None once the finalizer is removed.
     """
     may_delete_node = delete_node and not snapshot.dry_run
+    # A stopped heartbeat is not enough to delete the node. `is_proven_off` also requires a successful shutdown Job.
     if may_delete_node and snapshot.is_proven_off and can_finalize_claim(snapshot.decision_input()):
         off_at = claim.status.finished_at if claim.phase is ClaimPhase.COMPLETED else snapshot.shutdown_ended_at()
-        requeue_at = deps.node_deleter.step(snapshot, off_at)
+        requeue_at = deps.node_deleter.delete_or_wait(snapshot, off_at)
         if requeue_at is not None:
             return requeue_at
     _close_pending_shutdown(deps, snapshot, claim)
@@ -228,7 +242,7 @@ def _close_pending_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot
     if record is None or record.claim_uid != claim.uid or not record.is_pending:
         return
     # The Job monitor may not have recorded the shutdown yet. It writes the same value, so either can write first.
-    end_times = [job_ended_at(job) for job in snapshot.jobs if completes_shutdown(job, claim)]
+    end_times = [job_ended_at(job) for job in snapshot.jobs if completes_claim_shutdown(job, claim)]
     completed_at = max((at for at in end_times if at is not None), default=None)
     if completed_at is not None:
         annotation_patch = pending_shutdown.completed_annotation(snapshot.slot, completed_at)
@@ -251,7 +265,8 @@ def _remove_finalizer(deps: ControllerDependencies, claim: NodeClaim) -> None:
 def _delete_after_ttl(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
     """Delete a finished claim after its TTL, unless one of its Jobs is still running."""
     finished_at = claim.status.finished_at or claim.metadata.creation_timestamp or snapshot.now
-    ttl = max(ttl_seconds(deps, claim), deps.settings.collect_min)
+    min_ttl = deps.settings.collect_min
+    ttl = max(ttl_seconds(deps, claim), min_ttl)
     delete_at = finished_at + timedelta(seconds=ttl)
     if snapshot.now < delete_at:
         return delete_at

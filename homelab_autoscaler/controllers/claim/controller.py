@@ -16,9 +16,9 @@ from homelab_api.v2alpha1 import (
     NodeReclaim,
     Reason,
 )
-from homelab_autoscaler.controllers.claim.active import reconcile_active, requeue_by_expiry
+from homelab_autoscaler.controllers.claim.active import limit_requeue_to_expiry, reconcile_active
 from homelab_autoscaler.controllers.claim.cleanup import delete_claim, reconcile_finished, ttl_seconds
-from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, SlotKey
+from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, MergePatch, NotFoundError, Result
 from homelab_autoscaler.runtime.controller.predicate import annotations_changed
 
@@ -53,7 +53,7 @@ class ClaimReconciler:
             requeue_at = None
         elif claim.active:
             requeue_at = reconcile_active(deps, snapshot, claim)
-            requeue_at = requeue_by_expiry(deps, claim, requeue_at, now)
+            requeue_at = limit_requeue_to_expiry(deps, claim, requeue_at, now)
         else:
             requeue_at = reconcile_finished(deps, snapshot, claim)
         if requeue_at is None:
@@ -64,10 +64,10 @@ class ClaimReconciler:
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
     """Register the claim controller."""
 
-    def denial_key(request: Request) -> SlotKey:
+    def denial_key(request: Request) -> DenialKey:
         """Return the slot on which to report requests that the API server denies during this reconcile."""
         claim = deps.claims.get(request.name, request.namespace)
-        return GLOBAL_KEY if claim is None else SlotKey(claim.namespace, claim.slot_name)
+        return GLOBAL_KEY if claim is None else DenialKey(claim.namespace, claim.slot_name)
 
     mappers, namespace = deps.mappers, deps.options.namespace
     (
@@ -115,7 +115,8 @@ def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now:
         deps.claim_status.fail(claim, reason, message)
         return None
     if claim.committed:
-        if claim.metadata.annotations.get(names.ANNOTATION_ABANDON) == claim.uid:
+        is_abandoned = claim.metadata.annotations.get(names.ANNOTATION_ABANDON) == claim.uid
+        if is_abandoned:
             finalizers = [entry for entry in claim.metadata.finalizers if entry != names.FINALIZER_MACHINE]
             metadata = {"resourceVersion": claim.metadata.resource_version, "finalizers": finalizers or None}
             deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch({"metadata": metadata}))

@@ -1,4 +1,18 @@
-"""Monitors the heartbeat of a ready claim's machine and fails the claim when the machine is gone."""
+"""Monitors the heartbeat of a ready claim's machine and fails the claim when the machine is gone.
+
+The snapshot has the current observations:
+
+- `snapshot.power` is ON if the Node is Ready. OFF does not prove that the machine is off.
+- `snapshot.heartbeat_lost` also considers the kubelet's Lease. It is False if the Node is Ready or the Lease is being
+  renewed, True if the heartbeat has stopped or the Node is missing, and None while that is unknown.
+
+Two conditions of the claim store them:
+
+- MachineObservedOff stores the last known value of `snapshot.heartbeat_lost`. `heartbeat_lost_at(claim)` returns the
+  time at which it became True, or None if it is not True.
+- KubeletAlive reports that the Node is not Ready although its kubelet is running. It does not affect the timer that
+  fails the claim.
+"""
 
 from __future__ import annotations
 
@@ -43,20 +57,23 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     the timer neither starts nor resets, and the claim does not fail.
     """
     claim = update_kubelet_alive_condition(deps, snapshot, claim)
-    if snapshot.power is PowerState.ON and heartbeat_lost_at(claim) is None:
-        return None
+    is_node_ready = snapshot.power is PowerState.ON
+    if is_node_ready and heartbeat_lost_at(claim) is None:
+        return None  # The machine is healthy, and there is no stored loss to clear.
     claim = _update_observed_off_condition(deps, snapshot, claim)
+    # Leases are not watched, so no event reports that renewals stop or resume. Poll while the Node is not Ready.
     next_poll = snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
     lost_at = heartbeat_lost_at(claim)
     if lost_at is None:
-        return None if snapshot.power is PowerState.ON else next_poll
-    # `timeout_start` restarts the timer after a freeze.
-    deadline = snapshot.timeout_start(lost_at) + boot_window(claim, snapshot.slot, deps.settings)
+        return None if is_node_ready else next_poll
+    # This is `lost_at`, unless the pool was frozen. The timer cannot expire during a freeze and restarts after it.
+    timer_started_at = snapshot.timeout_start(lost_at)
+    deadline = timer_started_at + boot_window(claim, snapshot.slot, deps.settings)
     if snapshot.now < deadline:
         return min(deadline, next_poll)
-    if snapshot.heartbeat_lost is None:  # It is unknown whether the kubelet is running.
-        return next_poll
-    delay_end = _mass_failure_delay(deps, snapshot, claim)
+    if snapshot.heartbeat_lost is None:
+        return next_poll  # The stored loss is not enough to fail the claim. The current snapshot must confirm it.
+    delay_end = _mass_failure_delay_end(deps, snapshot, claim)
     if delay_end is not None:
         return min(delay_end, next_poll)
     message = f"the machine was silent for {format_duration(snapshot.now - lost_at)}: it is off, hung or cut off"
@@ -82,7 +99,7 @@ def _update_observed_off_condition(deps: ControllerDependencies, snapshot: SlotS
 
 def update_kubelet_alive_condition(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
     """Update KubeletAlive, which reports a running kubelet on a node that is not Ready."""
-    alive = snapshot.decision_input().kubelet_alive
+    alive = snapshot.decision_input().kubelet_alive  # Always False while the Node is Ready.
     existing = claim.condition(ClaimCondition.KUBELET_ALIVE)
     if not alive and not is_condition_true(claim, ClaimCondition.KUBELET_ALIVE):
         return claim  # False is only written to replace True.
@@ -98,19 +115,21 @@ def update_kubelet_alive_condition(deps: ControllerDependencies, snapshot: SlotS
     )
 
 
-def _mass_failure_delay(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+def _mass_failure_delay_end(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
     """Return the time until which a suspected mass failure delays failing this claim, or None.
 
     If many machines of a pool lose their heartbeat together, the cause is probably the network and not the machines.
+    The delay also applies after most of them have recovered, because the others may only be slower to come back.
     """
     slots = deps.slots.by_index(INDEX_GROUP, f"{snapshot.slot.namespace}/{snapshot.slot.group}")
     claims = pool_claims(slots, deps.claims)
     # Delayed claims fail one at a time, in the order of their UIDs.
     lost_uids = sorted(other.uid for other in claims if other.phase is ClaimPhase.READY and heartbeat_lost_at(other))
     position = lost_uids.index(claim.uid) if claim.uid in lost_uids else 0
-    suspected = detect_mass_failure(claims, deps.settings) or detect_partial_recovery(claims, deps.settings)
-    if suspected is not None:
+    mass_failure = detect_mass_failure(claims, deps.settings) or detect_partial_recovery(claims, deps.settings)
+    if mass_failure is not None:
         # Wait one more boot window after the pool's delay. That delay also lasts about one boot window, so by itself
         # it would end almost as soon as the claim's own timer.
-        suspected = replace(suspected, until=suspected.until + boot_window(claim, snapshot.slot, deps.settings))
-    return delayed_until(suspected, position, snapshot.now, deps.settings, previous_at=last_machine_gone_at(claims))
+        extended_until = mass_failure.until + boot_window(claim, snapshot.slot, deps.settings)
+        mass_failure = replace(mass_failure, until=extended_until)
+    return delayed_until(mass_failure, position, snapshot.now, deps.settings, previous_at=last_machine_gone_at(claims))

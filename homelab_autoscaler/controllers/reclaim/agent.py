@@ -47,28 +47,28 @@ class AgentReconciler:
         snapshot = self._deps.snapshots.read(slot.namespace, slot.name) if slot is not None else None
         if slot is not None:
             self._warn_invalid_patterns(slot)
-        config_object, configured = _desired_patterns(node, snapshot, self._deps.cluster_api_schedules(node.name))
+        configured_by, patterns = _configured_patterns(node, snapshot, self._deps.cluster_api_schedules(node.name))
         # The validating webhook may not be installed, and a blank pattern would match nearly every command line.
-        valid = [pattern for pattern in configured if not any(validate_patterns([pattern]))]
+        valid = [pattern for pattern in patterns if not any(validate_patterns([pattern]))]
         # The operator refuses to eject pods from a protected node, such as a control-plane node, so it gets no agent.
-        desired = () if self._deps.protection.protection_reason(node, slot) else valid
-        synced = self._deps.agent_config.sync(node, desired)  # False if the agent is not installed.
-        if synced or config_object is None:
-            if not configured:
+        desired = () if self._deps.reclaim_protection.protection_reason(node, slot) else valid
+        synced = self._deps.agent_config.sync(node, desired)  # False if the node needs an agent and none is installed.
+        if synced or configured_by is None:
+            if not patterns:
                 return Result()
             # The protection of the operator's own node can change without an event for that node.
-            return Result(requeue_after=self._deps.protection.recheck_after(node.name))
+            return Result(requeue_after=self._deps.reclaim_protection.recheck_after(node.name))
         message = (
             "killIfCommands has no effect: the agent is not installed. `homelab-autoscaler manifests agent` prints it"
         )
         # `dedupe=()` allows one event per object and reason within `window`.
         self._deps.recorder.event(
-            config_object,
+            configured_by,
             "Warning",
             events.AGENT_NOT_INSTALLED,
             message,
             dedupe=(),
-            window=_NOT_INSTALLED_RETRY_INTERVAL,
+            dedupe_window=_NOT_INSTALLED_RETRY_INTERVAL,
         )
         return Result(requeue_after=_NOT_INSTALLED_RETRY_INTERVAL)
 
@@ -79,7 +79,7 @@ class AgentReconciler:
             self._deps.recorder.event(slot, "Warning", MachineReason.INVALID_SPEC, message, dedupe=(message,))
 
 
-def _desired_patterns(
+def _configured_patterns(
     node: CoreNode, snapshot: SlotSnapshot | None, machines: Sequence[ScheduledMachine]
 ) -> tuple[Node | ScheduledMachine | None, Sequence[str]]:
     """Return the object that configures the node's agent, and the patterns to watch for now.
@@ -90,6 +90,7 @@ def _desired_patterns(
     if snapshot is not None and (snapshot.is_reclaimable or snapshot.is_reclaimed):
         patterns = reclaim_patterns(snapshot) if _should_run_agent(snapshot) else ()
         return snapshot.slot, patterns
+    # The annotation identifies the ScheduledMachine that the node belongs to.
     machine_uid = node.metadata.annotations.get(ANNOTATION_MACHINE_UID)
     machine = next((machine for machine in machines if machine.uid == machine_uid), None)
     if machine is None or is_capi_reclaimed(machine) or read_reclaim_request(node) is not None:

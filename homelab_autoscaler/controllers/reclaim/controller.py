@@ -5,7 +5,8 @@ node annotations that the owner or the agent writes. It is *handled* once the po
 `last-reclaim` annotation names the request. A user can also create a NodeReclaim directly, without a request.
 
 The current stage depends on that annotation and on whether the NodeReclaim is being deleted. `status.phase` only
-reports the stage. This controller sends no power commands. The only Job that it runs is the slot's `reclaimPodSpec`.
+reports the stage: EJECTING, then HELD while the machine stays reclaimed, then RETURNING. This controller sends no power
+commands. The only Job that it runs is the *leave Job*, from the slot's `reclaimPodSpec`.
 
 See docs/design/reclaim.md.
 """
@@ -41,11 +42,13 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _POLL_INTERVAL: Final = 0.5
+"""Seconds between reconciles during an ejection."""
 _MIN_REQUEUE_DELAY: Final = 0.01
 """Seconds to wait if the requeue time has already passed."""
 _CLAIM_WAIT: Final = timedelta(seconds=5)
 """How long the NodeReclaim of a returned machine is kept, so that a schedule can claim the machine without a gap."""
 _REMINDER_INTERVAL: Final = timedelta(days=1)
+"""How often an event reminds users that a machine is still reclaimed."""
 
 
 class ReclaimReconciler:
@@ -53,7 +56,7 @@ class ReclaimReconciler:
 
     def __init__(self, deps: ControllerDependencies) -> None:
         self._deps = deps
-        self._ejector = Ejector(deps, deps.schedule_disabler, deps.agent_config, deps.protection)
+        self._ejector = Ejector(deps, deps.schedule_disabler, deps.agent_config, deps.reclaim_protection)
         self._leave_jobs = LeaveJobRunner(deps, deps.options.jobs)
 
     def reconcile(self, request: Request) -> Result:
@@ -68,6 +71,7 @@ class ReclaimReconciler:
         if names.FINALIZER_RECLAIM not in reclaim.metadata.finalizers:
             if reclaim.deleting:
                 return Result()
+            # Record the node's name, so that `_finalize_without_slot` can find the node if the slot is deleted.
             new_annotations = {names.ANNOTATION_CORDONED_NODE: snapshot.node_name}
             reclaim = self._patch_finalizers(
                 reclaim, [*reclaim.metadata.finalizers, names.FINALIZER_RECLAIM], new_annotations
@@ -81,13 +85,13 @@ class ReclaimReconciler:
         # An earlier reconcile may have cordoned the node after the slot's own cleanup, so clean up again.
         node = self._deps.nodes.get(reclaim.metadata.annotations.get(names.ANNOTATION_CORDONED_NODE, ""))
         if node is not None:
-            self._deps.restorer.clean_up_node(node)
+            self._deps.returned_machine_restorer.clean_up_node(node)
         self._remove_finalizer(reclaim)
 
     def _run_stage(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> Result:
         """Run the current stage: eject the pods, keep the machine reclaimed, or return it."""
         if snapshot.node is not None:
-            protection_reason = snapshot.namespace_conflict or self._deps.protection.protection_reason(
+            protection_reason = snapshot.namespace_conflict or self._deps.reclaim_protection.protection_reason(
                 snapshot.node, snapshot.slot
             )
             if protection_reason:
@@ -118,6 +122,7 @@ class ReclaimReconciler:
         self._update_status(reclaim, ReclaimPhase.EJECTING, snapshot, progress.conditions)
         if not progress.done:
             return Result(requeue_after=_POLL_INTERVAL)
+        # The operator's own pod may run on this node. Spare it until the slot records the ejection.
         self._ejector.keep_empty(snapshot, include_own_pod=False)
         recorded_time = requested_at or format_time(reclaim.metadata.creation_timestamp or snapshot.now)
         handled = HandledReclaimRequest(node_uid, recorded_time, reclaim.uid).serialize()
@@ -154,8 +159,8 @@ class ReclaimReconciler:
                 "Normal",
                 events.STILL_HELD,
                 message,
-                dedupe=(),
-                window=_REMINDER_INTERVAL.total_seconds(),
+                dedupe=(),  # At most one event with this reason per window, whatever its message.
+                dedupe_window=_REMINDER_INTERVAL.total_seconds(),
             )
         delays = [_REMINDER_INTERVAL.total_seconds()]
         if progress.requeue_at is not None:
@@ -165,7 +170,7 @@ class ReclaimReconciler:
     def _return_machine(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> Result:
         """Return the machine to its pool, as soon as it has a claim or after a short wait without one."""
         deleted_at = reclaim.metadata.deletion_timestamp or snapshot.now
-        self._deps.restorer.restore(snapshot, deleted_at)
+        self._deps.returned_machine_restorer.restore(snapshot, deleted_at)
         self._clear_handled_request(snapshot)
         self._update_status(reclaim, ReclaimPhase.RETURNING, snapshot, ())
         remaining = (deleted_at + _CLAIM_WAIT - snapshot.now).total_seconds()
@@ -176,14 +181,17 @@ class ReclaimReconciler:
         return Result()
 
     def _handle_protected_node(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, protection_reason: str) -> Result:
-        """Eject nothing from a protected or foreign node. The NodeReclaim still blocks power commands by existing."""
+        """Eject nothing from a node that is protected or belongs to a slot in another namespace.
+
+        The NodeReclaim still blocks power commands for as long as it exists.
+        """
         if reclaim.deleting:
             self._remove_finalizer(reclaim)
             return Result()
         message = f"{protection_reason}: nothing is ejected from it; no power command is sent"
         self._deps.recorder.event(snapshot.slot, "Warning", events.NODE_PROTECTED, message, dedupe=())
         self._update_status(reclaim, ReclaimPhase.HELD, snapshot, ())
-        return Result(requeue_after=self._deps.protection.recheck_after(snapshot.node_name))
+        return Result(requeue_after=self._deps.reclaim_protection.recheck_after(snapshot.node_name))
 
     def _clear_handled_request(self, snapshot: SlotSnapshot) -> None:
         """Remove the node annotations of a request that has already been handled."""

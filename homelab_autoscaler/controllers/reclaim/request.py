@@ -60,13 +60,13 @@ class ReclaimRequestReconciler:
             cluster_api_schedules = self._deps.cluster_api_schedules(node.name)
             if not cluster_api_schedules:
                 self._warn_unhandled(node, reclaim_request)
-            elif protection_reason := self._deps.protection.protection_reason(node):
+            elif protection_reason := self._deps.reclaim_protection.protection_reason(node):
                 self._reject(node, reclaim_request, protection_reason, cluster_api_schedules)
             return Result()
-        if is_already_handled(reclaim_request, snapshot.slot):
+        if is_already_handled(reclaim_request, snapshot.slot):  # Only the annotations are left to remove.
             clear_request(self._deps.client, node)
             return Result()
-        if protection_reason := self._deps.protection.protection_reason(node, snapshot.slot):
+        if protection_reason := self._deps.reclaim_protection.protection_reason(node, snapshot.slot):
             self._reject(node, reclaim_request, protection_reason, [snapshot.slot, *snapshot.schedules])
             return Result()
         if not reclaim_request.has_timestamp:
@@ -84,7 +84,10 @@ class ReclaimRequestReconciler:
         clear_request(self._deps.client, node)
 
     def _ensure_node_reclaim(self, snapshot: SlotSnapshot, reclaim_request: ReclaimRequest) -> Result:
-        """Create the NodeReclaim for a request. If an earlier one is being deleted, wait until it is gone."""
+        """Create the NodeReclaim for a request. If an earlier one is being deleted, wait until it is gone.
+
+        If the slot already has a NodeReclaim, the reclaim controller handles the request as part of that one.
+        """
         existing = snapshot.reclaim
         if existing is not None and existing.deleting:
             return Result(requeue_after=_RETRY_SECONDS)
@@ -96,6 +99,7 @@ class ReclaimRequestReconciler:
             source=ReclaimSource.AGENT,
             scheduled_machine=snapshot.schedules[0].name if snapshot.schedules else None,
         )
+        # The exact text of the timestamp identifies the request. `spec.requestedAt` only has the parsed time.
         reclaim_annotations = {names.ANNOTATION_RECLAIM_REQUESTED_AT: reclaim_request.requested_at}
         if existing is None:
             metadata = ObjectMeta(
@@ -124,7 +128,7 @@ class ReclaimRequestReconciler:
             events.RECLAIM_UNHEARD,
             message,
             dedupe=(reclaim_request.identity,),
-            window=_UNHANDLED_EVENT_INTERVAL_SECONDS,
+            dedupe_window=_UNHANDLED_EVENT_INTERVAL_SECONDS,
         )
 
 

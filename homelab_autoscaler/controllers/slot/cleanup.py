@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 def finish_missed_return(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Finish returning a machine to the cluster if its NodeReclaim was force-deleted."""
-    return restart(deps, snapshot) if deps.restorer.finish_missed_return(snapshot) else CONTINUE
+    return restart(deps, snapshot) if deps.returned_machine_restorer.finish_missed_return(snapshot) else CONTINUE
 
 
 def delete_tampered_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -79,7 +79,7 @@ def abort_obsolete_drain(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     """Undo the drain of a machine that was claimed again before its shutdown Job was created."""
     lock = read_lock(snapshot.slot)
     if lock is None or lock.kind != LockKind.SCALE_DOWN or not deps.locks.can_take(lock):
-        return CONTINUE
+        return CONTINUE  # No shutdown has begun, or someone else holds its lock.
     if not _is_drain_obsolete(snapshot):
         return CONTINUE
     rollback.abort(deps, snapshot)
@@ -116,7 +116,7 @@ def record_machine_identity(deps: ControllerDependencies, snapshot: SlotSnapshot
     if claim is None or claim.phase is not ClaimPhase.READY or node is None or read_lock(slot) is not None:
         return CONTINUE
     if snapshot.unusable_reason or snapshot.identity.maybe_wrong_message:
-        return CONTINUE
+        return CONTINUE  # The node cannot accept pods, or it may be another slot's machine.
     existing = slot.metadata.annotations
     missing = {key: value for key, value in identity_annotations(slot, node).items() if key not in existing}
     if missing:
@@ -138,10 +138,11 @@ def clean_up_powered_off(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     if snapshot.heartbeat in {Heartbeat.UNKNOWN, Heartbeat.ALIVE} and snapshot.node is not None:
         # The heartbeat counts as stopped only after the kubelet's Lease has stayed unchanged for this long.
         result = StepResult(requeue_at=snapshot.now + timedelta(seconds=deps.settings.lease_silence))
+    # `off_confirmed` means that the heartbeat has stopped. `is_proven_off` means that a shutdown Job has succeeded.
     if inputs.off_confirmed and snapshot.owning_claim is None and snapshot.is_proven_off:
-        requeue_at = deps.node_deleter.step(snapshot, off_since=snapshot.shutdown_ended_at())
+        requeue_at = deps.node_deleter.delete_or_wait(snapshot, off_since=snapshot.shutdown_ended_at())
         if requeue_at is not None:
-            return result | StepResult(requeue_at)  # The deletion is waiting, for example for volumes to detach.
+            return result | StepResult(requeue_at=requeue_at)  # For example, volumes have not detached yet.
     pending_shutdown.clean_up(deps, snapshot)
     return result
 

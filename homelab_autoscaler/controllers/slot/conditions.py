@@ -46,6 +46,7 @@ def find_config_error(snapshot: SlotSnapshot, node_slots: Iterable[Node], policy
         policy: The restrictions on the pods of a slot's Jobs.
     """
     slot = snapshot.slot
+    # A slot that is being deleted must still be shut down, so the slot controller gives it a default Group.
     if not slot.group and not slot.deleting:
         return new_condition(
             SlotCondition.UNKNOWN_GROUP,
@@ -266,16 +267,16 @@ def pending_shutdown_conditions(snapshot: SlotSnapshot) -> list[Condition]:
         changes.append(
             new_condition(SlotCondition.POWER_OWED, True, "ClaimGone" if orphaned.claim_uid else "Unreadable", message)
         )
-    inputs = snapshot.decision_input()
-    unrequested = snapshot.owning_claim is None or not snapshot.owning_claim.wants_machine
-    if record.lost_reason and not record.in_progress and unrequested and inputs.counts_as_on:
+    decision_input = snapshot.decision_input()
+    not_requested = snapshot.owning_claim is None or not snapshot.owning_claim.wants_machine
+    if record.lost_reason and not record.in_progress and not_requested and decision_input.counts_as_on:
         message = f"how Job {record.job_name} ended is not known: another one is sent if the machine stays on"
         changes.append(new_condition(SlotCondition.JOB_LOST, True, record.lost_reason, message))
     return changes
 
 
 def is_abandoned(slot: Node) -> bool:
-    """Return whether a user has set the `abandon` annotation to the slot's UID."""
+    """Return whether a user told the operator to stop waiting until the machine is off (the `abandon` annotation)."""
     return slot.metadata.annotations.get(names.ANNOTATION_ABANDON) == slot.uid
 
 

@@ -3,6 +3,9 @@
 One reconcile reads a snapshot, runs the steps listed below and writes the slot's status. `trigger_due_operation` is the
 step that starts an operation. `lifecycle/fsm.py` shows what a startup and a shutdown consist of.
 
+Each step returns a `StepResult`. `a | b` merges two results: the earlier requeue time wins, a condition in `b` replaces
+one of the same type in `a`, and `stop` and `monitor` are set if either result sets them.
+
 A reconcile never waits. Slow work continues after a requeue. Once a Job runs, the slot is handed to the Job monitor, a
 second controller that follows the operation to its end. See docs/design/state-machine.md.
 """
@@ -18,7 +21,7 @@ from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.slot import cleanup, finalizer, operations, pending_shutdown, progress, status
 from homelab_autoscaler.controllers.slot.dry_run import report_dry_run
 from homelab_autoscaler.controllers.slot.result import CONTINUE, MIN_REQUEUE_SECONDS, StepResult
-from homelab_autoscaler.lifecycle.api_denials import SlotKey, is_persistent_error
+from homelab_autoscaler.lifecycle.api_denials import DenialKey, is_persistent_error
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.sleep import update_suspended_condition
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
@@ -113,12 +116,14 @@ class SlotReconciler:
                 result |= step(deps, snapshot)
                 if result.stop:
                     break
+            # Show on the claim why its operation is delayed.
             result |= status.copy_waits_to_claim(deps, snapshot, result)
+            # Show on the Kubernetes Node whether its machine is asleep or off. This is unrelated to suspended Jobs.
             update_suspended_condition(deps, snapshot)
         except ApiError as error:
             if not is_persistent_error(error):
                 raise
-            retry_at = deps.denials.next_retry_at(SlotKey(*snapshot.key))
+            retry_at = deps.denials.next_retry_at(DenialKey(*snapshot.key))
             result |= StepResult(requeue_at=retry_at, monitor=needs_monitor(snapshot))
         return result
 
@@ -144,7 +149,7 @@ def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorRec
         .for_(Node, namespace=namespace)
         .watches(NodeClaim, mappers.slot_of_claim, namespace=namespace, in_informer_thread=True)
         .watches(NodeClaim, deps.startup_throttle.slots_to_requeue, namespace=namespace, in_informer_thread=True)
-        .watches(CoreNode, mappers.slots_of_node_and_duplicates, in_informer_thread=True)
+        .watches(CoreNode, mappers.slots_affected_by_node, in_informer_thread=True)
         .watches(Job, mappers.slot_of_job_or_probe, namespace=namespace, in_informer_thread=True)
         .watches(NodeReclaim, mappers.slot_of_reclaim, namespace=namespace, in_informer_thread=True)
         .watches(Group, mappers.slots_of_group, namespace=namespace)

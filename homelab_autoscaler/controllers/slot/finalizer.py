@@ -3,6 +3,9 @@
 The finalizer keeps a deleted slot until its machine is off. A user who no longer wants to wait for that, for example
 because the machine is broken, sets the `abandon` annotation to the slot's UID. On a slot that is not being deleted, the
 same annotation ends a claim's wait for its machine to shut down.
+
+A claim `holds_machine` while it is active or its machine may still be on. It `wants_machine` only while it is active
+and not being deleted.
 """
 
 from __future__ import annotations
@@ -36,16 +39,16 @@ log = structlog.get_logger(__name__)
 def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     """Remove a deleted slot's finalizer if nothing depends on it. Return True if the slot needs no more reconciling."""
     slot = snapshot.slot
-    has_claims = any(claim.holds_machine for claim in snapshot.claims)
+    claim_holds_machine = any(claim.holds_machine for claim in snapshot.claims)
     if names.FINALIZER_SLOT not in slot.metadata.finalizers:
-        # The finalizer was removed externally. Keep managing the machine for as long as the slot exists.
-        return not (has_claims or snapshot.has_pending_shutdown)
+        # The finalizer is already gone, for example removed by a user. Keep managing a machine that may be on.
+        return not (claim_holds_machine or snapshot.has_pending_shutdown)
     if conditions.is_abandoned(slot):
         _remove_finalizer(deps, slot)
         return True
     if snapshot.reclaim is not None:
         return _finalize_reclaimed(deps, snapshot)
-    if has_claims or snapshot.unfinished_jobs():
+    if claim_holds_machine or snapshot.unfinished_jobs():
         return False
     if _may_be_running(snapshot) and not _belongs_to_other_slot(deps, snapshot):
         return False
@@ -54,7 +57,7 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
 
 
 def _may_be_running(snapshot: SlotSnapshot) -> bool:
-    """Return whether the machine counts as on, or has a node and is not confirmed off."""
+    """Return whether the kubelet runs, a shutdown is pending, or the node exists and is not confirmed off."""
     inputs = snapshot.decision_input()
     if snapshot.slot.spec.unsupported_reason:
         return True  # The spec needs a newer operator version, so assume that the machine is on.
@@ -79,6 +82,9 @@ def _finalize_reclaimed(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     The NodeReclaim is deleted last. Otherwise the slot would briefly have a running, unclaimed machine, and the
     decision table would power it off while its owner is using it. A crash before the last write only leaves an
     orphaned NodeReclaim, which is harmless.
+
+    Returns:
+        True if the finalizer was removed.
     """
     for job in snapshot.unfinished_jobs():
         deps.jobs.delete(job)
@@ -136,6 +142,7 @@ def clear_abandon_annotation(deps: Dependencies, snapshot: SlotSnapshot) -> None
     slot = snapshot.slot
     if slot.deleting or not conditions.is_abandoned(slot) or power_unknown_since(slot):
         return
-    if any(claim.holds_machine and not claim.wants_machine for claim in snapshot.claims):
+    claim_waits_for_shutdown = any(claim.holds_machine and not claim.wants_machine for claim in snapshot.claims)
+    if claim_waits_for_shutdown:
         return
     patch_slot_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_ABANDON: None}})

@@ -91,10 +91,11 @@ def record_finished_job(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
 
 
 def _record_finished_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job) -> StepResult:
+    """End the shutdown with its Job's result, once the Job has finished and the settle time is over."""
     if not job.finished or snapshot.settle_until() is not None:
         return CONTINUE  # The machine may still be powering off.
     if not snapshot.shutdown_record.in_progress or not was_unsuspended_by_operator(job):
-        return CONTINUE
+        return CONTINUE  # There is no shutdown to end, or `lifecycle/jobs/tampering.py` handles the Job.
     end_if_finished(deps, snapshot, shutdown_monitor.check_finished_job(deps, snapshot, job))
     return restart(deps, snapshot)
 
@@ -102,6 +103,7 @@ def _record_finished_shutdown(deps: ControllerDependencies, snapshot: SlotSnapsh
 def _record_finished_startup(
     deps: ControllerDependencies, snapshot: SlotSnapshot, job: Job, claim: NodeClaim
 ) -> StepResult:
+    """End the startup of a claim that no longer wants its machine with its Job's result."""
     if claim.wants_machine:
         return CONTINUE  # The Job monitor follows this startup.
     lock_error = deps.locks.conflict(snapshot.slot)
@@ -112,7 +114,8 @@ def _record_finished_startup(
         # result in the next reconcile.
         deps.locks.acquire(snapshot.slot, LockKind.SCALE_UP)
         return restart(deps, snapshot)
-    if read_lock(shutdown_monitor.latest_slot(deps, snapshot)) != read_lock(snapshot.slot):
+    uncached_slot = shutdown_monitor.latest_slot(deps, snapshot)
+    if read_lock(uncached_slot) != read_lock(snapshot.slot):
         return restart(deps, snapshot)  # The cache is stale. The lock could already belong to the next shutdown.
     end_if_finished(deps, snapshot, startup_monitor.check_finished_job(deps, snapshot, claim, job))
     return restart(deps, snapshot)
@@ -183,14 +186,14 @@ def _interrupt_drain(deps: ControllerDependencies, snapshot: SlotSnapshot, block
 
 
 def _act_instead_of_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot, blocked: Blocked) -> StepResult:
-    """Keep the machine on, with a claim or a reclaim, if a guard blocked its shutdown for that purpose.
+    """Adopt or reclaim the machine if a guard blocked its shutdown for that purpose. Either keeps it powered on.
 
     A machine that its owner powered on is not reclaimed if a schedule is about to claim it.
     """
     if blocked.reason == ADOPTING:
         return _adopt(deps, snapshot)
     if blocked.reason == POWERED_ON_BY_OWNER and not deps.schedules.is_claim_due(snapshot.slot):
-        deps.manual_power_on.reclaim_for_owner(snapshot.slot, "the machine came on by itself")
+        deps.power_button_reclaims.reclaim_for_owner(snapshot.slot, "the machine came on by itself")
     return CONTINUE
 
 
@@ -231,11 +234,15 @@ def _adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
 
 
 def _report_lock(deps: ControllerDependencies, snapshot: SlotSnapshot, error: LockHeldError) -> StepResult:
+    """Report the wait for another operation's lock with a condition and an event. Requeue when the lock expires."""
     return StepResult(error.until, (conditions.locked(error),)) | _report_deferred(deps, snapshot, str(error))
 
 
 def _report_deferred(deps: ControllerDependencies, snapshot: SlotSnapshot, message: str) -> StepResult:
-    """Publish an event that the startup or shutdown is waiting for the slot lock."""
+    """Publish an event that the startup or shutdown is waiting for the slot lock.
+
+    The result hands the slot to the Job monitor if an operation is in progress.
+    """
     is_startup = snapshot.owning_claim is not None and snapshot.owning_claim.wants_machine
     reason = events.SCALE_UP_DEFERRED if is_startup else events.SCALE_DOWN_DEFERRED
     deps.recorder.event(snapshot.slot, "Normal", reason, message)
@@ -247,7 +254,7 @@ def _delete_obsolete_job(deps: ControllerDependencies, snapshot: SlotSnapshot, j
     log.info("deleting suspended Job that is no longer needed", slot=snapshot.slot.name, job=job.name)
     never_ran = deps.jobs.cancel(job)
     if job_type(job) == names.JOB_TYPE_SHUTDOWN:
-        rollback.close(deps, snapshot, job.name)
+        rollback.unlock_as_aborted(deps, snapshot, job.name)
     elif never_ran and (job_id := identify_job(job)):
         annotations = pending_shutdown.cancelled_annotation(snapshot.slot, job_id.requester_uid)
         if annotations:

@@ -28,7 +28,10 @@ if TYPE_CHECKING:
 
 
 def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """If an operation is in progress, have it monitored, report what it waits for and skip the remaining steps."""
+    """If an operation is in progress, have it monitored, report what it waits for and skip the remaining steps.
+
+    `|` merges step results and keeps the earliest requeue time. `CONTINUE` is the empty result.
+    """
     if not needs_monitor(snapshot):
         return CONTINUE
     # If the API server denied the pod of an earlier Job, keep reporting that until the current Job has a pod. Without
@@ -49,11 +52,14 @@ def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot
     the `lock_timeout` setting to rule that out. Then it waits while another operation holds the slot lock.
     """
     claim = snapshot.owning_claim
+    # A committed claim has the operator's finalizer, so it is already past both waits.
     if claim is None or claim.phase is not ClaimPhase.PENDING or claim.committed or snapshot.power is PowerState.OFF:
         return CONTINUE
-    until = already_on.wait_until(deps, snapshot, claim)
+    until = already_on.shutdown_possible_until(deps, snapshot, claim)
     if until is not None:
-        return CONTINUE if snapshot.unfinished_jobs() else StepResult(until, (conditions.lock_window(until),))
+        if snapshot.unfinished_jobs():
+            return CONTINUE  # The claim waits for that Job first. The condition is only about Jobs that may be gone.
+        return StepResult(requeue_at=until, conditions=(conditions.earlier_shutdown_possible(until),))
     conflict = deps.locks.conflict(snapshot.slot)
     return StepResult(requeue_at=conflict.until, conditions=(conditions.locked(conflict),)) if conflict else CONTINUE
 

@@ -45,7 +45,7 @@ _MANAGED_CONDITIONS: Final = (
 def check_config(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Report a misconfigured slot and skip the remaining steps, so that no operation runs for it."""
     node_slots = deps.slots_for_node(snapshot.slot.spec.kubernetes_node_name)
-    error = conditions.find_config_error(snapshot, node_slots, deps.options.policy)
+    error = conditions.find_config_error(snapshot, node_slots, deps.options.pod_policy)
     if error is None:
         return CONTINUE
     publish_if_changed(deps, snapshot, error, reason=error.type)
@@ -77,11 +77,11 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     slot, soon = snapshot.slot, deps.soon(snapshot.now)
     identity_conditions = conditions.machine_identity_conditions(snapshot)
     if snapshot.identity.wrong_machine_message:
-        wrong_machine = identity_conditions[0]
+        wrong_machine = identity_conditions[0]  # WrongMachine is always first in the list.
         publish_if_changed(deps, snapshot, wrong_machine, reason=wrong_machine.type)
     changes = [
         *result.conditions,
-        *conditions.common_conditions(snapshot, deps.settings, deps.options.policy),
+        *conditions.common_conditions(snapshot, deps.settings, deps.options.pod_policy),
         *identity_conditions,
     ]
     renamed = conditions.renamed_node_condition(snapshot, deps.slots_for_node)
@@ -111,7 +111,10 @@ def publish_if_changed(
     reason: str,
     event_type: Literal["Normal", "Warning"] = "Warning",
 ) -> None:
-    """Publish an event for the condition, unless the slot already has it with the same message."""
+    """Publish an event with the condition's message, unless the slot already has that condition and message.
+
+    `reason` is the reason of the event. The condition itself is not written.
+    """
     existing = next((entry for entry in snapshot.slot.status.conditions if entry.type == change.type), None)
     if existing is None or existing.message != change.message:
         deps.recorder.event(snapshot.slot, event_type, reason, change.message)

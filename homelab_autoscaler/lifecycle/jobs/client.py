@@ -3,7 +3,7 @@
 A Job is created suspended, and is unsuspended after the uncached check. See docs/design/crash-safety.md. Each write has
 a precondition that makes it safe to retry.
 
-In this module, the owner of a Job (`owner_uid`) is the claim that requested it, or the slot if there was no claim.
+In this module, the *requester* of a Job is the claim that it runs for, or the slot if there is no claim.
 """
 
 from __future__ import annotations
@@ -54,29 +54,31 @@ class JobClient:
         self._clock = clock
         self._settings = settings
 
-    def ensure(self, body: JsonObject, owner_uid: str) -> Job:
+    def ensure(self, body: JsonObject, requester_uid: str) -> Job:
         """Create the Job, or return the one that an earlier attempt created.
 
         Raises:
-            JobNameConflictError: The existing Job has another owner or is terminating. Another owner's finished Job is
-                deleted, so that a later attempt can use the name.
+            JobNameConflictError: The existing Job has another requester or is terminating. Another requester's finished
+                Job is deleted, so that a later attempt can use the name.
         """
         name, namespace = body["metadata"]["name"], body["metadata"]["namespace"]
         try:
             return self._client.create_json(Job, body, namespace)
         except AlreadyExistsError:
-            return self._require_owner(self._client.get(Job, name, namespace), owner_uid)
+            return self._reuse_or_raise(self._client.get(Job, name, namespace), requester_uid)
 
     def create_probe(self, body: JsonObject) -> None:
         """Create a probe Job. If it already exists, an earlier request succeeded but its response was lost."""
         with suppress(AlreadyExistsError):
             self._client.create_json(Job, body, body["metadata"]["namespace"])
 
-    def check_name(self, name: str, namespace: str, owner_uid: str) -> bool:
+    def check_name(self, name: str, namespace: str, requester_uid: str) -> bool:
         """Check that no other Job has this name, before anything is written for the operation.
 
+        Like `ensure`, this deletes a finished Job of another requester.
+
         Returns:
-            Whether this owner's Job already exists.
+            Whether this requester's Job already exists.
 
         Raises:
             JobNameConflictError: See `ensure`.
@@ -85,18 +87,19 @@ class JobClient:
             existing = self._client.get(Job, name, namespace)
         except NotFoundError:
             return False
-        self._require_owner(existing, owner_uid)
+        self._reuse_or_raise(existing, requester_uid)
         return True
 
-    def _require_owner(self, existing: Job, owner_uid: str) -> Job:
-        if is_requested_by(existing, owner_uid) and not existing.deleting:
+    def _reuse_or_raise(self, existing: Job, requester_uid: str) -> Job:
+        """Return the existing Job if this requester can use it. Otherwise raise, and first delete it if finished."""
+        if is_requested_by(existing, requester_uid) and not existing.deleting:
             return existing
         if existing.finished and not existing.deleting:
             self.delete(existing)
         message = f"Job {existing.namespace}/{existing.name} exists and belongs to another owner"
         raise JobNameConflictError(f"{message}: waiting until it is gone")
 
-    def dry_run_create(self, body: JsonObject, owner_uid: str) -> None:
+    def dry_run_create(self, body: JsonObject, requester_uid: str) -> None:
         """Check with a server-side dry run that the API server would accept the Job.
 
         Raises:
@@ -107,7 +110,7 @@ class JobClient:
         try:
             self._client.create_json(Job, body, namespace, dry_run=True)
         except AlreadyExistsError:
-            self.check_name(name, namespace, owner_uid)
+            self.check_name(name, namespace, requester_uid)
         except BadRequestError as error:
             if not error.dry_run_unsupported:
                 raise
@@ -119,7 +122,7 @@ class JobClient:
         almost always cause a conflict. Instead it tests that the Job has the same UID, is not terminating, is still
         suspended and has unchanged template annotations.
 
-        The token identifies the leader and the Job's owner. The same patch writes it into the pod template, which is
+        The token identifies the leader and the requester. The same patch writes it into the pod template, which is
         immutable while the Job runs. If someone suspends the Job again, only the token shows that the Job may have sent
         its power command. A Job with a token is never unsuspended a second time.
         """

@@ -23,9 +23,9 @@ from homelab_api.v2alpha1.power import Placement, PowerOn
 from homelab_autoscaler.power.request import (
     COMMAND,
     ENV_MESSAGE,
-    ENV_RELEASED,
     ENV_REQUEST,
     ENV_SECRETS,
+    ENV_UNSUSPEND_TOKEN,
     MESSAGE_PATH,
     PROBE_COMMAND,
     SECRETS_PATH,
@@ -114,13 +114,13 @@ def build_power_command(slot: Node, action: Action, image: str) -> PowerCommand:
 
 def _with_last_address(step: DriverStep, slot: Node) -> DriverStep:
     """Add the machine's last known address to a Wake-on-LAN step, so that the packet goes to that network."""
-    address = slot.metadata.annotations.get(names.ANNOTATION_ADDRESS)
+    address = slot.metadata.annotations.get(names.ANNOTATION_LAST_ADDRESS)
     if step.driver != WAKE_ON_LAN or not address:
         return step
     return replace(step, settings={**step.settings, "lastAddress": address})
 
 
-def build_status_command(slot: Node, image: str) -> PowerCommand | None:
+def build_power_probe_command(slot: Node, image: str) -> PowerCommand | None:
     """Return a command that queries the machine's power state, or None if no driver of the slot can."""
     power = slot.spec.power
     if power is None:
@@ -198,7 +198,7 @@ def configure_driver_container(
     volume_by_secret = {name: next(free_names) for name in secret_names}
     container["env"] += [
         _env_from_annotation(ENV_REQUEST, names.ANNOTATION_POWER_REQUEST),
-        _env_from_annotation(ENV_RELEASED, names.ANNOTATION_UNSUSPEND_TOKEN),
+        _env_from_annotation(ENV_UNSUSPEND_TOKEN, names.ANNOTATION_UNSUSPEND_TOKEN),
         {"name": ENV_SECRETS, "value": ":".join(secret_paths.values())},
         {"name": ENV_MESSAGE, "value": MESSAGE_PATH},
     ]

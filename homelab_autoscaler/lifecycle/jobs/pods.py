@@ -149,11 +149,11 @@ class JobPodInspector:
     def check_start_problem(self, job: Job, now: datetime) -> tuple[str, datetime | None]:
         """Return why an unfinished Job's pod is not running (or ""), and when to check again (or None).
 
-        Pods are not watched, so the caller has to poll.
+        Pods are not watched, so the caller has to poll. A problem is also remembered for `last_problem`.
         """
-        if job.status.ready or not job.status.active:
+        if job.status.ready or not job.status.active:  # The pod is already running, or there is none.
             return "", None
-        # Most pods are running by the first check, which saves a request.
+        # Delay the first check. Most pods are running by then, so they never have to be listed.
         first_check_at = job_timeout_start(job, now) + self.pod_timeout / _FIRST_POLL_DIVISOR
         if now < first_check_at:
             return "", first_check_at
@@ -202,10 +202,13 @@ class JobPodInspector:
             observation.unfinished_pods = frozenset(pod.uid for pod in pods if not pod.ended)
             return replace(observation, pods=dict(observation.pods))
 
-    def run_status(self, job: Job, ended: datetime, now: datetime) -> RunStatus:
-        """Return whether a Job that ended at `ended` ever ran. Call again while the result is UNDETERMINED."""
+    def run_status(self, job: Job, ended_at: datetime, now: datetime) -> RunStatus:
+        """Observe the pods of a Job that has ended, and return whether it ever ran.
+
+        Call again while the result is UNDETERMINED, which lasts at most until `pod_timeout` after `ended_at`.
+        """
         status = self._classify(job, self._observe(job))
-        if status is RunStatus.UNDETERMINED and now >= ended + self.pod_timeout:
+        if status is RunStatus.UNDETERMINED and now >= ended_at + self.pod_timeout:
             return RunStatus.MAY_HAVE_RUN
         return status
 

@@ -62,7 +62,7 @@ class JobOptions:
     token_accounts: tuple[str, ...] = ()
     driver_image: Callable[[], str] = lambda: ""
     image_node: str = ""
-    lans: Callable[[], Iterable[str]] = tuple
+    lans: Callable[[], Iterable[str]] = tuple  # Called without arguments, it returns no LANs.
 
 
 def startup_job_name(claim_name: str, claim_uid: str) -> str:
@@ -91,7 +91,7 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
         operation: `startup`, `shutdown`, `reclaim` or `probe`.
         slot: An owner of the Job. It is the controller owner if there is no claim.
         claim: The claim that requests the operation, which becomes the controller owner.
-        command: What the Job runs.
+        command: What the Job runs: a power driver, with its instructions in `command.request`, or a script.
         options: Installation-wide settings.
         pool_nodes: The Node names of all pool machines, which the Job must not run on. The Job also avoids Nodes with
             the group label, but a newly registered Node does not have that label yet.
@@ -108,7 +108,8 @@ def build_job(  # noqa: PLR0917 - the caller supplies each part of the Job's ide
         owners = [claim.owner_reference(controller=True), slot.owner_reference()]
     pod_spec = _pod_spec(name, operation, slot, claim, command, options)
     lan_expressions = lan_affinity(command.lan, options.lans()) if command.lan else []
-    preferred_node = options.image_node if command.request else ""  # Only a power driver uses the operator's image.
+    # A power driver uses the operator's image. A script, which has no `request`, uses its own.
+    preferred_node = options.image_node if command.request else ""
     pod_spec["affinity"] = _node_affinity(slot.spec.kubernetes_node_name, pool_nodes, lan_expressions, preferred_node)
     return {
         "metadata": {
@@ -170,7 +171,7 @@ def _pod_spec(  # noqa: PLR0917 - see build_job
         "tolerations": [*_CONTROL_PLANE_TOLERATIONS, *pod.tolerations],
     }
     if command.lan:
-        spec["hostNetwork"] = True
+        spec["hostNetwork"] = True  # Wake-on-LAN packets do not leave the pod network.
     if init_containers:
         spec["initContainers"] = init_containers
     if pod.service_account and token_not_mounted_reason(pod, options.token_accounts) is None:

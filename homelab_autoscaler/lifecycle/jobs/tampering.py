@@ -48,7 +48,7 @@ def delete_tampered_jobs(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
         if job_type(job) != names.JOB_TYPE_SHUTDOWN:
             _report_non_shutdown_job(deps, snapshot, job, tampering)
         elif snapshot.unrecorded_operation() is Operation.SHUTDOWN_NODE:
-            # The Job belongs to a shutdown that has not ended yet. End it with an unknown result.
+            # The end of this shutdown is not recorded yet. End it now with an unknown result.
             end = OperationEnd(EndEvent.FORCE_CLEANUP, job.name, tampering.reason, tampering.message)
             end_operation(deps, snapshot, end)
         deps.jobs.delete(job)

@@ -82,6 +82,7 @@ def try_unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | Non
 
 
 def _unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | None:
+    """Do the work of `try_unsuspend`, without reporting a block. Updates `ctx.job`."""
     deps = ctx.deps
     job_uid = ctx.require_job().uid
     uncached = deps.uncached_snapshots.read(*ctx.snapshot.key)
@@ -92,16 +93,16 @@ def _unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | None:
     if job is not None and not job.suspended:
         # A newer leader, or a request whose response was lost, has unsuspended it. A finished Job is never deleted
         # here, because it is the evidence that stops the command from being sent again.
-        return None if job.finished else _recall_if_obsolete(ctx, operation, uncached)
+        return None if job.finished else _delete_job_if_obsolete(ctx, operation, uncached)
     blocked = _check_preconditions(ctx, operation, uncached)
     if blocked is not None:
         return blocked
-    requester_uid = ctx.claim_uid or uncached.slot.uid
+    requester_uid = ctx.claim_uid or uncached.slot.uid  # A shutdown can run without a claim.
     if job is None or not deps.jobs.unsuspend(job, deps.locks.unsuspend_token(requester_uid)):
         return Blocked.unreported("JobChanged", "the Job changed while it was being released", Effect.PAUSE)
     log.info("unsuspended power Job", slot=ctx.slot.name, job=job.name, operation=operation, claim=ctx.claim_uid)
     ctx.job = job.model_copy(update={"spec": job.spec.model_copy(update={"suspend": False})})
-    return _recall_if_obsolete(ctx, operation, deps.uncached_snapshots.read(*ctx.snapshot.key))
+    return _delete_job_if_obsolete(ctx, operation, deps.uncached_snapshots.read(*ctx.snapshot.key))
 
 
 def _check_preconditions(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot) -> Blocked | None:
@@ -122,7 +123,7 @@ def _check_preconditions(ctx: TransitionContext, operation: Operation, uncached:
 
 
 def _check_drain_and_job(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot) -> Blocked | None:
-    """Check that the earlier callbacks' work is still valid: the Node is drained and the Job is up to date."""
+    """Check that the Node is still drained, for a shutdown, and that the Job's command matches the current slot."""
     remaining = ctx.deps.drainer.remaining_work(uncached) if operation is Operation.SHUTDOWN_NODE else ""
     if remaining:
         return Blocked.unreported("DrainIncomplete", remaining, Effect.DELAY)
@@ -135,7 +136,9 @@ def _check_drain_and_job(ctx: TransitionContext, operation: Operation, uncached:
     return None
 
 
-def _recall_if_obsolete(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot | None) -> Blocked | None:
+def _delete_job_if_obsolete(
+    ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot | None
+) -> Blocked | None:
     """Delete the unsuspended Job if a reclaim or a claim change has just made it obsolete."""
     reason = _obsolete_reason(uncached, operation, ctx.claim_uid)
     if not reason:

@@ -35,12 +35,12 @@ if TYPE_CHECKING:
 
 INDEX_RECORDED_IDENTITY: Final = "recorded-machine"
 """Index of slots by their recorded ID pair."""
-INDEX_REPORTED_ID: Final = "says-machine"
+INDEX_REPORTED_ID: Final = "reported-id"
 """Index of Kubernetes Nodes by each ID that they report."""
 
 WRONG_MACHINE_HINT: Final = (
     "Give the machine its own name back; or, if it belongs to this slot now, take the annotation "
-    f"{names.ANNOTATION_MACHINE} off the other one"
+    f"{names.ANNOTATION_MACHINE_IDENTITY} off the other one"
 )
 """Tells the user how to resolve a wrong machine."""
 
@@ -121,16 +121,16 @@ def reported_identity(node: CoreNode) -> MachineIdentity:
 
 def identity_annotations(slot: Node, node: CoreNode) -> dict[str, str]:
     """Return the slot annotations for a ready machine: its IDs and, for Wake-on-LAN, its IP address."""
-    annotations = {names.ANNOTATION_MACHINE: reported_identity(node).serialize()}
+    annotations = {names.ANNOTATION_MACHINE_IDENTITY: reported_identity(node).serialize()}
     if uses_wake_on_lan(slot):
-        annotations[names.ANNOTATION_ADDRESS] = node.internal_ip
+        annotations[names.ANNOTATION_LAST_ADDRESS] = node.internal_ip
     return {key: value for key, value in annotations.items() if value}
 
 
 def recorded_identity(slot: Node) -> MachineIdentity:
     """Return the IDs recorded when the slot's machine last became ready. Empty if missing or unparsable."""
     try:
-        body = annotation_values.parse_json(slot.metadata.annotations.get(names.ANNOTATION_MACHINE, ""))
+        body = annotation_values.parse_json(slot.metadata.annotations.get(names.ANNOTATION_MACHINE_IDENTITY, ""))
     except ValueError:
         return MachineIdentity()
     if not isinstance(body, dict):
@@ -156,13 +156,13 @@ def _normalize_id(value: object, *, is_uuid: bool = False) -> str:
     return normalized
 
 
-def identity_of_slot(slot: Node) -> Iterable[str]:
+def recorded_identity_index_keys(slot: Node) -> Iterable[str]:
     """Return a slot's `INDEX_RECORDED_IDENTITY` key."""
     pair = recorded_identity(slot).pair
     return (pair,) if pair else ()
 
 
-def ids_of_node(node: CoreNode) -> Iterable[str]:
+def reported_id_index_keys(node: CoreNode) -> Iterable[str]:
     """Return a Node's `INDEX_REPORTED_ID` keys."""
     return reported_identity(node).id_keys
 
@@ -201,8 +201,8 @@ class IdentityChecker:
         """Build a checker from lists, for one-off use."""
         by_name = {node.name: node for node in nodes}
         return cls(
-            lambda pair: [slot for slot in slots if pair in identity_of_slot(slot)],
-            lambda id_key: [node for node in nodes if id_key in ids_of_node(node)],
+            lambda pair: [slot for slot in slots if pair in recorded_identity_index_keys(slot)],
+            lambda id_key: [node for node in nodes if id_key in reported_id_index_keys(node)],
             by_name.get,
         )
 
@@ -232,13 +232,13 @@ class IdentityChecker:
 
         - If it is missing, has no heartbeat or is a different slot's machine, `node` is the wrong machine, unless
           another Ready Node reports one of the same IDs.
-        - If it has a heartbeat and reports the same pair, `node` is accepted, but marked as maybe wrong.
+        - If it has a heartbeat and reports the same pair, `node` is accepted, but `maybe_wrong_message` is set.
         - If it has a heartbeat and reports other IDs, `node` is accepted.
         """
         reported = reported_identity(node)
         shared_ids = [id_key for id_key in reported.id_keys if self.ready_nodes_with_id(id_key, exclude=node.name)]
         accepted = _accepted_result(node, shared_ids)
-        other_slot = self._other_slot_of_machine(node, slot)
+        other_slot = self._slot_that_recorded(node, exclude=slot)
         if other_slot is None:
             return accepted
 
@@ -262,15 +262,15 @@ class IdentityChecker:
             return "is not there"
         if _has_no_heartbeat(node):
             return "is silent"
-        other_slot = self._other_slot_of_machine(node, slot)
+        other_slot = self._slot_that_recorded(node, exclude=slot)
         if other_slot is not None:
             return f"is answered for by the machine of slot {other_slot.namespace}/{other_slot.name}"
         return ""
 
-    def _other_slot_of_machine(self, node: CoreNode, slot: Node) -> Node | None:
-        """Return the slot that recorded the Node's IDs. None if there is none or it is the given slot."""
+    def _slot_that_recorded(self, node: CoreNode, *, exclude: Node) -> Node | None:
+        """Return the slot that recorded the Node's ID pair. None if there is not exactly one, or it is `exclude`."""
         matching_slot = self.slot_with_pair(reported_identity(node).pair)
-        if matching_slot is None or matching_slot.uid == slot.uid:
+        if matching_slot is None or matching_slot.uid == exclude.uid:
             return None
         return matching_slot
 
@@ -308,7 +308,7 @@ class IdentityChangeTracker:
         cached_node = self._checker.get_node(node.name)
         current_ids: frozenset[str] = frozenset()
         if cached_node is not None and observed_power(cached_node) is PowerState.ON:
-            current_ids = frozenset(ids_of_node(cached_node))
+            current_ids = frozenset(reported_id_index_keys(cached_node))
         with self._lock:
             previous_ids = self._ids_by_ready_node.pop(node.name, frozenset())
             if current_ids:

@@ -35,7 +35,7 @@ def drain_taint_time(node: CoreNode) -> datetime | None:
     return taint.time_added if taint else None
 
 
-def identity_patch(node: CoreNode, slot: Node, group: Group | None, provider_id: str) -> JsonObject:
+def labels_and_provider_id_patch(node: CoreNode, slot: Node, group: Group | None, provider_id: str) -> JsonObject:
     """Return a patch that adds the slot's labels and, if the Node has none, a providerID."""
     labels = _changed_entries(node.metadata.labels, _desired_labels(node, slot, group))
     patch: JsonObject = {"metadata": {"labels": labels}} if labels else {}
@@ -78,7 +78,7 @@ def scale_down_patch(node: CoreNode, *, disable: bool) -> JsonObject:
 
 def _scale_down_annotations(node: CoreNode, *, disable: bool) -> dict[str, str | None]:
     current = node.metadata.annotations
-    disabled_key, ownership_key = names.ANNOTATION_SCALE_DOWN_DISABLED, names.ANNOTATION_SCALE_DOWN_OURS
+    disabled_key, ownership_key = names.ANNOTATION_SCALE_DOWN_DISABLED, names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR
     disabled = current.get(disabled_key) == "true"
     if disable:
         return {} if disabled else {disabled_key: "true", ownership_key: "true"}
@@ -105,7 +105,7 @@ def ready_patch(node: CoreNode, slot: Node, group: Group, claim: NodeClaim, *, s
     if taints != node.spec.taints:
         spec["taints"] = [taint.to_json() for taint in taints]
     if _should_set_provider_id(node, taints) and not _should_set_provider_id(node, node.spec.taints):
-        # This patch removes the taint that made `identity_patch` skip the providerID.
+        # This patch removes the taint that made `labels_and_provider_id_patch` skip the providerID.
         spec["providerID"] = claim_provider_id(claim)
     metadata = _without_empty({"labels": labels, "annotations": annotations})
     return _without_empty({"metadata": metadata, "spec": spec})

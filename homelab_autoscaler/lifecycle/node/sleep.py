@@ -36,7 +36,7 @@ def update_suspended_condition(deps: Dependencies, snapshot: SlotSnapshot) -> No
     if node is None or node.deleting:
         return
     if snapshot.identity.wrong_machine_message or is_control_plane(node):
-        return
+        return  # The Node belongs to another slot's machine or to the control plane.
     current = node.condition(SUSPENDED)
     was_suspended = current is not None and current.status == "True"
     is_suspended = _is_asleep(snapshot, was_suspended=was_suspended)

@@ -27,7 +27,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState, SlotCondition
 from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.jobs.command import build_mac_lookup_command, build_status_command
+from homelab_autoscaler.lifecycle.jobs.command import build_mac_lookup_command, build_power_probe_command
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.power.request import Action
@@ -87,7 +87,7 @@ class ProbeRecord:
     def read(cls, slot: Node) -> ProbeRecord:
         """Return the slot's record, or an empty one if the annotation is missing or unparsable."""
         try:
-            body = annotation_values.parse_json(slot.metadata.annotations.get(names.ANNOTATION_PROBED, "{}"))
+            body = annotation_values.parse_json(slot.metadata.annotations.get(names.ANNOTATION_PROBE_RESULT, "{}"))
             return cls(
                 trigger=str(body.get("asked", "")),
                 started_at=annotation_values.read_time(body.get("at")),
@@ -142,7 +142,7 @@ def probe_power(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
     if job is None:
         return _start_probe_if_due(deps, snapshot, record)
     if not job.finished:
-        return deps.power_status.check_pending_probe(snapshot, job)
+        return deps.power_status.check_pending_probe(snapshot, job)  # Reports a pod that cannot start.
     _record_answer(deps, snapshot, record, job)
     return None
 
@@ -162,7 +162,7 @@ def _start_probe_if_due(deps: Dependencies, snapshot: SlotSnapshot, record: Prob
     if user_requested and trigger.startswith(MAC_PROBE_PREFIX):
         command = build_mac_lookup_command(slot, image)
     else:
-        command = build_status_command(slot, image)
+        command = build_power_probe_command(slot, image)
     _start_probe(deps, slot, command, replace(record, trigger=trigger, started_at=snapshot.now, answer=""))
     return None
 
@@ -171,7 +171,7 @@ def _next_probe_at(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeReco
     """Return when to probe after a power change or a first contradiction, or None if no probe is due."""
     delay = timedelta(seconds=deps.settings.probe_after)
     # The command is built only to see whether a driver can report the power state, so it needs no image.
-    if not delay or build_status_command(snapshot.slot, image="") is None:
+    if not delay or build_power_probe_command(snapshot.slot, image="") is None:
         return None  # Automatic probes are turned off or impossible.
     if 0 < record.contradictions < _MISMATCH_THRESHOLD and record.started_at is not None:
         return record.started_at + delay
@@ -209,12 +209,13 @@ def _start_probe(deps: Dependencies, slot: Node, command: PowerCommand | None, r
     )
     _write_record(deps, slot, record)  # This fails with a conflict if the slot has been locked in the meantime.
     deps.jobs.create_probe(manifest)
-    log.info("device asked for its status", slot=slot.name, job=name)
+    log.info("created probe Job", slot=slot.name, job=name)
 
 
 def _record_answer(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeRecord, job: Job) -> None:
     """Record the answer, then delete the Job. The stored UID prevents double counting after a crash."""
     if record.job_uid != job.uid:
+        # This also updates the `Power` condition. The answer is None if, for example, the Job's pod is gone.
         answer = deps.power_status.record(snapshot, job)
         contradictions = 0
         if answer is not None and _contradicts_cluster(snapshot, answer.power):
@@ -230,8 +231,9 @@ def _record_answer(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeReco
 
 
 def _write_record(deps: Dependencies, slot: Node, record: ProbeRecord) -> None:
+    """Store the record on the slot. Raise ConflictError if the slot has changed since it was read."""
     version = slot.metadata.resource_version
-    metadata = {"resourceVersion": version, "annotations": {names.ANNOTATION_PROBED: record.serialize()}}
+    metadata = {"resourceVersion": version, "annotations": {names.ANNOTATION_PROBE_RESULT: record.serialize()}}
     deps.client.patch(Node, slot.name, slot.namespace, MergePatch({"metadata": metadata}))
 
 
@@ -245,5 +247,6 @@ def _contradicts_cluster(snapshot: SlotSnapshot, reported: Action | None) -> boo
     if reported is not Action.ON:
         return False
     power = snapshot.slot.spec.power
+    # A pool or slot that keeps the Node object while the machine is off may be putting the machine to sleep.
     may_sleep = snapshot.slot.keeps_node(snapshot.group) or (power is not None and power.sleep is not None)
     return snapshot.is_proven_off and not snapshot.is_kubelet_running and not may_sleep

@@ -35,7 +35,7 @@ class KnownPower(StrEnum):
     """The Node is Ready."""
     NOT_READY = "on, not ready"
     """The kubelet is running, but the Node is not Ready."""
-    SILENT = "silent"
+    NO_HEARTBEAT = "silent"
     """There is no heartbeat. The machine is off, hung or partitioned from the cluster."""
     OFF = "off"
     """A shutdown Job powered the machine off, and there has been no heartbeat since."""
@@ -48,7 +48,7 @@ class KnownPower(StrEnum):
 POWER_REASONS: Final = {
     KnownPower.ON: "On",
     KnownPower.NOT_READY: "OnNotReady",
-    KnownPower.SILENT: "Silent",
+    KnownPower.NO_HEARTBEAT: "Silent",
     KnownPower.OFF: "Off",
     KnownPower.NO_NODE: "NoNode",
     KnownPower.UNKNOWN: "Unknown",
@@ -70,7 +70,8 @@ def power_from_node(node: CoreNode | None, *, powered_off: bool) -> KnownPower:
         return KnownPower.OFF
     if node is None:
         return KnownPower.NO_NODE
-    return KnownPower.SILENT if ready is not None else KnownPower.UNKNOWN
+    # Kubernetes sets Ready=Unknown when the heartbeat stops. Without the condition, nothing is known yet.
+    return KnownPower.NO_HEARTBEAT if ready is not None else KnownPower.UNKNOWN
 
 
 def kubelet_reports_status(node: CoreNode | None) -> bool:
@@ -90,7 +91,7 @@ def power_from_snapshot(snapshot: SlotSnapshot) -> KnownPower:
     # Here, UNKNOWN means that the Node has no Ready condition.
     stopped_without_status = from_node is KnownPower.UNKNOWN and snapshot.heartbeat is Heartbeat.STOPPED
     if has_stale_status or stopped_without_status:
-        return KnownPower.OFF if _is_known_off(snapshot) else KnownPower.SILENT
+        return KnownPower.OFF if _is_known_off(snapshot) else KnownPower.NO_HEARTBEAT
     return from_node
 
 
@@ -103,7 +104,7 @@ def describe_power(snapshot: SlotSnapshot) -> str:
             return f"node {name} is Ready"
         case KnownPower.NOT_READY:
             return f"on, not usable: {describe_not_ready(snapshot.node, detail=not _is_booting(snapshot))}"
-        case KnownPower.SILENT:
+        case KnownPower.NO_HEARTBEAT:
             reason = f" ({sanitize_message(ready.reason, _MAX_REASON_LENGTH)})" if ready and ready.reason else ""
             return f"node {name} is silent{reason}: its machine is off, hung or cut off"
         case KnownPower.OFF:

@@ -131,7 +131,7 @@ class ShutdownDrainer:
         if not snapshot.needs_drain or node is None or drain_spec is None:
             return ""
         if started_at is not None and snapshot.now >= started_at + drain_spec.timeout:
-            return ""
+            return ""  # After the timeout, the machine is powered off even if pods remain.
         if not is_unschedulable(node):
             return f"node {node.name} is not cordoned"
         pod_names = [f"{pod.namespace}/{pod.name}" for pod in self._evictor.remaining_pods(node)]
@@ -168,19 +168,21 @@ class ShutdownDrainer:
             # The evictor handles denied evictions itself, so this denial is of the pod list.
             return self._handle_pod_list_denied(snapshot, node, error, deadline, already_reported=already_reported)
         if not already_reported:
+            # At the timeout, a forced drain deletes the remaining pods. They may get `forced_pod_wait` seconds to exit.
             wait_for_exit = progress.timed_out and _must_wait_for_deleted_pods(snapshot, drain_spec)
             # `step` runs repeatedly while the deleted pods exit, so limit the event to one per drain.
             dedupe_key = (format_time(started_at),) if wait_for_exit else None
-            self._report_if_forced(snapshot, node, progress, cordon_error, dedupe_key)
+            self._warn_if_incomplete(snapshot, node, progress, cordon_error, dedupe_key)
             if wait_for_exit and snapshot.now < deadline + timedelta(seconds=self._settings.forced_pod_wait):
                 return DrainWait(snapshot.now + timedelta(seconds=self._settings.drain_pass))
         if progress.done:
             return None
+        # `drain_pass` is the short pause between steps. A denial lasts until a user acts, so it is retried less often.
         delay = self._settings.retry_interval if progress.all_denied else self._settings.drain_pass
         requeue_at = min(snapshot.now + timedelta(seconds=delay), deadline)
         return DrainWait(requeue_at, _blocked_conditions(progress, drain_spec, deadline))
 
-    def _report_if_forced(
+    def _warn_if_incomplete(
         self,
         snapshot: SlotSnapshot,
         node: CoreNode,

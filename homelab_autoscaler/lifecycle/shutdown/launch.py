@@ -72,8 +72,8 @@ def check_job_is_allowed(ctx: TransitionContext) -> None:
     if not can_reuse_sequence(ctx.snapshot):
         sequence += 1
     elif not ctx.snapshot.shutdown_record.lost_reason:
-        # An earlier reconcile has passed the dry run for this sequence number. The exception is a number that
-        # `_report_namespace_terminating` recorded, which has a `lost_reason`.
+        # The slot is normally locked only after a successful dry run, so there is no need to repeat it.
+        # `_report_namespace_terminating` also locks the slot after a failed one, but it sets `lost_reason`.
         return
     name = shutdown_job_name(ctx.slot, sequence)
     try:
@@ -177,7 +177,10 @@ def create_suspended_job(ctx: TransitionContext) -> None:
 
 
 def count_attempt(ctx: TransitionContext) -> None:
-    """Record the Job before it can run, so that it is assumed to have run if it later disappears."""
+    """Count the Job as a shutdown attempt: on the claim, or in the shutdown record if there is no claim.
+
+    This happens before the Job can run, so that it is assumed to have run if it later disappears.
+    """
     name = ctx.require_job().name
     attempt = next_shutdown_attempt(ctx.snapshot, ctx.deps.settings)
     if isinstance(attempt, datetime):
@@ -194,6 +197,7 @@ def count_attempt(ctx: TransitionContext) -> None:
 
 
 def _count_attempt_on_slot(ctx: TransitionContext, job_name: str, attempt: int) -> None:
+    """Store the attempt in the shutdown record, unless the record is for another Job or has already counted it."""
     record = ShutdownRecord.read(ctx.slot)
     if record.job_name == job_name and record.counted_job != job_name:
         _write_record(ctx, record.with_attempt(ctx.snapshot.now, attempt))
@@ -225,6 +229,7 @@ def _roll_back_if_denied(ctx: TransitionContext) -> Iterator[None]:
 
 
 def _run_drain_step(ctx: TransitionContext, snapshot: SlotSnapshot, record: ShutdownRecord) -> None:
+    """Advance the drain, and raise `RequeueError` if it is not finished."""
     # The step that finishes the drain reports any pods that remain, and the wait for volumes begins after it. Steps
     # during that wait must not report those pods again.
     already_reported = record.detach_started_at is not None
@@ -281,6 +286,7 @@ def _started_record(ctx: TransitionContext, job_name: str) -> ShutdownRecord:
 
 
 def _acquire_lock(ctx: TransitionContext, annotations: Mapping[str, str]) -> None:
+    """Lock the slot, write the annotations and add the operator's finalizer in one patch. Update `ctx.slot`."""
     finalizers = pending_shutdown.with_finalizer(ctx.slot)
     ctx.slot = ctx.deps.locks.acquire(ctx.slot, LockKind.SCALE_DOWN, annotations, finalizers=finalizers)
 

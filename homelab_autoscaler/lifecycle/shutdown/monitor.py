@@ -1,7 +1,8 @@
 """Monitors an unsuspended shutdown Job until it finishes or disappears, and records how it ended.
 
-The `check` functions find out whether the shutdown has ended. The functions that take a `TransitionContext` are the
-callbacks that record it. See docs/design/crash-safety.md.
+The `check` functions find out whether the shutdown has ended. They also renew the slot lock and stop an overdue Job or
+its orphaned pods. The functions that take a `TransitionContext` are the state machine's callbacks, which record the
+end. See docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
@@ -49,7 +50,10 @@ def check(deps: Dependencies, snapshot: SlotSnapshot) -> OperationEnd | datetime
 
 
 def check_finished_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> OperationEnd | datetime:
-    """Return how the Job ended, or a requeue time while a failed Job's pod is still terminating."""
+    """Return how the Job ended, or a requeue time while a failed Job's pod is still terminating.
+
+    Once the Job's result is known, its power driver's report is also recorded for the slot's `Power` condition.
+    """
     if job.succeeded:
         deps.power_status.record_once(snapshot, job)
         return OperationEnd(EndEvent.JOB_COMPLETED, job.name)
@@ -88,7 +92,7 @@ def check_missing_job(deps: Dependencies, snapshot: SlotSnapshot) -> OperationEn
 
 
 def _wait_for_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> OperationEnd | datetime:
-    """Monitor an unfinished Job, and delete it if it is failing or overdue."""
+    """Renew the lock and return the unfinished Job's deadline. After the deadline, delete the Job as timed out."""
     deps.locks.renew(snapshot.slot, LockKind.SCALE_DOWN)
     timeout = timedelta(seconds=deps.settings.effective_job_timeout(snapshot.slot.spec.shutdown_timeout))
     started_at = job_timeout_start(job, snapshot.now)
@@ -98,6 +102,7 @@ def _wait_for_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> Opera
     if failure_target is not None or snapshot.now >= started_at + deps.pods.pod_timeout:
         deps.pods.observe(job)  # Inspect the pod now. It may be gone by the time the Job has failed.
     if failure_target is not None and failure_target.last_transition_time is not None:
+        # The Job has already failed, so wait only for its pods to terminate.
         deadline = failure_target.last_transition_time + timedelta(seconds=deps.settings.job_failure_target_grace)
     if snapshot.now < deadline:
         return deadline

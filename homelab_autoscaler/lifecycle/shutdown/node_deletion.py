@@ -33,14 +33,16 @@ class NodeDeleter:
         self._recorder = recorder
         self._settings = settings
 
-    def step(self, snapshot: SlotSnapshot, off_since: datetime | None) -> datetime | None:
+    def delete_or_wait(self, snapshot: SlotSnapshot, off_since: datetime | None) -> datetime | None:
         """Delete the slot's Node, unless it must be kept.
 
-        It is kept if `NodeWriter.may_delete` is False, or if it turned out to be the Node of another slot's machine.
+        For example, it is kept if it is a control plane node, if the slot or its Group is configured to keep it (see
+        `NodeWriter.may_delete`), or if it turned out to be the Node of another slot's machine.
 
         Args:
             snapshot: The slot's snapshot. The machine is confirmed off.
-            off_since: When the machine went off. Both timeouts count from here. If None, neither wait applies.
+            off_since: When the machine went off. The wait for volumes and the retries of a denied deletion both end
+                `node_detach_wait` seconds later. If None, there is no wait and no retry.
 
         Returns:
             When to requeue, or None if there is nothing more to wait for. The Node may still exist.
@@ -66,7 +68,7 @@ class NodeDeleter:
         try:
             self._nodes.delete_if_allowed(node, snapshot.slot, snapshot.group)
         except ApiError as error:
-            if not error.refused:
+            if not error.refused:  # Not a denial that lasts, such as missing RBAC permissions.
                 raise
             will_retry = snapshot.now < deadline
             next_step = (

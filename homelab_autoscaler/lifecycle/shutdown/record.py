@@ -71,7 +71,7 @@ class ShutdownRecord:
             another requester.
         phase: Whether that shutdown is still running. A record from an older operator version, which lacks this field,
             reads as IDLE.
-        ended_at: When the Job ended or was found missing. None while in progress.
+        ended_at: When the Job ended or was found missing. None while in progress and after an abort.
         lost_reason: Why the Job's result is unknown, or "" if it is known.
         outcome: The outcome of the requester's last finished Job.
         last_error: Why the last Job failed, from the power driver or else from the pod's status.
@@ -219,8 +219,13 @@ class ShutdownRecord:
     ) -> ShutdownRecord:
         """End the shutdown with the Job's result.
 
-        If the machine was unreachable, the shutdown does not count towards the flapping limit, because no power command
-        was delivered.
+        Args:
+            at: When the Job ended or was found missing.
+            lost_reason: Why the Job's result is unknown, or "" if it is known.
+            never_ran: The Job certainly sent no power command.
+            unreachable: The power driver got no response. The shutdown then does not count towards the flapping limit,
+                regardless of `never_ran`.
+            last_error: Why the Job failed, or "".
         """
         start_times = self.start_times[:-1] if unreachable else self.start_times
         record = replace(self, phase=ShutdownPhase.IDLE, ended_at=at, lost_reason=lost_reason, start_times=start_times)
@@ -228,7 +233,7 @@ class ShutdownRecord:
         return replace(record, outcome=outcome, last_error=last_error)
 
     def aborted(self) -> ShutdownRecord:
-        """End the shutdown without a power command having been sent."""
+        """End a shutdown that sent no power command. Unlike after `rolled_back`, it still counts towards flapping."""
         return replace(self, phase=ShutdownPhase.IDLE)
 
     def with_detach_start(self, since: datetime) -> ShutdownRecord:

@@ -15,7 +15,7 @@ import structlog
 
 from homelab_api import names
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_denials import SlotKey
+from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.lock import LockKind
@@ -35,12 +35,16 @@ log = structlog.get_logger(__name__)
 
 
 def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
-    """Handle a shutdown that a guard blocked after its Job was created. With `Effect.PAUSE`, nothing changes."""
+    """Handle a shutdown that a guard blocked after its Job was created.
+
+    With `Effect.DELAY`, the Job is deleted and the Node stays cordoned. With `CANCEL`, the Job is deleted and the
+    shutdown is aborted. With `PAUSE`, nothing changes.
+    """
     job = ctx.require_job()
     if blocked.effect is Effect.DELAY:
         delete_and_uncount_job(ctx)
     elif blocked.effect is Effect.CANCEL:
-        if job.suspended:
+        if job.suspended:  # Otherwise `try_unsuspend` has already deleted it.
             ctx.deps.jobs.cancel(job)
         abort(ctx.deps, ctx.snapshot, blocked.message)
 
@@ -63,12 +67,14 @@ def delete_and_uncount_job(ctx: TransitionContext) -> None:
 def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
     """Abort a shutdown whose Job has not run: remove the cordon and taint and release the lock.
 
+    `reason` is the message of the event. The default states that the machine was requested again.
+
     If the uncordon is denied, the lock is still released. The readiness gate retries the uncordon and reports errors.
     """
     uncordon_error = None
     if snapshot.node is not None:
         _, uncordon_error = deps.node_patcher.try_apply(snapshot.node, undrain_patch(snapshot.node))
-    close(deps, snapshot)
+    unlock_as_aborted(deps, snapshot)
     message = reason or f"machine {snapshot.slot.name} is wanted again"
     deps.recorder.event(snapshot.slot, "Normal", events.SHUTDOWN_ABORTED, message)
     if uncordon_error is not None and snapshot.node is not None:
@@ -91,7 +97,7 @@ def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     deps.locks.acquire(snapshot.slot, LockKind.SCALE_DOWN, {names.ANNOTATION_SHUTDOWN_RECORD: record.serialize()})
 
 
-def close(deps: Dependencies, snapshot: SlotSnapshot, job_name: str = "") -> None:
+def unlock_as_aborted(deps: Dependencies, snapshot: SlotSnapshot, job_name: str = "") -> None:
     """Release the lock and record that the shutdown has ended without sending a power command.
 
     If `job_name` is given and the shutdown in progress uses another Job, nothing changes.
@@ -118,14 +124,14 @@ def roll_back_if_pod_denied(deps: Dependencies, snapshot: SlotSnapshot) -> datet
     job = next(iter(snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)), None)
     if job is None or job.deleting or not was_unsuspended_by_operator(job):
         return None
-    slot_key = SlotKey(*snapshot.key)
+    denial_key = DenialKey(*snapshot.key)
     # An earlier Job's pod denial stays reported until this Job has a pod.
     deps.denials.keep_pod_denial()
     if job.status.active:
-        deps.denials.record_pod_created(slot_key)
+        deps.denials.record_pod_created(denial_key)
     denial_message = deps.pods.delete_job_if_pod_denied(job, snapshot.now)
     if denial_message:
-        deps.denials.record_pod_denied(slot_key, job.name, denial_message)
+        deps.denials.record_pod_denied(denial_key, job.name, denial_message)
         roll_back(deps, snapshot, job.name, denial_message)
         return deps.soon(snapshot.now)
     pod_check_at = deps.pods.missing_pod_check_at(job, snapshot.now)
@@ -141,7 +147,7 @@ def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason:
     last step, the shutdown record is still in progress and the next reconcile runs into the same denial. A denial of
     the uncordon or of the claim update does not stop the remaining steps.
     """
-    deps.denials.record_rollback()
+    deps.denials.record_rollback()  # Starts a backoff, or the next reconcile would repeat the shutdown immediately.
     if snapshot.node is not None:
         deps.node_patcher.uncordon(snapshot.node.name)
     if snapshot.owning_claim is not None:

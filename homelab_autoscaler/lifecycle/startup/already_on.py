@@ -39,21 +39,22 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
     poll_at = snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
     if snapshot.identity.wrong_machine_message:
         return poll_at  # The Node is another slot's machine.
-    if claim.committed and claim.status.started_at is not None:
+    if claim.committed and claim.status.started_at is not None:  # Steps 1 and 2 are done.
         group = snapshot.group
-        assert group is not None
+        assert group is not None  # The caller, `monitor.check`, returns early without a Group.
         return readiness.check(deps, snapshot, claim, group, GateStart(at=claim.status.started_at))
-    # A Job, or a pod that has outlived its Job, could still send a power command.
+    # A Job, or a pod that has outlived its Job, could still send a power command. `stop_orphaned_pods` deletes such
+    # pods and returns True while any remain.
     if snapshot.unfinished_jobs() or deps.jobs.stop_orphaned_pods(snapshot.slot):
         return poll_at
-    until = wait_until(deps, snapshot, claim)
+    until = shutdown_possible_until(deps, snapshot, claim)
     if until is not None:
         return _sample_heartbeat_before(deps, snapshot, until)
     _commit(deps, snapshot, claim)
     return deps.soon(snapshot.now)  # Only a fallback: the claim's watch event normally comes first.
 
 
-def wait_until(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+def shutdown_possible_until(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
     """Return the time until which an earlier shutdown may still take effect, or None if the claim need not wait.
 
     That shutdown's Job may have been deleted, so there may be no trace of it. The claim therefore waits for
@@ -76,23 +77,32 @@ def wait_until(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> 
 
 
 def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
-    """Lock the slot and add the claim's finalizer, as a startup does, but create no Job."""
+    """Lock the slot and add the claim's finalizer, as a startup does, but create no Job.
+
+    Raises:
+        LockHeldError: Another operation holds the slot lock.
+    """
     ctx = TransitionContext(deps, snapshot)
     try:
         launch.lock_slot_and_record_pending_shutdown(ctx)
     except LockHeldError as error:
         deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, str(error))
         raise
+    # The snapshot may be stale. Do not commit a claim that was released or replaced in the meantime.
     fresh_claim = deps.client.get(NodeClaim, claim.name, claim.namespace)
     if fresh_claim.uid == claim.uid and fresh_claim.wants_machine:
         message = f"machine {snapshot.slot.name} was on already"
         ctx.claim = fresh_claim
         launch.add_claim_finalizer(ctx)
-        deps.claim_status.record_commit(ctx.claim, message, power_requested=False)
+        deps.claim_status.set_machine_committed(ctx.claim, message, power_requested=False)
 
 
 def _sample_heartbeat_before(deps: Dependencies, snapshot: SlotSnapshot, until: datetime) -> datetime:
-    """Read the kubelet's Lease shortly before the wait ends, so that the gate can detect a renewal."""
+    """Read the kubelet's Lease shortly before the wait ends, so that the readiness gate can detect a renewal.
+
+    Returns:
+        The time by which to check again.
+    """
     sample_at = until - timedelta(seconds=deps.heartbeats.recent_seconds)
     if snapshot.now < sample_at:
         return sample_at

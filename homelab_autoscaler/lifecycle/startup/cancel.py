@@ -45,7 +45,14 @@ class _DeletedJob(NamedTuple):
 
 
 class StartupCanceller:
-    """Deletes obsolete startup Jobs, which are those of claims that were deleted or have ended."""
+    """Deletes obsolete startup Jobs, which are those of claims that were deleted or have ended.
+
+    Args:
+        jobs: Deletes Jobs and their pods.
+        locks: Releases the slot lock in the patch that cancels the pending shutdown.
+        pods: Remembers what it has seen of a Job's pods, to determine whether a container ever ran.
+        unlaunched: The startups that have no Job yet.
+    """
 
     def __init__(
         self, jobs: JobClient, locks: SlotLocks, pods: JobPodInspector, unlaunched: UnlaunchedStartups
@@ -55,7 +62,7 @@ class StartupCanceller:
         self._pods = pods
         self._unlaunched = unlaunched
         self._deleted_jobs: dict[_SlotKey, _DeletedJob] = {}
-        self._lock = threading.Lock()
+        self._lock = threading.Lock()  # Protects `_deleted_jobs`.
 
     def step(self, snapshot: SlotSnapshot) -> bool:
         """Cancel the slot's obsolete startups. Return True if the slot must wait for another reconcile.
@@ -64,19 +71,20 @@ class StartupCanceller:
             ConflictError: The slot changed since it was read.
         """
         claim = snapshot.owning_claim
-        active_claim_uid = claim.uid if claim is not None and claim.wants_machine else ""
+        # The claim whose startup is still needed, or "" if there is none. A released claim no longer counts.
+        current_claim_uid = claim.uid if claim is not None and claim.wants_machine else ""
         job_to_keep = self._job_to_keep(snapshot)
         obsolete_jobs = [
             job
             for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP)
-            if job is not job_to_keep and not is_requested_by(job, active_claim_uid)
+            if job is not job_to_keep and not is_requested_by(job, current_claim_uid)
         ]
         if obsolete_jobs:
             self._delete_jobs(snapshot, obsolete_jobs)
             return True
-        if self._resolve_deleted_job(snapshot):
+        if self._cancel_shutdown_if_job_never_ran(snapshot):
             return True
-        return self._resolve_unlaunched(snapshot, active_claim_uid)
+        return self._cancel_shutdown_if_job_never_created(snapshot, current_claim_uid)
 
     def next_check_at(self, snapshot: SlotSnapshot) -> datetime | None:
         """Return when to check whether a superseded claim's Job has started a container, or None."""
@@ -106,7 +114,7 @@ class StartupCanceller:
         for job in jobs:
             self._pods.observe(job)
 
-    def _resolve_deleted_job(self, snapshot: SlotSnapshot) -> bool:
+    def _cancel_shutdown_if_job_never_ran(self, snapshot: SlotSnapshot) -> bool:
         """Cancel the pending shutdown if the deleted Job never ran.
 
         Returns:
@@ -131,10 +139,14 @@ class StartupCanceller:
         self._slot_locks.release_and_annotate(snapshot.slot, annotations)
         return True
 
-    def _resolve_unlaunched(self, snapshot: SlotSnapshot, active_claim_uid: str) -> bool:
-        """Cancel the pending shutdown of an obsolete startup whose Job was never created. Return True if so."""
+    def _cancel_shutdown_if_job_never_created(self, snapshot: SlotSnapshot, current_claim_uid: str) -> bool:
+        """Cancel the pending shutdown of an obsolete startup whose Job was never created.
+
+        Returns:
+            True if the slot must wait, because it was just patched.
+        """
         claim_uid = self._unlaunched.claim_uid(snapshot.key)
-        if not claim_uid or claim_uid == active_claim_uid:
+        if not claim_uid or claim_uid == current_claim_uid:
             return False
         if any(is_requested_by(job, claim_uid) for job in snapshot.jobs):
             return False

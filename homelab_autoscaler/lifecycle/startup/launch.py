@@ -41,6 +41,8 @@ if TYPE_CHECKING:
 def can_take_over(ctx: TransitionContext) -> bool:
     """Return whether the claim can continue the startup of an earlier claim that it replaced. See `takeover`.
 
+    This reads from the API server, and stores that startup in `ctx.inherited` for the callbacks that follow.
+
     Raises:
         RequeueError: That claim's Job is still running.
     """
@@ -87,7 +89,10 @@ def wait_for_node_deletion(ctx: TransitionContext) -> None:
 
 
 def check_job_name(ctx: TransitionContext) -> None:
-    """Make sure that no other Job has the name of the startup Job, before anything is written."""
+    """Make sure that no other Job has the name of the startup Job, before the slot is locked.
+
+    This also sets `ctx.job_may_exist`, because an earlier try may already have created the claim's own Job.
+    """
     claim = ctx.require_claim()
     job_name = startup_job_name(claim.name, claim.uid)
     try:
@@ -167,9 +172,9 @@ def unsuspend_job(ctx: TransitionContext) -> None:
 
 
 def record_power_request(ctx: TransitionContext) -> None:
-    """Record on the claim that the command was sent. A claim gets at most one power-on command."""
+    """Record on the claim that its Job was unsuspended. A claim gets at most one power-on command."""
     message = power_requested_message(ctx.require_job().name, ctx.slot.name)
-    ctx.deps.claim_status.record_commit(ctx.require_claim(), message, power_requested=True)
+    ctx.deps.claim_status.set_machine_committed(ctx.require_claim(), message, power_requested=True)
 
 
 def record_takeover(ctx: TransitionContext) -> None:
@@ -198,15 +203,15 @@ def record_takeover(ctx: TransitionContext) -> None:
         )
     else:  # The claim is already `booting`, but its own startup was rolled back.
         claim = claim_status.record_startup_retry(claim, inherited.job.name, node_name)
-        claim_status.record_commit(claim, message, power_requested=True, at=inherited.requested_at)
+        claim_status.set_machine_committed(claim, message, power_requested=True, at=inherited.requested_at)
 
 
 def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
     """Roll back a startup that was blocked after its Job was created.
 
-    With `Effect.PAUSE`, nothing changes. With `CANCEL`, the Job is deleted. With `DELAY`, the Job is deleted unless it
-    has started, and the claim is reset so that it can get a new Job. The pending shutdown is cancelled only if it is
-    certain that the Job never ran.
+    With `Effect.PAUSE`, nothing changes. With `CANCEL`, a suspended Job is deleted, even if it starts in the meantime.
+    With `DELAY`, the Job is deleted unless it has started, and the claim is reset so that it can get a new Job. The
+    pending shutdown is cancelled only if it is certain that the Job never ran.
     """
     deps, job, claim = ctx.deps, ctx.require_job(), ctx.require_claim()
     if blocked.effect is Effect.PAUSE:

@@ -18,7 +18,7 @@ from homelab_api.meta import Condition, format_duration
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, Group, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.lifecycle.api_denials import SlotKey
+from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_timeout_start
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.jobs.spec import startup_job_name
@@ -36,13 +36,15 @@ if TYPE_CHECKING:
 
 
 def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> OperationEnd | datetime | None:
-    """Check the startup once, from the Job through the readiness gate.
+    """Advance the startup by one step, from the Job through the readiness gate.
+
+    This also writes: it renews the slot lock, updates the claim's status, and deletes a Job that is failing or overdue.
 
     Returns:
         How the startup ended, or else the time by which to check again. None if there is nothing to monitor.
     """
     group = snapshot.group
-    if group is None:
+    if group is None:  # The readiness gate needs the Group's settings, so wait for the Group.
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
     predecessor_job = takeover.running_predecessor_job(snapshot)
     if predecessor_job is not None:
@@ -55,12 +57,13 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
         # The Job was unsuspended, but the claim does not show it yet, for example because of a crash.
         requested_at = job_timeout_start(job, snapshot.now)
         message = launch.power_requested_message(job.name, snapshot.slot.name)
-        claim = deps.claim_status.record_commit(claim, message, power_requested=True, at=requested_at)
+        claim = deps.claim_status.set_machine_committed(claim, message, power_requested=True, at=requested_at)
     if job is not None and not (job.finished and job.succeeded):
         # The Job has failed or is still running.
         check_job = check_finished_job if job.failed else _wait_for_job
         return check_job(deps, snapshot, claim, job)
     if claim.phase is ClaimPhase.PENDING:
+        # A pending claim has no startup Job to follow. It only makes progress here if its machine is already on.
         return already_on.check(deps, snapshot, claim)
     if awaits_startup_retry(claim) and snapshot.power is PowerState.OFF:
         return None  # The slot controller retries the startup.
@@ -72,6 +75,7 @@ def check_finished_job(
 ) -> OperationEnd | datetime:
     """Return how the Job ended, or a requeue time while it is not yet known whether a failed Job's pod ever ran.
 
+    It renews the slot lock, and records the power driver's result of a failed Job.
     The slot controller also calls this, for a Job whose claim no longer wants the machine.
     """
     # After a leader change, renewing makes this process the lock's owner. Only the owner can unlock.
@@ -100,18 +104,19 @@ def _failure(claim: NodeClaim, message: str, run_status: RunStatus, *, timed_out
 def _run_readiness_gate(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, group: Group, job: Job | None
 ) -> OperationEnd | datetime | None:
+    """Work out when the gate's timeouts start, and check the gate. `job` has succeeded, or is None if it is gone."""
     if job is None:
         claim = _report_missing_job(deps, snapshot, claim)
         return readiness.check(deps, snapshot, claim, group, GateStart(at=claim.status.started_at or snapshot.now))
     deps.power_status.record_once(snapshot, job)
-    ended = job_ended_at(job) or snapshot.now
+    ended_at = job_ended_at(job) or snapshot.now
     # The node has a limited time to register, which counts from the power request. Use the best known time for it.
-    requested_at = job.status.start_time or claim.status.power_requested_at or claim.status.started_at or ended
+    requested_at = job.status.start_time or claim.status.power_requested_at or claim.status.started_at or ended_at
     if not is_requested_by(job, claim.uid) and claim.status.started_at is not None:
         # The Job belonged to a superseded claim. Do not let the time before this claim count towards its timeouts.
-        ended = max(ended, claim.status.started_at)
+        ended_at = max(ended_at, claim.status.started_at)
         requested_at = max(requested_at, claim.status.started_at)
-    start = GateStart(at=ended, power_requested_at=requested_at, driver_message=lambda: _driver_message(deps, job))
+    start = GateStart(at=ended_at, power_requested_at=requested_at, driver_message=lambda: _driver_message(deps, job))
     return readiness.check(deps, snapshot, claim, group, start)
 
 
@@ -167,10 +172,11 @@ def _wait_for_job(
     """Monitor an unfinished startup Job, and delete it if it is failing or overdue."""
     deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
     if job.status.active:
-        deps.denials.record_pod_created(SlotKey(*snapshot.key))
+        deps.denials.record_pod_created(DenialKey(*snapshot.key))
     denial_message = deps.pods.delete_job_if_pod_denied(job, snapshot.now)
     if denial_message:
         return _roll_back_denied_pod(deps, snapshot, claim, job, denial_message)
+    # The Job controller sets FailureTarget as soon as a Job is going to fail, and Failed once its pods have terminated.
     failure_target = job.condition("FailureTarget")
     if failure_target is not None or snapshot.now >= job_timeout_start(job, snapshot.now) + deps.pods.pod_timeout:
         deps.pods.observe(job)  # Inspect the pod now. It may be gone by the time the Job has failed.
@@ -178,8 +184,9 @@ def _wait_for_job(
         fail_at = failure_target.last_transition_time + timedelta(seconds=deps.settings.job_failure_target_grace)
         if snapshot.now < fail_at:
             return fail_at
-        # The Job is deleted next, so there is no later chance to find out whether its pod ran. Skip the wait for that.
-        run_status = deps.pods.run_status(job, ended=fail_at - deps.pods.pod_timeout, now=snapshot.now)
+        # The Job is deleted next, so there is no later chance to find out whether its pod ran. Backdating `ended_at`
+        # makes `run_status` decide now instead of returning UNDETERMINED.
+        run_status = deps.pods.run_status(job, ended_at=fail_at - deps.pods.pod_timeout, now=snapshot.now)
         deps.jobs.delete(job)
         message = deps.pods.failure_message(job, failure_target.message, run_status)
         return _failure(claim, message, run_status, timed_out=failure_target.reason == "DeadlineExceeded")
@@ -202,7 +209,7 @@ def _enforce_job_timeout(
         message = deps.pods.failure_message(job, detail, RunStatus.MAY_HAVE_RUN)
         return _failure(claim, message, RunStatus.MAY_HAVE_RUN, timed_out=True)
     pod_check_at = deps.pods.missing_pod_check_at(job, snapshot.now)
-    if pod_check_at is not None and snapshot.now < pod_check_at:
+    if pod_check_at is not None and snapshot.now < pod_check_at:  # No pod yet. Check early whether it was denied.
         return min(deadline, pod_check_at)
     return deadline
 
@@ -213,7 +220,7 @@ def _may_be_denied(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     In that case the startup has not failed, and the claim's deadline ends it instead. A process that has just
     started does not know its denials yet and assumes that there is one.
     """
-    return not deps.denials.is_warmed_up or deps.denials.next_retry_at(SlotKey(*snapshot.key)) is not None
+    return not deps.denials.is_warmed_up or deps.denials.next_retry_at(DenialKey(*snapshot.key)) is not None
 
 
 def _roll_back_denied_pod(
@@ -224,7 +231,7 @@ def _roll_back_denied_pod(
     The claim is updated first, because it is not retried while `powerRequestedAt` is set. A crash between the two
     writes leaves an unnecessary pending shutdown on the slot, which does not affect the retry.
     """
-    deps.denials.record_pod_denied(SlotKey(*snapshot.key), job.name, denial_message)
+    deps.denials.record_pod_denied(DenialKey(*snapshot.key), job.name, denial_message)
     deps.claim_status.reset_startup(claim, f"Job {job.name} was withdrawn: {denial_message}")
     try:
         slot = deps.locks.refresh_slot(snapshot.slot)

@@ -29,7 +29,12 @@ from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.node.identity import identity_annotations
-from homelab_autoscaler.lifecycle.node.patches import foreign_namespace, identity_patch, ready_patch, undrain_patch
+from homelab_autoscaler.lifecycle.node.patches import (
+    foreign_namespace,
+    labels_and_provider_id_patch,
+    ready_patch,
+    undrain_patch,
+)
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.phase import unusable_reason
 from homelab_autoscaler.runtime import NotFoundError
@@ -45,7 +50,10 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 _UNKNOWN_AFTER_FACTOR: Final = 1.5
-"""Multiple of `lease_silence` after which a dead Node is no longer Ready. Kubernetes needs 40 to 55 s to notice."""
+"""Multiple of the `lease_silence` setting after which the Ready condition of a dead Node has become Unknown.
+
+Kubernetes needs 40 to 55 s to notice a dead Node.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,12 +94,15 @@ def check(
     timeout = timedelta(seconds=deps.settings.gate_timeout + extra_seconds)
     deadline = registered_at + timeout
     can_retry = snapshot.now < deadline
+
+    # Label the Node, unless it belongs to a slot in another namespace or is another slot's machine.
     patch_error = ""
     identity_problem = snapshot.namespace_conflict or snapshot.identity.wrong_machine_message
     if not node.deleting and not identity_problem:
-        patch = identity_patch(node, snapshot.slot, group, claim_provider_id(claim))
+        patch = labels_and_provider_id_patch(node, snapshot.slot, group, claim_provider_id(claim))
         _, patch_error = _patch_node(deps, node, patch, can_retry=can_retry)
     problem = patch_error or identity_problem or _unusable_after_ready_patch(node, snapshot.slot, group)
+
     requeue_at = deadline
     if not problem:
         # The machine may have the IDs of another slot whose Node is still Ready. If that Node is about to go Unknown,
@@ -101,11 +112,13 @@ def check(
             return identity_known_at
         result, problem = _open_gate(deps, snapshot, claim, group, can_retry=can_retry)
         if isinstance(result, OperationEnd) or not problem:
-            return result
+            return result  # The gate has passed, or the uncached reads require another check.
         requeue_at = result  # The last patch failed, so the gate's timeout still applies.
+
+    # The Node has a problem. Wait for it to be resolved until the deadline.
     if not can_retry:
         return _timeout(claim, f"{problem}, {format_duration(timeout)} after it registered")
-    if patch_error:
+    if patch_error:  # No watch event reports the end of a denial, so poll.
         return min(deadline, deps.later(snapshot.now))
     return requeue_at
 
@@ -139,7 +152,7 @@ def _wait_for_registration(
     The timeout counts from the power request and includes the whole Job timeout, even if the Job ended early. A
     script that only sends a packet then gives the machine as much time as one that waits for the boot.
     """
-    if start.power_requested_at is None:
+    if start.power_requested_at is None:  # Only the claim's deadline ends this wait.
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
     job_timeout = deps.settings.effective_job_timeout(snapshot.slot.spec.startup_timeout)
     timeout = timedelta(seconds=job_timeout + deps.settings.registration_wait + extra_seconds)
@@ -167,10 +180,10 @@ def _open_gate(
     if fresh_claim.uid != claim.uid or not fresh_claim.in_boot_window:
         # The claim is already deleting, terminal or ready.
         return deps.soon(snapshot.now), ""
-    if foreign_namespace(node, snapshot.slot) or deps.identities.check(snapshot.slot, node).wrong_machine_message:
+    if foreign_namespace(node, snapshot.slot) or deps.identity_checker.check(snapshot.slot, node).wrong_machine_message:
         return retry_at, ""
     is_usable = _unusable_after_ready_patch(node, snapshot.slot, group) is None
-    if not is_usable or not _is_ready_current(deps, node, fresh_claim, snapshot.now):
+    if not is_usable or not _is_ready_condition_current(deps, node, fresh_claim, snapshot.now):
         return retry_at, ""
     patch = ready_patch(
         node, snapshot.slot, group, fresh_claim, scheduled=deps.schedules.requires_machine(snapshot.slot)
@@ -181,7 +194,7 @@ def _open_gate(
     return OperationEnd(EndEvent.JOB_COMPLETED, claim=fresh_claim, node=node), ""
 
 
-def _is_ready_current(deps: Dependencies, node: CoreNode, claim: NodeClaim, now: datetime) -> bool:
+def _is_ready_condition_current(deps: Dependencies, node: CoreNode, claim: NodeClaim, now: datetime) -> bool:
     """Return whether Ready=True is current, and not left over from before a power-off or suspend.
 
     The operator only starts a startup Job while the Node is not Ready, so after such a Job the condition is current. An
@@ -224,7 +237,9 @@ def unlock_and_report(ctx: TransitionContext) -> None:
     assert node is not None
     slot = ctx.deps.locks.release(ctx.slot, _identity_changes(ctx.slot, node))
     other_claims = tuple(entry for entry in ctx.snapshot.claims if entry.uid != claim.uid)
-    ctx.deps.slot_status.write_uncached(replace(ctx.snapshot, slot=slot, node=node, claims=(*other_claims, claim)))
+    ctx.deps.slot_status.write_from_uncached_node(
+        replace(ctx.snapshot, slot=slot, node=node, claims=(*other_claims, claim))
+    )
 
 
 def remove_own_cordon(ctx: TransitionContext) -> None:

@@ -85,6 +85,7 @@ class MqttDriver(Driver):
         """The broker's acknowledgements by message ID, which paho calls `mid`."""
         self._command_sent = False
         self._message_count = 0
+        """The number of messages received on the state topic. `_status` waits for it to increase."""
         self._state_values = {
             **_STATE_VALUES,
             settings.on_payload.lower(): DeviceState.ON,
@@ -119,7 +120,7 @@ class MqttDriver(Driver):
         return f'what it says on {self._settings.state_topic} has no on or off in "{self._settings.state_field}"'
 
     def close(self) -> None:
-        """Disconnect from the broker."""
+        """Disconnect from the broker. The next read or command connects again."""
         self._client.disconnect()
         with contextlib.suppress(AttributeError):  # paho's thread may clear its own reference just before it is joined.
             self._client.loop_stop()

@@ -43,13 +43,13 @@ class _RelayStatus(NamedTuple):
 class _Relay(ABC):
     """The vendor-specific API of one relay."""
 
-    web: DeviceClient
+    _http: DeviceClient
 
     def __init__(self, settings: Plug, context: DriverContext) -> None:
         self._settings = settings
         self._context = context
 
-    def _login(self) -> tuple[str, str] | None:
+    def _credentials(self) -> tuple[str, str] | None:
         """Return the user and the password, or None if the plug needs no login."""
         name = self._settings.secret_name
         if not name:
@@ -80,7 +80,7 @@ class _Relay(ABC):
 
     def close(self) -> None:
         """Close the connection."""
-        self.web.close()
+        self._http.close()
 
 
 class _Shelly(_Relay):
@@ -88,27 +88,27 @@ class _Shelly(_Relay):
 
     def __init__(self, settings: Plug, context: DriverContext) -> None:
         super().__init__(settings, context)
-        self.web = DeviceClient(settings, context, headers={}, login=self._login())
+        self._http = DeviceClient(settings, context, headers={}, login=self._credentials())
         self._index = self._relay_index(first=0)
         self._gen1: bool | None = None
 
     def _is_gen1(self) -> bool:
         if self._gen1 is None:
-            self._gen1 = "gen" not in _require_object(self.web.get("/shelly").body, "Shelly")
+            self._gen1 = "gen" not in _require_object(self._http.get("/shelly").body, "Shelly")
         return self._gen1
 
     def turn(self, *, on: bool) -> None:
         if self._is_gen1():
             target = "on" if on else "off"
-            self.web.request("GET", f"/relay/{self._index}?turn={target}")
+            self._http.request("GET", f"/relay/{self._index}?turn={target}")
         else:
-            self.web.request("POST", "/rpc/Switch.Set", {"id": self._index, "on": on})
+            self._http.request("POST", "/rpc/Switch.Set", {"id": self._index, "on": on})
 
     def status(self) -> _RelayStatus:
         if not self._is_gen1():
-            response = _require_object(self.web.get(f"/rpc/Switch.GetStatus?id={self._index}").body, "Shelly")
+            response = _require_object(self._http.get(f"/rpc/Switch.GetStatus?id={self._index}").body, "Shelly")
             return _RelayStatus(_parse_state(response.get("output")), parse_number(response.get("apower")))
-        response = _require_object(self.web.get("/status").body, "Shelly")
+        response = _require_object(self._http.get("/status").body, "Shelly")
         relays = response.get("relays") or []
         meters = response.get("meters") or []
         if self._index >= len(relays):
@@ -118,9 +118,9 @@ class _Shelly(_Relay):
 
     def watt_hours(self) -> float | None:
         if not self._is_gen1():
-            response = _require_object(self.web.get(f"/rpc/Switch.GetStatus?id={self._index}").body, "Shelly")
+            response = _require_object(self._http.get(f"/rpc/Switch.GetStatus?id={self._index}").body, "Shelly")
             return parse_number((response.get("aenergy") or {}).get("total"))
-        meters = _require_object(self.web.get("/status").body, "Shelly").get("meters") or []
+        meters = _require_object(self._http.get("/status").body, "Shelly").get("meters") or []
         watt_minutes = parse_number(meters[self._index].get("total")) if self._index < len(meters) else None
         return None if watt_minutes is None else watt_minutes / 60
 
@@ -130,24 +130,24 @@ class _Tasmota(_Relay):
 
     def __init__(self, settings: Plug, context: DriverContext) -> None:
         super().__init__(settings, context)
-        login = self._login()
+        login = self._credentials()
         headers: dict[str, str] = {}
         self._query: dict[str, str] = {}
         if login:
             user, password = login
             headers = basic_auth_header(user, password)
             self._query = {"user": user, "password": password}
-        self.web = DeviceClient(settings, context, headers)
+        self._http = DeviceClient(settings, context, headers)
         self._index = self._relay_index(first=1)
 
-    def _send(self, text: str, *, changes_power: bool) -> dict[str, Any]:
+    def _send(self, console_command: str, *, changes_power: bool) -> dict[str, Any]:
         """Run a Tasmota console command and return its response."""
-        path = f"/cm?{urlencode({**self._query, 'cmnd': text}, quote_via=quote)}"
-        response = _require_object(self.web.request("GET", path, command=changes_power).body, "Tasmota")
+        path = f"/cm?{urlencode({**self._query, 'cmnd': console_command}, quote_via=quote)}"
+        response = _require_object(self._http.request("GET", path, command=changes_power).body, "Tasmota")
         if "password" in str(response.get("WARNING", "")).lower():
             raise CredentialsError("Tasmota wants its web password: check the Secret")
         if response.get("Command") in {"Unknown", "Error"}:
-            raise CommandRejectedError(f'Tasmota does not take "{text}"')
+            raise CommandRejectedError(f'Tasmota does not take "{console_command}"')
         return response
 
     def turn(self, *, on: bool) -> None:
@@ -183,7 +183,7 @@ class _HomeAssistant(_Relay):
     def __init__(self, settings: Plug, context: DriverContext) -> None:
         super().__init__(settings, context)
         token = context.secret(settings.secret_name or "", "token")
-        self.web = DeviceClient(settings, context, {"Authorization": f"Bearer {token}"})
+        self._http = DeviceClient(settings, context, {"Authorization": f"Bearer {token}"})
         self._entity = settings.entity or ""
         if "." not in self._entity:
             raise SettingError(f'entity "{self._entity}" is no entity of Home Assistant: write it like switch.rack_1')
@@ -191,12 +191,12 @@ class _HomeAssistant(_Relay):
     def turn(self, *, on: bool) -> None:
         domain = self._entity.partition(".")[0]
         service = "turn_on" if on else "turn_off"
-        self.web.request("POST", f"/api/services/{domain}/{service}", {"entity_id": self._entity})
+        self._http.request("POST", f"/api/services/{domain}/{service}", {"entity_id": self._entity})
 
     def _entity_state(self, entity: str) -> tuple[str, str]:
         """Return the entity's state and unit of measurement."""
         try:
-            response = _require_object(self.web.get(f"/api/states/{quote(entity)}").body, "Home Assistant")
+            response = _require_object(self._http.get(f"/api/states/{quote(entity)}").body, "Home Assistant")
         except BusyError:
             raise  # A subclass of CommandRejectedError. The caller retries it.
         except CommandRejectedError as error:

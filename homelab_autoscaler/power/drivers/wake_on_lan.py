@@ -70,7 +70,7 @@ class WakeOnLanDriver(Driver):
     def describe_state(self, state: DeviceState) -> str:
         """Return a message with the MAC address of the machine's last IP address, instead of the unknown state.
 
-        The lookup works only while the machine is on.
+        The lookup works only while the machine is on. The `doctor` command parses the MAC address from this message.
         """
         del state
         address = self._settings.last_address
@@ -91,7 +91,7 @@ class WakeOnLanDriver(Driver):
         for number in range(PACKET_COUNT):
             is_first = number == 0
             if not is_first:
-                self.context.clock.wait(_PACKET_INTERVAL)
+                self.context.clock.wait(_PACKET_INTERVAL)  # Raises StoppedError if the Job is asked to terminate.
             results = [self._send(route) for route in routes]
             errors = [code for code in results if code is not None]
             # Later failures are ignored, because a packet has already been sent and may have woken the machine.

@@ -278,7 +278,7 @@ class IndexUpdater:
         informers = [cache.informer(kind, namespace=namespace) for kind in pool_kinds]
         informers.append(cache.informer(CoreNode))
         # With Cluster API enabled, ScheduledMachines may already be watched in all namespaces. Reuse that informer.
-        schedule_informer = cache.covering(ScheduledMachine, namespace or "")
+        schedule_informer = cache.find_informer(ScheduledMachine, namespace or "")
         informers.append(schedule_informer or cache.informer(ScheduledMachine, namespace=namespace))
         self._registrations = []
         for informer in informers:

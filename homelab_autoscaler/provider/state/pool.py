@@ -18,7 +18,12 @@ from homelab_autoscaler.phase import find_owning_claim, observed_power
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
 from homelab_autoscaler.provider.state.index import is_being_deleted_by_autoscaler
 from homelab_autoscaler.provider.state.store import ObjectKey, key_of
-from homelab_autoscaler.provider.state.view import GroupView, build_view, has_own_node, is_unacknowledged_boot_failure
+from homelab_autoscaler.provider.state.view import (
+    GroupView,
+    build_view,
+    is_node_ready_or_new,
+    is_unacknowledged_boot_failure,
+)
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 
@@ -86,7 +91,7 @@ class PoolState:
         settings: The operator's settings.
         namespace: The only namespace to serve. Group IDs are then group names. With None, all namespaces are served
             and IDs are `<namespace>/<name>`.
-        windows: Decides whether a scheduled slot's window is open.
+        schedules: Decides whether a scheduled slot's window is open.
         dry_run: The operator does not power any machine on or off.
     """
 
@@ -96,7 +101,7 @@ class PoolState:
         clock: Clock,
         settings: Settings,
         namespace: str | None,
-        windows: SlotSchedules | None = None,
+        schedules: SlotSchedules | None = None,
         *,
         dry_run: bool = False,
     ) -> None:
@@ -105,7 +110,7 @@ class PoolState:
         self.namespace = namespace
         self._clock = clock
         self._settings = settings
-        self._schedules = windows or SlotSchedules(ScheduleStateCache())
+        self._schedules = schedules or SlotSchedules(ScheduleStateCache())
         self._views: dict[ObjectKey, GroupView] = {}
         self._slot_by_instance_id: OrderedDict[str, ObjectKey] = OrderedDict()
 
@@ -188,7 +193,7 @@ class PoolState:
         """
         with self.index.lock:
             node = self.index.node(self.index.node_name_of_claim(claim))
-            return claim.phase is ClaimPhase.READY or has_own_node(claim, node)
+            return claim.phase is ClaimPhase.READY or is_node_ready_or_new(claim, node)
 
     # The methods below require the index lock.
 
@@ -202,7 +207,7 @@ class PoolState:
                 self.group_id(key),
                 now=self._clock.now(),
                 settings=self._settings,
-                windows=self._schedules,
+                schedule_evaluator=self._schedules,
                 dry_run=self._dry_run,
             )
             self._views[key] = view
@@ -318,7 +323,7 @@ class PoolState:
         placeholder = parse_claim_provider_id(ref.provider_id)
         # An earlier claim's ID does not prove that the node is stale, because a reused Node keeps its provider ID.
         has_id_of_other_claim = placeholder is not None and placeholder.claim_uid != claim.uid
-        has_booted = claim.phase is ClaimPhase.READY or has_own_node(claim, self.index.node(ref.name))
+        has_booted = claim.phase is ClaimPhase.READY or is_node_ready_or_new(claim, self.index.node(ref.name))
         if has_id_of_other_claim and not has_booted:
             return DeletionTarget(None, "the node is left over from an earlier boot")
         return DeletionTarget(claim, "the node belongs to the claim")

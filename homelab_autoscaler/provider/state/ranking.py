@@ -23,7 +23,7 @@ _NEVER_USED: Final = datetime.min.replace(tzinfo=UTC)
 
 
 class SlotRank(NamedTuple):
-    """The sort key of a free slot. The slot with the lowest key is claimed first."""
+    """The sort key of a free slot. The slot with the lowest key is claimed first. See `slot_rank`."""
 
     must_wait: bool
     hourly_rate: Decimal
@@ -74,8 +74,8 @@ def _parse_rate(text: str) -> Decimal:
     return value if value.is_finite() and value >= 0 else Decimal(0)
 
 
-def available_again_at(slot: Node, now: datetime, settings: Settings) -> datetime | None:
-    """Return when an exhausted slot becomes available again.
+def exhaustion_ends_at(slot: Node, now: datetime, settings: Settings) -> datetime | None:
+    """Return when a slot that is exhausted (too many failed boots in a row) is offered again.
 
     Return None if the slot is not exhausted, or if it stays exhausted until a user resets it.
     """

@@ -90,7 +90,7 @@ class OverlayStore(Generic[T]):
         self.objects: dict[ObjectKey, T] = {}
         """The visible objects. Callers must not modify it."""
         self.position_source = position_source
-        self._watched: dict[ObjectKey, T] = {}
+        self._watched: dict[ObjectKey, T] = {}  # The objects as the watch last reported them.
         self._overlay: dict[ObjectKey, _OverlayEntry[T]] = {}
         self._overlay_heap: list[_VersionedKey] = []  # The overlay's keys, oldest resourceVersion first.
         # The UIDs of the objects whose deletion the watch reported while it was at `_deleted_uids_position`.

@@ -15,7 +15,7 @@ from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstac
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.phase import find_owning_claim, observed_power
-from homelab_autoscaler.provider.state.ranking import SlotRank, available_again_at, lock_expiry_times, slot_rank
+from homelab_autoscaler.provider.state.ranking import SlotRank, exhaustion_ends_at, lock_expiry_times, slot_rank
 from homelab_autoscaler.provider.state.store import ObjectKey, key_of
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 
@@ -111,13 +111,18 @@ class GroupView:
         return key_of(self.group)
 
     @property
+    def _is_frozen(self) -> bool:
+        """Whether a freeze other than a dry run is in effect."""
+        return bool(_claim_blocking_freeze_message(self.freeze))
+
+    @property
     def max_size(self) -> int:
         """The size that the group can currently reach, at most `spec.maxSize`.
 
         During a freeze it equals the target size. The autoscaler then requests nothing, drains nothing and does not
         give up on a pending request.
         """
-        if _freeze_message(self.freeze):  # Frozen, and not only a dry run.
+        if self._is_frozen:
             return self.target
         reachable = self.target + (0 if self.group.deleting else len(self.free))
         limit = self.group.spec.max_size
@@ -130,7 +135,7 @@ class GroupView:
         During a freeze it equals the target size. In a dry run it is the number of ready machines: they cannot be
         powered off, but pending requests can still be cancelled.
         """
-        if _freeze_message(self.freeze):  # Frozen, and not only a dry run.
+        if self._is_frozen:
             return self.target
         if self.freeze is not None:  # A dry run.
             claims = (instance.claim for instance in self.instances)
@@ -162,14 +167,15 @@ def build_view(
     *,
     now: datetime,
     settings: Settings,
-    windows: SlotSchedules,
+    schedule_evaluator: SlotSchedules,
     dry_run: bool = False,
 ) -> GroupView:
     """Build the view of one group, in time proportional to its own slots. The caller must hold `index.lock`.
 
-    `windows` evaluates the slots' schedules, because a slot is not free while its schedule's window is closed.
+    `schedule_evaluator` is needed because a slot is not free while its schedule's window is closed.
     """
     freeze = find_active_freeze(group, now, dry_run=dry_run)
+    freeze_message = _claim_blocking_freeze_message(freeze)
     slots = index.slots_of(key_of(group))
     owning_claims: dict[str, NodeClaim] = {}
     unavailable: dict[str, str] = {}
@@ -188,14 +194,14 @@ def build_view(
         failed_boots.extend((slot, claim) for claim in claims if is_unacknowledged_boot_failure(claim))
         availability = availability_input(index, slot, claims)
         schedules = index.schedules_of(key_of(slot))
-        reason = _unavailable_reason(availability, schedules, now, settings, windows) or _freeze_message(freeze)
-        change_times.append(windows.next_change_at(schedules, now))
+        reason = _unavailable_reason(availability, schedules, now, settings, schedule_evaluator) or freeze_message
+        change_times.append(schedule_evaluator.next_change_at(schedules, now))
         if reason is None:
             free.append(slot)
             ranks[slot.name] = slot_rank(slot, availability.node, now, settings)
         elif not any(claim.wants_machine for claim in claims):
             unavailable[slot.name] = reason
-            change_times.append(available_again_at(slot, now, settings))
+            change_times.append(exhaustion_ends_at(slot, now, settings))
     change_times.extend(lock_expiry_times(free, now, settings))  # A slot lock affects the order of `free`.
     instances = _instances_by_id(index, active_claims, failed_boots)
     return GroupView(
@@ -238,16 +244,16 @@ def _unavailable_reason(
     schedules: Sequence[ScheduledMachine],
     now: datetime,
     settings: Settings,
-    windows: SlotSchedules,
+    schedule_evaluator: SlotSchedules,
 ) -> str | None:
     """Return the first reason why the slot cannot be claimed, or None if it is free."""
     for obstacle in find_obstacles(availability, now, settings):
         return obstacle.message
-    closed = windows.closed_reason(schedules, now)
+    closed = schedule_evaluator.closed_reason(schedules, now)
     return closed.message if closed is not None else None
 
 
-def _freeze_message(freeze: ActiveFreeze | None) -> str | None:
+def _claim_blocking_freeze_message(freeze: ActiveFreeze | None) -> str | None:
     """Return the freeze message, or None if the group is not frozen. A dry run still accepts claims."""
     return None if freeze is None or freeze.cause is FreezeCause.DRY_RUN else freeze.message
 
@@ -297,17 +303,18 @@ def _instance_id(index: PoolIndex, slot: Node, claim: NodeClaim) -> str:
 def is_node_of_current_boot(claim: NodeClaim, node: CoreNode | None) -> bool:
     """Return whether the node belongs to this claim, and is not left over from an earlier boot.
 
-    This is stricter than `has_own_node` while the claim waits for its power-on. A node that is older than the claim
-    then does not count even if it is Ready, because a node stays Ready for a while after its machine powers off.
+    This is stricter than `is_node_ready_or_new` while the claim waits for its power-on. A node that is older
+    than the claim then does not count even if it is Ready, because a node stays Ready for a while after its machine
+    powers off.
     """
     if claim.phase is ClaimPhase.READY:
         return True
     awaits_power_on = claim.phase in {None, ClaimPhase.PENDING} and not source_of(claim).machine_already_running
-    return is_registered_since_claim(claim, node) if awaits_power_on else has_own_node(claim, node)
+    return is_registered_since_claim(claim, node) if awaits_power_on else is_node_ready_or_new(claim, node)
 
 
-def has_own_node(claim: NodeClaim, node: CoreNode | None) -> bool:
-    """Return whether the node counts as the claim's own: it is Ready, or at least as new as the claim."""
+def is_node_ready_or_new(claim: NodeClaim, node: CoreNode | None) -> bool:
+    """Return whether the node is Ready or at least as new as the claim. Any other counts as an earlier boot's."""
     return is_registered_since_claim(claim, node) or observed_power(node) is PowerState.ON
 
 

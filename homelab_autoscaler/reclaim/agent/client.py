@@ -241,7 +241,7 @@ class AgentClient:
             for line in response:
                 yield json.loads(line)
         except (OSError, http.client.HTTPException, ValueError) as error:
-            raise AgentApiError(status=0, message=f"the watch broke: {error!r}") from error
+            raise AgentApiError(status=0, message=f"the watch failed: {error!r}") from error
         finally:
             self._watch_socket = None
             if response is not None:

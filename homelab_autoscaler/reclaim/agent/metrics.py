@@ -11,9 +11,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 AGENT_METRICS = (
-    ("homelab_agent_request_standing", "gauge", (), "1 while a request for the machine stands on its node"),
-    ("homelab_agent_requests_total", "counter", (), "Requests for the machine that the agent wrote"),
-    ("homelab_agent_source", "gauge", ("source",), "1 for the way in which the agent notices programs, 0 for others"),
+    ("homelab_agent_request_standing", "gauge", (), "1 while the node has an open reclaim request, else 0"),
+    ("homelab_agent_requests_total", "counter", (), "Reclaim requests written by the agent"),
+    ("homelab_agent_source", "gauge", ("source",), "1 for the process detection method in use, 0 for the others"),
 )
 """Name, type, label names and help text of each metric."""
 

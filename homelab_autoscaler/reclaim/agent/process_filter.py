@@ -72,7 +72,8 @@ class ProcessFilter:
     def ignore_reason(self, pid: int) -> str | None:
         """Return why the process is not the owner's, or None if it is.
 
-        A process that has already exited is ignored, because its origin can no longer be checked.
+        A process that has already exited is ignored, because its origin can no longer be checked. The `agent` command
+        prints these reasons, and compares one of them by its text.
         """
         stat = read_stat(self._proc, pid)
         cgroups = read_cgroup(self._proc, pid)
@@ -92,13 +93,13 @@ class ProcessFilter:
     def visibility_problem(self) -> str | None:
         """Return why the agent cannot see the host's processes, or None if it can."""
         if os.getpid() == 1:
-            return "it is alone in its pid namespace (a pod needs hostPID: true)"
+            return "it runs in its own PID namespace (set hostPID: true on the pod)"
         init_process = read_process(self._proc, 1)
         cgroups = read_cgroup(self._proc, 1)
         if init_process is None or cgroups is None:
-            return "processes of others are hidden (/proc is mounted with hidepid: run it as root)"
+            return "/proc is mounted with hidepid, which hides other users' processes (run the agent as root)"
         if not self._match_pods and _POD_CGROUP.search(cgroups):
-            return "it sees a pod's processes only (a pod needs hostPID: true)"
+            return "it sees only the processes of a pod (set hostPID: true on the pod)"
         return None
 
     def _ancestor_ignore_reason(self, pid: int) -> str | None:

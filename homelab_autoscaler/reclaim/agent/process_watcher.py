@@ -100,7 +100,7 @@ class ProcessWatcher:
         self._exec_events_verified = False
         self._visibility_problem: str | None = None
         self._polling_reason = ""  # The reason that was last logged, so that it is not logged again.
-        self._poll_until = 0.0
+        self._poll_until = 0.0  # The monotonic time before which no new subscription to kernel events is tried.
         self._next_health_check = 0.0
         self._sample_start = 0.0
         self._sample_count = 0
@@ -160,6 +160,7 @@ class ProcessWatcher:
         except EventsUnavailableError as error:
             self._fall_back_to_polling(self._tuning.check_interval, str(error))
             return False
+        # The probe starts a child process and returns None if its exec event does not arrive.
         if not self._exec_events_verified and self._events.probe_exec() is None:
             self._fall_back_to_polling(self._tuning.check_interval, "the kernel does not send exec events")
             return False
@@ -188,13 +189,13 @@ class ProcessWatcher:
             process = read_process(self._proc, pid)
             if process is not None:
                 self._check_process(process)
-        self._check_event_rate(batch)
+        self._fall_back_if_overloaded(batch)
 
     def _start_rate_sample(self, now: float) -> None:
         self._sample_start = now
         self._sample_count = 0
 
-    def _check_event_rate(self, batch: EventBatch) -> None:
+    def _fall_back_if_overloaded(self, batch: EventBatch) -> None:
         now = time.monotonic()
         self._sample_count += batch.count
         elapsed = now - self._sample_start

@@ -1,6 +1,7 @@
 """Reads process information from /proc, for one process or by scanning all of them.
 
-Names and command lines are bytes, because they are not always valid UTF-8.
+Names and command lines are bytes, because they are not always valid UTF-8. The argument `proc` is always the mount
+point of procfs, normally "/proc".
 """
 
 from __future__ import annotations
@@ -139,7 +140,7 @@ class _OpenProcess:
             os.close(self._comm_fd)
             raise
         self.last: tuple[bytes, bytes] | None = None
-        """The previous result of `read`."""
+        """The previous result of `read`. `ProcessTable` sets it."""
 
     def read(self) -> tuple[bytes, bytes]:
         """Return the current raw content of the comm and cmdline files.
@@ -180,6 +181,8 @@ class ProcessTable:
     def scan(self) -> Iterator[Process]:
         """Yield each process that is new or has changed its name or arguments since the last scan.
 
+        Processes that do not fit into `max_open` are not tracked, so every scan yields them.
+
         Raises:
             OSError: /proc cannot be listed.
         """
@@ -212,6 +215,7 @@ class ProcessTable:
         self._open.clear()
 
     def _add_process(self, pid: int) -> Process | None:
+        """Read an untracked process and keep its files open if there is room. Return None if it cannot be read."""
         if len(self._open) >= self._max_open:
             return read_process(self._proc, pid)
         with contextlib.suppress(OSError):

@@ -89,7 +89,7 @@ class Agent:
             node_events=node_events,
             monotonic=time.monotonic,
             now=now,
-            resume=self.watcher.resume,
+            resume=self.watcher.resume,  # The watcher pauses after a match, until the annotator has handled it.
         )
 
     def run(self) -> None:
@@ -109,12 +109,12 @@ class Agent:
             self.watcher.run()
         finally:
             self._stop.set()
-            self.annotator.wake()
+            self.annotator.wake()  # Both threads may be blocked, and would not notice the stop event.
             self._config_watcher.interrupt()
             for thread in threads:
                 thread.join(_SHUTDOWN_TIMEOUT)
         if self._thread_error is not None:
-            raise RuntimeError("a thread of the agent ended") from self._thread_error
+            raise RuntimeError("a background thread of the agent crashed") from self._thread_error
 
     def stop(self) -> None:
         """Make `run` return. Safe to call from any thread or a signal handler."""

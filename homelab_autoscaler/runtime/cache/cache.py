@@ -63,7 +63,7 @@ class Cache:
         self._options = options
         self._make_source = make_source or self._api_source
         self._error_observers = [] if on_error is None else [on_error]
-        self._inactivity = inactivity
+        self._inactivity_timeout = inactivity
         self._rng = rng or random.Random()  # noqa: S311 - only used for jitter
         self._lock = threading.Lock()
         # By kind and namespace. The namespace None stands for all namespaces.
@@ -120,7 +120,7 @@ class Cache:
                 self._start(informer, self._stop)
             return informer
 
-    def on_failure(self, observer: Callable[[type[KubeObject], Exception], None]) -> None:
+    def add_error_observer(self, observer: Callable[[type[KubeObject], Exception], None]) -> None:
         """Register a callback for each failed list or watch. It runs in the informer's thread."""
         self._error_observers.append(observer)
 
@@ -134,9 +134,9 @@ class Cache:
         Raises:
             LookupError: The kind has no informer, or it has several and `namespace` selects none.
         """
-        return self.registered(kind, namespace=namespace).lister
+        return self.require_informer(kind, namespace=namespace).lister
 
-    def registered(self, kind: type[T], *, namespace: str | None = None) -> Informer[T]:
+    def require_informer(self, kind: type[T], *, namespace: str | None = None) -> Informer[T]:
         """Return the existing informer of a kind. Raises LookupError in the same cases as `lister`."""
         with self._lock:
             if (kind, namespace) in self._informers:
@@ -149,12 +149,14 @@ class Cache:
             ]
         name = kind.resource.group_resource
         if not found:
-            raise LookupError(f"nothing watches {name}: call cache.informer({kind.__name__}) before reading it")
+            raise LookupError(
+                f"no informer is registered for {name}: call cache.informer({kind.__name__}) before reading it"
+            )
         if len(found) > 1:
-            raise LookupError(f"{name} is watched in several namespaces: say which one to read")
+            raise LookupError(f"{name} is watched in several namespaces: pass `namespace` to select one")
         return found[0]
 
-    def covering(self, kind: type[KubeObject], namespace: str) -> Informer[Any] | None:
+    def find_informer(self, kind: type[KubeObject], namespace: str) -> Informer[Any] | None:
         """Return the informer that watches this kind in all namespaces or else in this one, or None."""
         with self._lock:
             return self._informers.get((kind, None)) or self._informers.get((kind, namespace))
@@ -173,9 +175,9 @@ class Cache:
         """Return the names of the resources whose informers have not synced yet."""
         return [informer.kind.resource.group_resource for informer in self.informers() if not informer.has_synced()]
 
-    def silence(self) -> float:
+    def seconds_since_contact(self) -> float:
         """Return the longest time, in seconds, since any informer last received data from the API server."""
-        return max((informer.silence for informer in self.informers()), default=0.0)
+        return max((informer.seconds_since_contact for informer in self.informers()), default=0.0)
 
     def run(self, stop: StopSignal) -> None:
         """Run all informers until `stop` is set, then wait for their threads.
@@ -215,5 +217,5 @@ class Cache:
         if self._transport is None:
             raise ValueError("a cache without a transport needs make_source")
         return ApiListWatch(
-            self._transport, self._clock, kind.resource, namespace=namespace, inactivity=self._inactivity
+            self._transport, self._clock, kind.resource, namespace=namespace, inactivity=self._inactivity_timeout
         )

@@ -80,7 +80,7 @@ class Indices(Generic[T]):
             ValueError: The name is already in use.
         """
         if name in self._indexes or name == NAMESPACE_INDEX:
-            raise ValueError(f'an index named "{name}" exists already')
+            raise ValueError(f'an index named "{name}" already exists')
         index = self._indexes[name] = _Index(name, function)
         for key, obj in existing:
             index.put(key, obj)
@@ -114,5 +114,5 @@ class Indices(Generic[T]):
     def _index(self, name: str) -> _Index[T]:
         if name not in self._indexes:
             known = ", ".join(sorted(self._indexes)) or "none"
-            raise KeyError(f'no index is named "{name}"; there is: {known}')
+            raise KeyError(f'unknown index "{name}" (available indexes: {known})')
         return self._indexes[name]

@@ -24,8 +24,9 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.stop import StopSignal
 
 T = TypeVar("T", bound=KubeObject)
-_MIN_RESYNC = 1.0
+_MIN_RESYNC_SECONDS = 1.0
 START_TIMEOUT = 5.0
+"""Seconds for which a read through the lister waits for the informer to start."""
 _MAX_LOGGED_FIELDS = 5
 _log = structlog.get_logger("homelab_autoscaler.runtime.informer")
 
@@ -40,7 +41,7 @@ class Informer(Generic[T]):
       - A watch event that is older than the stored object is ignored.
 
     Limits:
-      - The store lags behind the server. `silence` shows how long it has received nothing.
+      - The store lags behind the server. `seconds_since_contact` shows how long it has received nothing.
       - There is no order between different objects or different informers.
       - Several changes can be delivered as one. A delete and re-create can become one update with a new UID.
 
@@ -92,7 +93,7 @@ class Informer(Generic[T]):
         self._threads: list[threading.Thread] = []
         self._stop: StopSignal | None = None
         self._stopped = False
-        self.unreadable = 0
+        self.validation_failures = 0
         """How often an object failed validation. The store keeps such an object's last valid state."""
 
     def run(self, stop: StopSignal) -> None:
@@ -103,12 +104,12 @@ class Informer(Generic[T]):
         """
         with self._lock:
             if self._stop is not None:
-                raise RuntimeError(f"the informer of {self.kind.resource.group_resource} was started before")
+                raise RuntimeError(f"the informer of {self.kind.resource.group_resource} was already started")
             self._stop = stop
             self._started.set()
             self._wake()
             for registration in self._registrations:
-                self._start(registration, stop)
+                self._start_handler_thread(registration, stop)
         try:
             self._reflector.run(stop)
         finally:
@@ -146,13 +147,13 @@ class Informer(Generic[T]):
             return True
 
     @property
-    def silence(self) -> float:
+    def seconds_since_contact(self) -> float:
         """Seconds since the API server last sent anything for this kind."""
-        return self._reflector.silence
+        return self._reflector.seconds_since_contact
 
     @property
     def position(self) -> tuple[str, int]:
-        """How far the cache has come: its resourceVersion, and how often an etcd restore has set that version back.
+        """The cache's resourceVersion, and how often an etcd restore has set that version back.
 
         The version advances only after the direct handlers (see `add_handler`) have received all events up to it.
         """
@@ -175,9 +176,9 @@ class Informer(Generic[T]):
                 return
             resource = self.kind.resource.group_resource
             if self._transform is not None:
-                raise ValueError(f"the informer of {resource} has another transform")
+                raise ValueError(f"the informer of {resource} already has a different transform")
             if self._started.is_set():
-                raise ValueError(f"the informer of {resource} was started: a transform is too late")
+                raise ValueError(f"cannot set a transform: the informer of {resource} was already started")
             self._transform = transform
 
     def add_indexers(self, indexers: Mapping[str, Indexer[T]]) -> None:
@@ -204,7 +205,7 @@ class Informer(Generic[T]):
         Raises:
             RuntimeError: The informer has stopped.
         """
-        period = None if resync_period is None else max(_MIN_RESYNC, resync_period)
+        period = None if resync_period is None else max(_MIN_RESYNC_SECONDS, resync_period)
         registration = Registration(name, handler, self._clock, period, direct=direct)
         if period is not None:
             registration.next_resync = self._clock.monotonic() + self._resync_factor * period
@@ -217,7 +218,7 @@ class Informer(Generic[T]):
                     registration.push(CreateEvent(obj, initial=True))
                 registration.end_initial_list()
             if self._stop is not None:
-                self._start(registration, self._stop)
+                self._start_handler_thread(registration, self._stop)
         return registration
 
     def remove_handler(self, registration: Registration[T]) -> None:
@@ -243,10 +244,12 @@ class Informer(Generic[T]):
                 return
             objects = self.store.list()
             for registration in due:
-                registration.next_resync = now + self._resync_factor * (registration.resync_period or _MIN_RESYNC)
+                registration.next_resync = now + self._resync_factor * (
+                    registration.resync_period or _MIN_RESYNC_SECONDS
+                )
                 registration.replay(objects)
 
-    def _start(self, registration: Registration[T], stop: StopSignal) -> None:
+    def _start_handler_thread(self, registration: Registration[T], stop: StopSignal) -> None:
         if registration.direct:
             return
         thread = threading.Thread(
@@ -265,12 +268,18 @@ class Informer(Generic[T]):
     # The reflector's thread calls the following methods, which implement `Sink`.
 
     def trimmed(self, obj: JsonObject) -> JsonObject:
-        """Remove `managedFields` and apply the transform. Listed objects pass through here twice."""
+        """Remove `managedFields` and apply the transform.
+
+        A listed object is trimmed twice: by the reflector while it collects the list, and again before it is stored.
+        """
         body = strip_managed_fields(obj)
         return body if self._transform is None else self._transform(body)
 
     def replace(self, keys: Collection[str], objects: Iterable[JsonObject], resource_version: str) -> None:
-        """Replace the contents of the store. Deletions are delivered before new and changed objects."""
+        """Replace the contents of the store. Deletions are delivered before new and changed objects.
+
+        `keys` are the keys of `objects`. They are passed separately because `objects` may be produced lazily.
+        """
         initial = not self._has_synced
         present = set(keys)
         with self._lock:
@@ -312,6 +321,14 @@ class Informer(Generic[T]):
         self.store.set_version(resource_version)
 
     def _put(self, obj: JsonObject, *, initial: bool, from_list: bool) -> None:
+        """Store an object and notify the handlers.
+
+        Args:
+            obj: The object as received.
+            initial: The object is part of the informer's first list.
+            from_list: The object is part of any list. It then replaces even a newer version, because an etcd restore
+                sets versions back.
+        """
         key = key_of(obj)
         version = obj["metadata"].get("resourceVersion", "")
         stored_version = self.store.version_of(key)
@@ -337,7 +354,7 @@ class Informer(Generic[T]):
         try:
             return self.kind.from_json(body)
         except ValidationError as error:
-            self.unreadable += 1
+            self.validation_failures += 1
             metadata = body["metadata"]
             problems = error.errors()[:_MAX_LOGGED_FIELDS]
             _log.error(

@@ -61,6 +61,7 @@ class ListWatch(Protocol):
         """Return one page of objects, or raise ApiError.
 
         A `resource_version` of "" requests a consistent read, "0" any version, and a number at least that version.
+        A `limit` of 0 requests all objects. `continue_token` comes from the previous page, and is "" for the first.
         """
         ...
 
@@ -76,7 +77,11 @@ class ListWatch(Protocol):
 
 
 class ApiListWatch(ListWatch):
-    """Lists and watches one kind on an API server, in one namespace or in all."""
+    """Lists and watches one kind on an API server, in one namespace or in all.
+
+    `inactivity` is the number of seconds without data after which a watch is reopened. `list_timeout` is the timeout
+    for each page, in seconds.
+    """
 
     def __init__(
         self,

@@ -174,17 +174,18 @@ class Reflector:
     def raise_if_server_is_behind(self, version: str) -> None:
         """Raise an error if the version of a bookmark is older than the last applied one.
 
-        After a restore from a backup, a watch from a future version would otherwise stay silent without any error.
+        After a restore from a backup, a watch from a future version would otherwise get no changes and no error.
 
         Raises:
             GoneError: The server is behind, so a relist is needed.
         """
         if is_older(version, self._version):
             self._version_unusable = True
-            raise GoneError(f"the server is at {version}, behind {self._version}: it went back", status=410)
+            message = f"the API server's resourceVersion {version} is older than the last applied one, {self._version}"
+            raise GoneError(message, status=410)
 
     @property
-    def silence(self) -> float:
+    def seconds_since_contact(self) -> float:
         """Seconds since the API server last sent anything."""
         return max(0.0, self._clock.monotonic() - self._last_contact)
 
@@ -326,7 +327,7 @@ class Reflector:
         """Run one watch to its end. With `initial_events`, the watch begins with a streaming list."""
         version = self._relist_version() if initial_events else self._version
         if initial_events and version == _ANY_VERSION:
-            version = _MOST_RECENT
+            version = _MOST_RECENT  # Unlike the first normal list, the first streaming list is a consistent read.
         session = _WatchSession(self, streaming_list=initial_events, replaying=version in {_MOST_RECENT, _ANY_VERSION})
         try:
             self._run_session(session, version, stop)

@@ -105,7 +105,7 @@ class Store(Generic[T]):
 
     @property
     def rewinds(self) -> int:
-        """The number of lists that returned an older version than the store's, as happens after an etcd restore."""
+        """How often a list request moved `version` backwards, as happens after an etcd restore."""
         return self._rewinds
 
     # Only the informer calls the following methods.
@@ -171,16 +171,16 @@ class Lister(Generic[T]):
 
     Args:
         store: The store to read from.
-        started: Returns whether the informer has started. The informer's function does the waiting.
+        wait_for_start: Waits a few seconds for the informer to start, and returns whether it has.
     """
 
-    def __init__(self, store: Store[T], started: Callable[[], bool] = lambda: True) -> None:
+    def __init__(self, store: Store[T], wait_for_start: Callable[[], bool] = lambda: True) -> None:
         self._unchecked_store = store
-        self._started = started
+        self._wait_for_start = wait_for_start
 
     @property
     def _store(self) -> Store[T]:
-        if not self._started():
+        if not self._wait_for_start():
             name = self._unchecked_store.kind.resource.group_resource
             raise CacheNotStartedError(f"{name} was read before the cache was started")
         return self._unchecked_store

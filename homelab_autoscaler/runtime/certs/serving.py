@@ -164,8 +164,8 @@ class ManagedCertificatesOptions:
         names: DNS names and IP addresses of the server.
         validating: ValidatingWebhookConfigurations whose `caBundle` is kept up to date.
         mutating: MutatingWebhookConfigurations whose `caBundle` is kept up to date.
-        authority_life: Lifetime of the CA. It is replaced after two thirds of that time.
-        certificate_life: Lifetime of the certificate. It is renewed after two thirds of that time.
+        ca_lifetime: Lifetime of the CA. It is replaced after two thirds of that time.
+        certificate_lifetime: Lifetime of the certificate. It is renewed after two thirds of that time.
         interval: Seconds between checks.
     """
 
@@ -174,8 +174,8 @@ class ManagedCertificatesOptions:
     names: Sequence[str]
     validating: Sequence[str] = ()
     mutating: Sequence[str] = ()
-    authority_life: timedelta = CA_LIFETIME
-    certificate_life: timedelta = timedelta(days=90)
+    ca_lifetime: timedelta = CA_LIFETIME
+    certificate_lifetime: timedelta = timedelta(days=90)
     interval: float = 60.0
 
 
@@ -243,11 +243,11 @@ class ManagedCertificates(_ServingCertificate):
         is_ca_usable = _is_usable(ca)
         if not is_ca_usable or now >= ca.renew_at:
             old_ca = ca.certificate if is_ca_usable else b""
-            ca = create_ca(f"{options.secret}.{options.namespace}", now, options.authority_life)
+            ca = create_ca(f"{options.secret}.{options.namespace}", now, options.ca_lifetime)
         server = KeyPair(stored["tls.crt"], stored["tls.key"])
         needs_renewal = bool(renewal_reason(server, ca, now, hosts=options.names))
         if needs_renewal:
-            server = issue_server_certificate(ca, options.names, now, options.certificate_life)
+            server = issue_server_certificate(ca, options.names, now, options.certificate_lifetime)
         entries = {
             "ca.crt": ca.certificate,
             "ca.key": ca.key,

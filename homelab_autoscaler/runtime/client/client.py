@@ -71,7 +71,7 @@ class Client:
         field_manager: The field manager of this client's writes.
         retry: The retry policy.
         timeout: The timeout of one attempt in seconds.
-        guard: Called before each write attempt. It raises to prevent the write, for example if leadership is lost.
+        write_check: Called before each write attempt. It raises to block the write, for example if leadership is lost.
         rng: The source of jitter.
     """
 
@@ -84,7 +84,7 @@ class Client:
         field_manager: str | None = None,
         retry: RetryPolicy | None = None,
         timeout: float = DEFAULT_TIMEOUT,
-        guard: Callable[[], None] | None = None,
+        write_check: Callable[[], None] | None = None,
         rng: random.Random | None = None,
     ) -> None:
         self.transport = transport or Transport(config, clock)
@@ -94,7 +94,7 @@ class Client:
         self._field_manager_query = with_query("", {"fieldManager": field_manager})  # A suffix for request paths.
         self._retry = retry or RetryPolicy()
         self._timeout = timeout
-        self._guard = guard
+        self._write_check = write_check
         self._rng = rng or random.Random()  # noqa: S311 - only used for jitter
         self._closing = StopSignal()
         self._write_observers: list[WriteObserver] = []
@@ -186,7 +186,7 @@ class Client:
         target = with_query(collection_path(kind.resource, namespace), query)
         created = kind.from_json(self._request_json(request_info, "POST", target, body=body, repeatable=False))
         if not dry_run:
-            self._record_write(kind, created)
+            self._notify_object_written(kind, created)
         return created
 
     def update(self, obj: T) -> T:
@@ -202,7 +202,7 @@ class Client:
         updated = type(obj).from_json(
             self._request_json(request_info, "PUT", path + self._field_manager_query, body=obj.to_json())
         )
-        self._record_write(type(obj), updated)
+        self._notify_object_written(type(obj), updated)
         return updated
 
     def patch(
@@ -221,7 +221,7 @@ class Client:
         if isinstance(patch, ApplyPatch):
             manager = patch.field_manager or self._field_manager
             if manager is None:
-                raise ValueError("server-side apply needs a field manager: give one to the ApplyPatch or the Client")
+                raise ValueError("server-side apply needs a field manager: set one on the ApplyPatch or the Client")
             target = with_query(path, {"fieldManager": manager, "force": patch.force or None})
         body = self._request_json(
             RequestInfo("patch", kind, namespace or "", name, subresource or ""),
@@ -232,7 +232,7 @@ class Client:
             repeatable=patch.repeatable,
         )
         patched = kind.from_json(body)
-        self._record_write(kind, patched)
+        self._notify_object_written(kind, patched)
         return patched
 
     def patch_status(self, current: T, status: JsonObject, *, resource_version: str | None = None) -> T:
@@ -342,7 +342,7 @@ class Client:
         self._closing.set()
         self.transport.close()
 
-    def _record_write(self, kind: type[KubeObject], obj: KubeObject) -> None:
+    def _notify_object_written(self, kind: type[KubeObject], obj: KubeObject) -> None:
         if self._write_observers:
             self._notify_write(Write(kind, obj.namespace, obj.name, obj.uid, obj.metadata.resource_version))
 
@@ -390,8 +390,8 @@ class Client:
         while True:
             attempt += 1
             time_left = deadline.check(self._clock)
-            if self._guard is not None and method != "GET":
-                self._guard()
+            if self._write_check is not None and method != "GET":
+                self._write_check()
             timeout = self._timeout if time_left is None else min(self._timeout, time_left)
             error: ApiError
             try:

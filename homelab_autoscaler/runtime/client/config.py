@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import JsonObject
 
-IN_POD = "service account"
+SOURCE_SERVICE_ACCOUNT = "service account"
 """The `source` of an in-cluster configuration."""
 _TOKEN_FILE: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount/token")
 _NAMESPACE_FILE: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
@@ -49,7 +49,7 @@ class ClientConfig:
     host: str
     namespace: str | None = None
     authorization: Callable[[], str | None] = field(default=_no_authorization, repr=False)
-    make_pool: Callable[[int], HTTPConnectionPool] = field(default=lambda _: _unset_pool(), repr=False)
+    make_pool: Callable[[int], HTTPConnectionPool] = field(default=lambda _: _raise_missing_make_pool(), repr=False)
     source: str = "code"
 
     @classmethod
@@ -85,8 +85,8 @@ class ClientConfig:
         return _from_kubernetes_configuration(configuration, _context_namespace(content, context), "kubeconfig content")
 
 
-def _unset_pool() -> HTTPConnectionPool:
-    raise ConfigError("make a ClientConfig with load_config, for_url or from_kubeconfig")
+def _raise_missing_make_pool() -> HTTPConnectionPool:
+    raise ConfigError("this ClientConfig has no make_pool: create it with load_config, for_url or from_kubeconfig")
 
 
 def load_config(
@@ -169,14 +169,14 @@ def _merge_kubeconfigs(files: list[tuple[Path, Any]]) -> JsonObject:
 def _resolve_paths(entry: JsonObject, section: str, folder: Path) -> JsonObject:
     """Return a kubeconfig entry whose relative paths have been resolved against `folder`."""
     key, fields = _PATH_FIELDS.get(section, ("context", ()))
-    part = dict(entry.get(key) or {})
+    settings = dict(entry.get(key) or {})
     for field_name in fields:
-        if part.get(field_name):
-            part[field_name] = str(folder / part[field_name])
-    command = (part.get("exec") or {}).get("command") or ""
-    if "/" in command:
-        part["exec"] = {**part["exec"], "command": str(folder / command)}
-    return {**entry, key: part}
+        if settings.get(field_name):
+            settings[field_name] = str(folder / settings[field_name])
+    command = (settings.get("exec") or {}).get("command") or ""
+    if "/" in command:  # A bare command name is looked up in PATH instead.
+        settings["exec"] = {**settings["exec"], "command": str(folder / command)}
+    return {**entry, key: settings}
 
 
 def _in_cluster(environ: Mapping[str, str]) -> ClientConfig:
@@ -195,7 +195,7 @@ def _in_cluster(environ: Mapping[str, str]) -> ClientConfig:
     except (ConfigException, OSError) as error:
         raise ConfigError(f"the pod's service account cannot be used: {error}") from error
     namespace = _NAMESPACE_FILE.read_text().strip() if _NAMESPACE_FILE.exists() else None
-    return _from_kubernetes_configuration(configuration, namespace or None, IN_POD)
+    return _from_kubernetes_configuration(configuration, namespace or None, SOURCE_SERVICE_ACCOUNT)
 
 
 def _new_configuration() -> Any:

@@ -103,5 +103,5 @@ def _quote_segment(name: str) -> str:
     if _is_url_safe(name):
         return name
     if name in {".", ".."}:
-        raise ValueError(f'"{name}" is no name of an object: in a path it means another place')
+        raise ValueError(f'"{name}" is not a valid object name: it is a relative segment in a URL path')
     return quote(name, safe=":")

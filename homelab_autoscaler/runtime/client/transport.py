@@ -237,7 +237,7 @@ class Stream:
                 yield from filter(None, complete_lines)
         except exceptions.ReadTimeoutError as error:
             if not self._closed.is_set():
-                raise StallError(f"GET {self._target}: nothing was received for too long") from error
+                raise StallError(f"GET {self._target}: no data received within the inactivity timeout") from error
         except (exceptions.HTTPError, OSError, ValueError, AttributeError) as error:
             # When `close` interrupts a read, the read can fail with any of these errors.
             if not self._closed.is_set():

@@ -41,7 +41,7 @@ class ControllerBuilder:
             ValueError: The kind was already set.
         """
         if self._spec.kind is not None:
-            raise ValueError(f"controller {self._spec.name}: for_ was called before, with {self._spec.kind.__name__}")
+            raise ValueError(f"controller {self._spec.name}: for_() was already called with {self._spec.kind.__name__}")
         self._spec.kind = kind
         self._spec.watches.append(WatchSpec(kind, enqueue_self, predicate, namespace))
         return self
@@ -69,7 +69,7 @@ class ControllerBuilder:
         """
         owner = owner or self._spec.kind
         if owner is None:
-            raise ValueError(f"controller {self._spec.name}: owns needs an owner, or for_ before it")
+            raise ValueError(f"controller {self._spec.name}: call for_() before owns(), or pass `owner`")
         mapper = enqueue_owner(owner, controller_only=controller_only)
         self._spec.watches.append(WatchSpec(kind, mapper, predicate, namespace))
         return self
@@ -132,5 +132,5 @@ class ControllerBuilder:
             ValueError: The controller watches nothing, or its name is already in use.
         """
         if not self._spec.watches:
-            raise ValueError(f"controller {self._spec.name} watches nothing: call for_, owns or watches")
+            raise ValueError(f"controller {self._spec.name} watches nothing: call for_(), owns() or watches()")
         return self._manager.add_controller(self._spec, reconciler)

@@ -101,7 +101,10 @@ class ConsistencyGate:
         return Recording(_ActiveReconcile(self, request))
 
     def is_open_for(self, request: Request) -> bool:
-        """Return whether the cache contains all writes from earlier reconciles of this object."""
+        """Return whether the cache contains all writes from earlier reconciles of this object.
+
+        This also drops the pending writes that the cache has observed by now.
+        """
         if not self._pending:
             return True
         with self._lock:
@@ -118,7 +121,7 @@ class ConsistencyGate:
             return True
 
     @property
-    def records(self) -> int:
+    def pending_count(self) -> int:
         """The number of objects with pending writes."""
         return len(self._pending)
 
@@ -133,7 +136,7 @@ class ConsistencyGate:
         A write that the cache already contains is ignored. So is any write after the reconciled object was deleted,
         because no later reconcile would remove the record.
         """
-        informer = self._cache.covering(write.kind, write.namespace)
+        informer = self._cache.find_informer(write.kind, write.namespace)
         if informer is None or _has_reached(informer, write.resource_version):
             return
         with self._lock:
@@ -155,12 +158,12 @@ class ConsistencyGate:
 
     def _drop_observed(self, pending: _PendingWrites) -> None:
         for (kind, namespace), (version, rewinds) in list(pending.versions.items()):
-            informer = self._cache.covering(kind, namespace)
+            informer = self._cache.find_informer(kind, namespace)
             if informer is None or informer.store.rewinds != rewinds or _has_reached(informer, version):
                 del pending.versions[(kind, namespace)]
         for (kind, key), uid in list(pending.deleted.items()):
             namespace, _, _ = key.rpartition("/")
-            informer = self._cache.covering(kind, namespace)
+            informer = self._cache.find_informer(kind, namespace)
             cached = None if informer is None else informer.store.get(key)
             if cached is None or cached.uid != uid or cached.deleting:
                 del pending.deleted[(kind, key)]
@@ -169,7 +172,7 @@ class ConsistencyGate:
         """Return the UID of the reconciled object, or "" if the cache does not have the object."""
         if self._kind is None:
             return ""
-        informer = self._cache.covering(self._kind, request.namespace)
+        informer = self._cache.find_informer(self._kind, request.namespace)
         if informer is None:
             return ""
         return informer.store.uid_of(object_key(request.namespace, request.name)) or ""
@@ -180,7 +183,7 @@ def _has_reached(informer: Informer[Any], version: str) -> bool:
     return bool(version and informer.store.version) and not is_older(informer.store.version, version)
 
 
-def record_writes(client: Client) -> None:
+def report_writes_to_gates(client: Client) -> None:
     """Report each write of a client to the gate of the reconcile that makes it."""
 
     def observe(write: Write) -> None:

@@ -100,7 +100,7 @@ class ControllerRunner:
         self._started = False
         self._registrations: list[Registration[Any]] = []
         self._pending_registrations: list[Callable[[], Registration[Any]]] = []
-        self._warm = False
+        self._handlers_registered = False
         self.queue: PriorityQueue[Request] = PriorityQueue(clock, rate_limiter, QueueMetrics(metrics.workqueue, name))
         self._result_total = {result: metrics.reconcile_total.labels(name, result) for result in _RESULTS}
         self._duration = metrics.reconcile_time.labels(name)
@@ -133,7 +133,7 @@ class ControllerRunner:
             return informer.add_handler(handler, name=self.name, resync_period=resync_period, direct=direct)
 
         with self._lock:
-            if not self._warm:
+            if not self._handlers_registered:
                 self._pending_registrations.append(register)
                 return
         self._registrations.append(register())
@@ -159,8 +159,8 @@ class ControllerRunner:
             CacheSyncError: The informers did not sync in time.
         """
         with self._lock:
-            if not self._warm:
-                self._warm = True
+            if not self._handlers_registered:
+                self._handlers_registered = True
                 self._registrations = [register() for register in self._pending_registrations]
         deadline_at = self._clock.monotonic() + self._sync_timeout
         ready = all(
@@ -172,7 +172,7 @@ class ControllerRunner:
         if not ready and not stop.is_set():
             missing = ", ".join(self._cache.unsynced()) or "events not yet delivered"
             raise CacheSyncError(
-                f"controller {self.name}: no complete list within {self._sync_timeout:g} s of: {missing}"
+                f"controller {self.name}: informers did not sync within {self._sync_timeout:g} s: {missing}"
             )
 
     def run(self, stop: StopSignal) -> None:
@@ -184,7 +184,7 @@ class ControllerRunner:
         """
         with self._lock:
             if self._started:
-                raise RuntimeError(f"controller {self.name} was started before")
+                raise RuntimeError(f"controller {self.name} was already started")
             self._started = True
         self.warm_up(stop)
         unsubscribe = stop.on_set(self.queue.shut_down)
@@ -286,6 +286,7 @@ def _reconcile_id() -> str:
 
 
 def _priority(event: Event[Any]) -> int:
+    """Return a low priority for the initial list and for resyncs, so that real changes are reconciled first."""
     if isinstance(event, CreateEvent):
         return LOW_PRIORITY if event.initial else 0
     if isinstance(event, UpdateEvent):

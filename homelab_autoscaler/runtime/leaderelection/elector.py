@@ -146,7 +146,7 @@ class LeaderElector:
             # A failed renewal is retried, unless another process has the Lease or the renew deadline has passed.
             if not renewed and (self._is_held_by_other() or not self.leadership.is_leader()):
                 self.leadership.resign()
-                holder = self._holder() or "nobody known"
+                holder = self._holder() or "unknown"
                 cause = f": {self._last_error}" if self._last_error and not self._is_held_by_other() else ""
                 raise LeadershipLost(
                     f"lost the lease {self._namespace}/{self._options.name}: not renewed within "
@@ -193,11 +193,12 @@ class LeaderElector:
         return False
 
     def _try_acquire_or_renew(self) -> bool:
-        started = self._clock.monotonic()
+        """Make one attempt, and return whether it acquired or renewed the Lease."""
+        attempt_started = self._clock.monotonic()
         try:
-            succeeded = self._try_fast_path(started)
+            succeeded = self._try_fast_path(attempt_started)
             if not succeeded:
-                succeeded = self._try_slow_path(started)
+                succeeded = self._try_slow_path(attempt_started)
         except ApiError as error:
             self._last_error = str(error)
             _log.warning("election request failed", error=self._last_error)
@@ -205,7 +206,7 @@ class LeaderElector:
         self._last_error = ""
         return succeeded
 
-    def _try_fast_path(self, started: float) -> bool:
+    def _try_fast_path(self, attempt_started: float) -> bool:
         """Renew the last observed Lease without reading it first."""
         lease = self._observed
         if lease is None or not self.leadership.is_leader() or lease.spec.holder_identity != self._options.identity:
@@ -214,17 +215,17 @@ class LeaderElector:
             renewed = self._patch(lease, {"renewTime": format_micro_time(self._clock.now())})
         except (ConflictError, NotFoundError):
             return False
-        self._record_renewal(renewed, started)
+        self._record_renewal(renewed, attempt_started)
         return True
 
-    def _try_slow_path(self, started: float) -> bool:
+    def _try_slow_path(self, attempt_started: float) -> bool:
         """Read the Lease, and then create, renew or acquire it. Return whether this process holds it."""
         if self.leadership.is_leader() and self._on_slow_path is not None:
             self._on_slow_path()
         try:
             lease = self._client.get(Lease, self._options.name, self._namespace)
         except NotFoundError:
-            return self._create(started)
+            return self._create(attempt_started)
         self._observe(lease)
         is_holder = lease.spec.holder_identity == self._options.identity
         if lease.spec.holder_identity and not is_holder and not self._is_expired(lease):
@@ -243,10 +244,10 @@ class LeaderElector:
             acquired = self._patch(lease, spec)
         except (ConflictError, NotFoundError):
             return False
-        self._record_renewal(acquired, started)
+        self._record_renewal(acquired, attempt_started)
         return True
 
-    def _create(self, started: float) -> bool:
+    def _create(self, attempt_started: float) -> bool:
         now = self._clock.now()
         # `transitions` is 0 at first. A leader that re-creates a deleted Lease keeps its count.
         lease = Lease(
@@ -263,17 +264,17 @@ class LeaderElector:
             created = self._client.create(lease)
         except AlreadyExistsError:
             return False
-        self._record_renewal(created, started)
+        self._record_renewal(created, attempt_started)
         return True
 
     def _patch(self, lease: Lease, spec: JsonObject) -> Lease:
         body = {"metadata": {"resourceVersion": lease.metadata.resource_version}, "spec": spec}
         return self._client.patch(Lease, self._options.name, self._namespace, MergePatch(body))
 
-    def _record_renewal(self, lease: Lease, started: float) -> None:
+    def _record_renewal(self, lease: Lease, attempt_started: float) -> None:
         self._observe(lease)
         # Count from the start of the request, because the server may have committed it long before it responded.
-        self.leadership.renewed(started, lease.spec.lease_transitions or 0, lease.uid)
+        self.leadership.record_renewal(attempt_started, lease.spec.lease_transitions or 0, lease.uid)
 
     def _observe(self, lease: Lease) -> None:
         """Remember the Lease, and restart its expiry timer if its spec has changed."""
@@ -281,11 +282,11 @@ class LeaderElector:
         known = version if self._observed is None else self._observed.metadata.resource_version
         if is_older(version, known):
             # etcd was restored from a backup. The informers may not notice, because a watch from a resourceVersion that
-            # the server has not reached can stay silent. The check is here because every replica polls the Lease.
+            # the server has not reached can deliver no events. Every replica polls the Lease, so the check is here.
             self.leadership.resign()
             raise LeadershipLost(
                 f"the lease {self._namespace}/{self._options.name} went back from version {known} to {version}: the "
-                "cluster was restored from a backup, and this process ends so that the next one reads everything anew"
+                "cluster was restored from a backup, so this process exits to restart with empty caches"
             )
         if self._observed is None or self._observed.spec != lease.spec:
             self._observed_at = self._clock.monotonic()

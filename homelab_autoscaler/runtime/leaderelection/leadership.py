@@ -26,6 +26,7 @@ class Leadership:
     token, but it is comparable only for the same `lease_uid`, because a re-created Lease may count differently.
 
     Attributes:
+        identity: The name of this process in the Lease's holderIdentity.
         since: When this process became leader. Until then, the time at which it started. Only for reporting.
         vacant_since: The previous leader's last renewTime, or None if there was none. Only for reporting.
     """
@@ -66,14 +67,14 @@ class Leadership:
         """
         with self._lock:
             if self._renewed_at is not None and (self._resigned or self._is_renewal_overdue()):
-                raise LeadershipLost("this process led and has lost the lease: it writes nothing more")
+                raise LeadershipLost("this process lost the leader election Lease and must not write any more")
 
-    def since_renewal(self) -> float | None:
+    def seconds_since_renewal(self) -> float | None:
         """Return the seconds since the last renewal, or None if this process was never the leader."""
         with self._lock:
             return None if self._renewed_at is None else self._clock.monotonic() - self._renewed_at
 
-    def renewed(self, at: float, transitions: int, lease_uid: str = "") -> None:
+    def record_renewal(self, at: float, transitions: int, lease_uid: str = "") -> None:
         """Record an acquisition or renewal. `at` is the monotonic time at which its request started."""
         with self._lock:
             self._renewed_at = at
@@ -94,5 +95,5 @@ class Leadership:
 def always_leading(clock: Clock, identity: str) -> Leadership:
     """Return a `Leadership` that is always the leader, for a process without leader election."""
     leadership = Leadership(clock, identity, renew_deadline=None)
-    leadership.renewed(clock.monotonic(), transitions=0)
+    leadership.record_renewal(clock.monotonic(), transitions=0)
     return leadership

@@ -9,7 +9,12 @@ import structlog
 
 from homelab_autoscaler.runtime.cache import Cache
 from homelab_autoscaler.runtime.client import NO_RETRY, Client, Transport
-from homelab_autoscaler.runtime.controller import CacheSyncError, ConsistencyGate, ControllerRunner, record_writes
+from homelab_autoscaler.runtime.controller import (
+    CacheSyncError,
+    ConsistencyGate,
+    ControllerRunner,
+    report_writes_to_gates,
+)
 from homelab_autoscaler.runtime.health import HealthChecks
 from homelab_autoscaler.runtime.leaderelection import (
     LeaderElector,
@@ -37,8 +42,8 @@ _ELECTION_TOLERANCE = 5.0
 """The liveness check fails if a leader is still running this many seconds after its Lease has expired."""
 
 
-class GracePeriodExceeded(Exception):  # noqa: N818 - named like an event
-    """A runnable did not stop within the grace period. The message names it."""
+class StopTimeoutError(Exception):
+    """A runnable did not stop within `graceful_timeout`. The message names it."""
 
 
 class Manager:
@@ -58,7 +63,12 @@ class Manager:
         leadership: Whether this process is the leader.
         metrics: The Prometheus metrics.
         checks: The liveness and readiness checks. Add them before `run`.
+        health_server: Serves the checks. `run` creates this attribute, and only if `health_address` is set.
+        metrics_server: Serves the metrics. `run` creates this attribute, and only if `metrics_address` is set.
     """
+
+    health_server: HttpServer
+    metrics_server: HttpServer
 
     def __init__(self, options: ManagerOptions) -> None:
         self.options = options
@@ -66,8 +76,8 @@ class Manager:
         self.metrics = Metrics()
         self.checks = HealthChecks()
         if isinstance(self.clock, ServerClock):
-            self.clock.on_step(_log_clock_step)
-        observer = self.metrics.observe_request(options.config.host)
+            self.clock.on_jump(_log_clock_jump)
+        observer = self.metrics.make_request_observer(options.config.host)
         transport = Transport(
             options.config,
             self.clock,
@@ -86,17 +96,17 @@ class Manager:
             self.clock,
             transport=transport,
             field_manager=field_manager,
-            guard=self.leadership.check,
+            write_check=self.leadership.check,
         )
-        record_writes(self.client)  # Lets a `ConsistencyGate` wait until the cache contains these writes.
+        report_writes_to_gates(self.client)  # Lets a `ConsistencyGate` wait until the cache contains these writes.
         # The cache has its own connections, because each watch occupies one for minutes.
         watch_transport = Transport(
             options.config, self.clock, pool_size=options.pool_size, user_agent=options.name, observer=observer
         )
         self.cache = Cache(watch_transport, self.clock, options=options.reflector)
-        self.cache.on_failure(self.metrics.observe_watch)
-        self.metrics.watch_cache(self.cache)
-        # This client has no leadership guard, because queued events are written after the Lease is released.
+        self.cache.add_error_observer(self.metrics.observe_watch)
+        self.metrics.export_informer_metrics(self.cache)
+        # This client does not check leadership, because queued events are written after the Lease is released.
         events_client = Client(
             options.config,
             self.clock,
@@ -112,7 +122,8 @@ class Manager:
         for client in (self.client, events_client):
             client.on_response(self.metrics.observe_response)
         self._watch_transport = watch_transport
-        self._lock = threading.Condition()
+        # Protects the fields below, and wakes `run` on a stop request, a failure or the loss of the Lease.
+        self._condition = threading.Condition()
         self._failure: Exception | None = None
         self._leadership_error: LeadershipLost | None = None
         self._ran = False
@@ -164,9 +175,11 @@ class Manager:
             runner.watch(
                 informer, watch.mapper, watch.predicate, spec.resync_period, in_informer_thread=watch.in_informer_thread
             )
-        with self._lock:
+        with self._condition:
             if spec.name in self._controllers:
-                raise ValueError(f'a controller named "{spec.name}" exists already: metrics need unique names')
+                raise ValueError(
+                    f'a controller named "{spec.name}" already exists. Names must be unique, because they label metrics'
+                )
             self._controllers[spec.name] = runner
         self.add(runner, needs_leader=spec.needs_leader)
         return runner
@@ -180,19 +193,19 @@ class Manager:
 
         Raises:
             LeadershipLost: The Lease was lost. Nothing was stopped, and the caller must exit the process.
-            GracePeriodExceeded: A runnable did not stop in time.
+            StopTimeoutError: A runnable did not stop in time.
             CacheSyncError: The informers did not sync in time.
             Exception: The error of a failed runnable, raised after all others have stopped.
         """
-        with self._lock:
+        with self._condition:
             if self._ran:
-                raise RuntimeError("the manager ran before")
+                raise RuntimeError("the manager can only be run once")
             self._ran = True
         unsubscribe = stop.on_set(self._wake)
         try:
             try:
                 self._start(stop)
-                self._wait(stop)
+                self._wait_for_stop_or_failure(stop)
             except LeadershipLost:
                 raise
             except Exception as error:  # noqa: BLE001 - raised below, after the stop
@@ -218,7 +231,7 @@ class Manager:
             if stop.is_set():
                 return
             missing = ", ".join(self.cache.unsynced())
-            raise CacheSyncError(f"no complete list within {self.options.cache_sync_timeout:g} s of: {missing}")
+            raise CacheSyncError(f"informers did not sync within {self.options.cache_sync_timeout:g} s: {missing}")
         self._non_leaders.start()
         for runner in list(self._controllers.values()):
             runner.warm_up(stop)
@@ -236,56 +249,56 @@ class Manager:
             self.options.before_leading()
         self._leaders.start()
 
-    def _wait(self, stop: StopSignal) -> None:
-        with self._lock:
+    def _wait_for_stop_or_failure(self, stop: StopSignal) -> None:
+        with self._condition:
             while not stop.is_set() and self._failure is None and self._leadership_error is None:
-                self.clock.wait(self._lock, None)
+                self.clock.wait(self._condition, None)
 
     def _shut_down(self) -> None:
         timeout = self.options.graceful_timeout
         deadline = None if timeout < 0 else self.clock.monotonic() + timeout
-        with self._lock:
+        with self._condition:
             self._stopping = True
         _log.info("stopping", grace=timeout)
-        hung: list[str] = []  # The names of the runnables that did not stop in time.
+        still_running: list[str] = []  # The names of the runnables that did not stop in time.
         stop_order = (self._non_leaders, self._leaders, self._caches, self._webhooks, self._servers)
         is_graceful = timeout != 0  # A timeout of 0 means not to wait, so runnables that still run are no error.
         for group in stop_order:
-            group.signal()
-            hung += group.join(_time_left(deadline, self.clock))
-            if hung and is_graceful:
+            group.request_stop()
+            still_running += group.join(_time_left(deadline, self.clock))
+            if still_running and is_graceful:
                 break
         self._raise_if_leadership_lost()
         self.client.close()  # Ends the retries of runnables that are still running.
-        self._elections.signal()
+        self._elections.request_stop()
         self._elections.join(_time_left(deadline, self.clock))
-        # A hung runnable may still be writing. The Lease is then left to expire, which delays the next leader.
-        if self._elector is not None and not hung:
+        # A runnable that has not stopped may still be writing. The Lease is then left to expire, which delays the next
+        # leader.
+        if self._elector is not None and not still_running:
             self._elector.release()
         self.leadership.resign()
-        # Signal the event recorder, and any group that the loop above skipped because a runnable hung.
+        # Stop the event recorder, and any group that the loop above skipped after a timeout.
         for group in (*stop_order, self._recorders):
-            group.signal()
-        hung += self._recorders.join(_time_left(deadline, self.clock))
-        self.client.close()
+            group.request_stop()
+        still_running += self._recorders.join(_time_left(deadline, self.clock))
         self._events_client.close()
         self._watch_transport.close()
-        if hung and is_graceful and self._failure is None:
-            self._failure = GracePeriodExceeded(
-                f"not stopped within the grace period of {timeout:g} s: {', '.join(sorted(set(hung)))}"
+        if still_running and is_graceful and self._failure is None:
+            self._failure = StopTimeoutError(
+                f"runnables did not stop within {timeout:g} s: {', '.join(sorted(set(still_running)))}"
             )
 
-    def lost_leadership(self, error: LeadershipLost) -> None:
+    def handle_leadership_lost(self, error: LeadershipLost) -> None:
         """Handle the loss of the Lease. Called from the election thread."""
         self.metrics.leader.labels(self._lease_name()).set(0)
         _log.critical("leadership lost, exiting", error=str(error))
         if self.options.on_leadership_lost is not None:
             self.options.on_leadership_lost(error)
-        with self._lock:
+        with self._condition:
             self._leadership_error = error
-            self._lock.notify_all()
+            self._condition.notify_all()
 
-    def acquired_leadership(self) -> None:
+    def handle_leadership_acquired(self) -> None:
         """Start the runnables that need leadership. Called from the election thread."""
         self.metrics.leader.labels(self._lease_name()).set(1)
         self._start_leader_runnables()
@@ -294,22 +307,22 @@ class Manager:
         return RunnableGroup(name, self.clock, self._fail)
 
     def _fail(self, name: str, error: Exception) -> None:
-        with self._lock:
+        with self._condition:
             if self._stopping:
                 _log.warning("runnable failed during shutdown", runnable=name, error=str(error))
                 return
             if self._failure is None:
                 _log.error("runnable failed, stopping the manager", runnable=name, exc_info=error)
                 self._failure = error
-            self._lock.notify_all()
+            self._condition.notify_all()
 
     def _raise_if_leadership_lost(self) -> None:
         if self._leadership_error is not None:
             raise self._leadership_error
 
     def _wake(self) -> None:
-        with self._lock:
-            self._lock.notify_all()
+        with self._condition:
+            self._condition.notify_all()
 
     def _lease_name(self) -> str:
         return self.options.leader_election.name if self.options.leader_election else ""
@@ -320,7 +333,7 @@ class Manager:
             return None
         namespace = election.namespace or self.options.config.namespace
         if not namespace:
-            raise ValueError("leader election needs a namespace: neither its options nor the client config name one")
+            raise ValueError("leader election needs a namespace. Set one in its options or in the client config")
         self.metrics.leader.labels(election.name).set(0)
         client = Client(
             self.options.config,
@@ -330,7 +343,7 @@ class Manager:
                 self.clock,
                 pool_size=1,
                 user_agent=f"{self.options.name}/leader-election",
-                observer=self.metrics.observe_request(self.options.config.host),
+                observer=self.metrics.make_request_observer(self.options.config.host),
                 # The clock follows the Date header of responses. An idle manager sends little but Lease renewals.
                 on_date=self.clock.observe_date if isinstance(self.clock, ServerClock) else None,
             ),
@@ -366,16 +379,16 @@ class Manager:
         def check_caches() -> None:
             missing = self.cache.unsynced()
             if missing:
-                raise RuntimeError(f"not listed yet: {', '.join(missing)}")
-            silence = self.cache.silence()
+                raise RuntimeError(f"informers have not synced yet: {', '.join(missing)}")
+            silence = self.cache.seconds_since_contact()
             if self.cache.informers() and silence > self.options.cache_max_silence:
-                raise RuntimeError(f"nothing heard of a watched kind for {silence:.0f} s")
+                raise RuntimeError(f"an informer has received nothing from the API server for {silence:.0f} s")
 
         def check_election() -> None:
             options = self.options.leader_election
-            age = self.leadership.since_renewal()
+            age = self.leadership.seconds_since_renewal()
             if options is not None and age is not None and age > options.lease_duration + _ELECTION_TOLERANCE:
-                raise RuntimeError(f"the lease was renewed {age:.0f} s ago, yet this process still runs")
+                raise RuntimeError(f"the Lease was last renewed {age:.0f} s ago, but this process has not exited")
 
         self.checks.add_readyz("informers", check_caches)
         self.checks.add_healthz("leader-election", check_election)
@@ -406,15 +419,15 @@ class _Election:
         try:
             if not self._elector.acquire(stop):
                 return
-            self._manager.acquired_leadership()
+            self._manager.handle_leadership_acquired()
             self._elector.hold(stop)
         except LeadershipLost as error:
-            self._manager.lost_leadership(error)
+            self._manager.handle_leadership_lost(error)
 
 
 def _time_left(deadline: float | None, clock: Clock) -> float | None:
     return None if deadline is None else max(0.0, deadline - clock.monotonic())
 
 
-def _log_clock_step(seconds: float) -> None:
+def _log_clock_jump(seconds: float) -> None:
     _log.warning("clock differs from the API server's, using the server's time", seconds=seconds)

@@ -26,27 +26,29 @@ def exit_now(code: int = EXIT_FAILED) -> NoReturn:
     os._exit(code)
 
 
-def stop_on_signals(stop: StopSignal, on_second: Callable[[], None] = exit_now) -> None:
-    """Set `stop` on SIGTERM or SIGINT, and call `on_second` on a second signal. Main thread only."""
+def stop_on_signals(stop: StopSignal, on_second_signal: Callable[[], None] = exit_now) -> None:
+    """Set `stop` on SIGTERM or SIGINT, and call `on_second_signal` if it is already set. Main thread only."""
 
     def handle(signum: int, frame: FrameType | None) -> None:
         del signum, frame
         if stop.is_set():
-            on_second()
+            on_second_signal()
         stop.set()
 
     signal.signal(signal.SIGTERM, handle)
     signal.signal(signal.SIGINT, handle)
 
 
-def run_process(manager: Manager, stop: StopSignal | None = None, end: Callable[[], NoReturn] = exit_now) -> None:
+def run_process(
+    manager: Manager, stop: StopSignal | None = None, exit_process: Callable[[], NoReturn] = exit_now
+) -> None:
     """Run a manager until a signal arrives. Call this from the main thread.
 
-    If leadership is lost, `end` is called to exit the process. Other errors are raised.
+    If leadership is lost, `exit_process` is called. Other errors are raised.
     """
     stop = stop or StopSignal()
     stop_on_signals(stop)
     try:
         manager.run(stop)
     except LeadershipLost:
-        end()
+        exit_process()

@@ -46,7 +46,7 @@ class RunnableGroup:
         """
         with self._condition:
             if self._stop.is_set():
-                raise GroupStopped(f"{_name(runnable)} comes too late: the manager is stopping")
+                raise GroupStopped(f"cannot add {_name(runnable)}, because the manager is stopping")
             if not self._started:
                 self._not_started.append(runnable)
                 return
@@ -62,7 +62,7 @@ class RunnableGroup:
                 self._start_thread(runnable)
             self._not_started.clear()
 
-    def signal(self) -> None:
+    def request_stop(self) -> None:
         """Ask all runnables to stop, without waiting for them."""
         with self._condition:
             self._not_started.clear()

@@ -20,28 +20,46 @@ class WorkqueueMetrics:
 
     def __init__(self, registry: CollectorRegistry | None = None) -> None:
         labels = ("name", "controller")
-        self.depth = Gauge("workqueue_depth", "Keys that are ready", (*labels, "priority"), registry=registry)
-        self.adds = Counter("workqueue_adds_total", "Keys added", labels, registry=registry)
-        self.retries = Counter("workqueue_retries_total", "Keys added with a delay", labels, registry=registry)
+        self.depth = Gauge(
+            "workqueue_depth", "Number of keys that are ready to be processed", (*labels, "priority"), registry=registry
+        )
+        self.adds = Counter("workqueue_adds_total", "Number of keys added to the queue", labels, registry=registry)
+        self.retries = Counter(
+            "workqueue_retries_total",
+            "Number of times a key was queued with a delay, including retries",
+            labels,
+            registry=registry,
+        )
         self.queue_duration = Histogram(
-            "workqueue_queue_duration_seconds", "Wait of keys in the queue", labels, registry=registry, buckets=_BUCKETS
+            "workqueue_queue_duration_seconds",
+            "Seconds that a key waits in the queue before it is processed",
+            labels,
+            registry=registry,
+            buckets=_BUCKETS,
         )
         self.work_duration = Histogram(
-            "workqueue_work_duration_seconds", "Work on keys", labels, registry=registry, buckets=_BUCKETS
+            "workqueue_work_duration_seconds",
+            "Seconds that processing a key takes",
+            labels,
+            registry=registry,
+            buckets=_BUCKETS,
         )
         self.unfinished_work = Gauge(
-            "workqueue_unfinished_work_seconds", "Seconds of work under way, summed", labels, registry=registry
+            "workqueue_unfinished_work_seconds",
+            "Total seconds spent so far on the keys that are being processed",
+            labels,
+            registry=registry,
         )
         self.longest_running = Gauge(
             "workqueue_longest_running_processor_seconds",
-            "Seconds of the longest work under way",
+            "Seconds spent so far on the longest-running key",
             labels,
             registry=registry,
         )
 
 
 class QueueMetrics:
-    """The series of one named queue."""
+    """The shared `WorkqueueMetrics`, with their labels set to the name of one queue."""
 
     def __init__(self, metrics: WorkqueueMetrics, name: str) -> None:
         self._metrics = metrics

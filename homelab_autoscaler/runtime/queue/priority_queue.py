@@ -59,6 +59,7 @@ class _Entry(Generic[K]):
     Attributes:
         ready_at: When the key's delay ends, or None if the key is ready.
         sequence: Orders ready keys of equal priority, lowest first.
+        added_at: When the key became ready. The queue duration metric counts from then.
         parked: The key is ready, but a worker is still processing it. It enters the ready heap in `done`.
     """
 

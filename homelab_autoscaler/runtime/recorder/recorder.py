@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 EventType = Literal["Normal", "Warning"]
 QUEUE_SIZE = 1000
 MAX_ATTEMPTS = 12
-RETRY_AFTER = 10.0
+RETRY_INTERVAL = 10.0
 """Seconds between attempts to write an event."""
 MESSAGE_LIMIT = 1024
 DEDUPE_WINDOW = 120.0
@@ -101,7 +101,7 @@ class EventRecorder:
         message: str,
         *,
         dedupe: Sequence[str] | None = None,
-        window: float = DEDUPE_WINDOW,
+        dedupe_window: float = DEDUPE_WINDOW,
     ) -> None:
         """Record an event for an object.
 
@@ -111,8 +111,8 @@ class EventRecorder:
             reason: A machine-readable reason in CamelCase.
             message: A human-readable message. It is truncated to 1,024 characters.
             dedupe: Extra values for the deduplication key, besides the object, type and reason. The event is dropped
-                if one with the same key was recorded within `window`. None disables deduplication.
-            window: The deduplication window in seconds.
+                if one with the same key was recorded within `dedupe_window`. None disables deduplication.
+            dedupe_window: The deduplication window in seconds.
         """
         reference = ObjectReference(
             api_version=obj.resource.api_version,
@@ -126,8 +126,10 @@ class EventRecorder:
         with self._condition:
             if self._closed:
                 return
-            if dedupe is not None and self._is_duplicate(hash((obj.uid or obj.name, type_, reason, *dedupe)), window):
-                return
+            if dedupe is not None:
+                dedupe_key = hash((obj.uid or obj.name, type_, reason, *dedupe))
+                if not self._remember_if_new(dedupe_key, dedupe_window):
+                    return
             full = len(self._queue) >= self._queue_size
             if not full:
                 self._queue.append(event)
@@ -140,21 +142,21 @@ class EventRecorder:
             except Exception:  # noqa: BLE001 - a bug in a listener must not fail the reconcile
                 _log.exception("event listener failed", reason=reason)
 
-    def _is_duplicate(self, key: int, window: float) -> bool:
-        """Return whether `key` was recorded within `window`. If it was not, record it now."""
+    def _remember_if_new(self, key: int, window: float) -> bool:
+        """Remember `key` and return True, unless it was already remembered within the last `window` seconds."""
         now = self._clock.monotonic()
         last = self._last_recorded_at.get(key)
         if last is not None and now - last < window:
-            return True
+            return False
         self._last_recorded_at.put(key, now)
-        return False
+        return True
 
     def run(self, stop: StopSignal) -> None:
         """Write events until `stop` is set. Events that are still queued then get one attempt each."""
         unsubscribe = stop.on_set(self._wake)
         try:
             while True:
-                event = self._next(stop)
+                event = self._take_next_event(stop)
                 if event is None:
                     return
                 self._write(event, stop)
@@ -177,7 +179,8 @@ class EventRecorder:
                 self._clock.wait(self._condition, remaining)
             return True
 
-    def _next(self, stop: StopSignal) -> RecordedEvent | None:
+    def _take_next_event(self, stop: StopSignal) -> RecordedEvent | None:
+        """Wait for an event and remove it from the queue. Return None once the queue is empty and `stop` is set."""
         with self._condition:
             while not self._queue:
                 if stop.is_set():
@@ -195,7 +198,7 @@ class EventRecorder:
                     _log.warning("dropping event after retries", reason=event.reason, error=str(error))
                     break
                 # Only the first delay is random, which is enough to spread out the retries of several processes.
-                wait = RETRY_AFTER * self._rng.random() if attempt == 1 else RETRY_AFTER
+                wait = RETRY_INTERVAL * self._rng.random() if attempt == 1 else RETRY_INTERVAL
                 self._clock.sleep(wait, stop)
             except ApiError as error:
                 # No warning is needed if the Event already exists, or if its namespace is gone or being deleted.

@@ -49,6 +49,13 @@ class CoreSink(EventSink):
 
     As in client-go, a `Correlator` detects repeated events and drops spam. For a repeat, the sink patches the count and
     the last timestamp of the existing Event, or creates a new Event if that one has expired.
+
+    Args:
+        client: The API client.
+        clock: The clock for the correlator's rate limits.
+        component: The name of the program that reports the events.
+        instance: The identity of this replica of the program.
+        options: The limits for aggregation and spam, or None for the defaults.
     """
 
     def __init__(

@@ -115,7 +115,7 @@ class FakeClock(Clock):
             while len(self._waiters) < count:
                 remaining = end - time.monotonic()
                 if remaining <= 0:
-                    raise TimeoutError(f"{len(self._waiters)} of {count} threads wait for a virtual time")
+                    raise TimeoutError(f"only {len(self._waiters)} of {count} threads are waiting on the fake clock")
                 self._lock.wait(remaining)
 
 
@@ -130,5 +130,5 @@ def eventually(condition: object, real_timeout: float = 10.0, *, what: str = "th
     never_set = threading.Event()
     while not condition():
         if time.monotonic() >= end:
-            raise TimeoutError(f"{what} did not come true within {real_timeout:g} s")
+            raise TimeoutError(f"{what} did not become true within {real_timeout:g} s")
         never_set.wait(0.002)

@@ -26,13 +26,13 @@ class FakeSource(ListWatch):
     Attributes:
         list_errors: Exceptions for the next `list` calls to raise, one per call.
         watch_errors: Exceptions for the next `watch` calls to raise, one per call.
-        lists: The resourceVersion of each `list` call, or `continue:<token>` for a later page.
-        watches: The resourceVersion of each `watch` call.
-        pages: The limit of each `list` call.
-        timeouts: The timeout of each `watch` call.
+        list_versions: The resourceVersion of each `list` call, or `continue:<token>` for a later page.
+        watch_versions: The resourceVersion of each `watch` call.
+        list_limits: The limit of each `list` call.
+        watch_timeouts: The timeout of each `watch` call.
         held: Whether events are held back. See `hold`.
         end_at_once: End each new watch as soon as it has sent the existing objects or history.
-        repeat: With `end_at_once`, an event that every watch sends last.
+        final_event: With `end_at_once`, an event that every watch sends last.
     """
 
     def __init__(self, resource: ResourceInfo, *, streaming_list: bool = False) -> None:
@@ -48,13 +48,13 @@ class FakeSource(ListWatch):
         self._unfinished_lists: dict[str, tuple[list[JsonObject], int]] = {}
         self.list_errors: deque[Exception] = deque()
         self.watch_errors: deque[Exception] = deque()
-        self.lists: list[str] = []
-        self.watches: list[str] = []
-        self.pages: list[int] = []
-        self.timeouts: list[int] = []
+        self.list_versions: list[str] = []
+        self.watch_versions: list[str] = []
+        self.list_limits: list[int] = []
+        self.watch_timeouts: list[int] = []
         self.held = False
         self.end_at_once = False
-        self.repeat: WatchEvent | None = None
+        self.final_event: WatchEvent | None = None
 
     def add(self, obj: JsonObject) -> JsonObject:
         """Add or update an object and notify the watches. Return the object with its new version."""
@@ -83,7 +83,7 @@ class FakeSource(ListWatch):
                 watch.push(event)
             return version
 
-    def touch(self) -> str:
+    def bump_version(self) -> str:
         """Increase the version, as a change to another kind would, and return it."""
         with self._lock:
             self._version += 1
@@ -95,7 +95,7 @@ class FakeSource(ListWatch):
             self._compacted_version = self._version
             self._history.clear()
 
-    def cut(self, error: Exception | None = None) -> None:
+    def end_watches(self, error: Exception | None = None) -> None:
         """End all open watches, optionally with an error."""
         with self._lock:
             for watch in list(self._open):
@@ -147,8 +147,8 @@ class FakeSource(ListWatch):
     def list(self, *, resource_version: str, limit: int, continue_token: str) -> ListPage:
         """Return one page. Unlike a real server, this also applies `limit` at version "0"."""
         with self._lock:
-            self.lists.append(f"continue:{continue_token}" if continue_token else resource_version)
-            self.pages.append(limit)
+            self.list_versions.append(f"continue:{continue_token}" if continue_token else resource_version)
+            self.list_limits.append(limit)
             if self.list_errors:
                 raise self.list_errors.popleft()
             if resource_version.isdigit() and int(resource_version) > self._version:
@@ -164,7 +164,7 @@ class FakeSource(ListWatch):
                 items, version = list(self._objects.values()), self._version
             if not limit or len(items) <= limit:
                 return ListPage(items, str(version))
-            token = f"after-{len(self.lists)}"
+            token = f"after-{len(self.list_versions)}"
             self._unfinished_lists[token] = (items[limit:], version)
             return ListPage(items[:limit], str(version), token)
 
@@ -174,8 +174,8 @@ class FakeSource(ListWatch):
         With `initial_events`, or at version "" or "0", it starts with an ADDED event for each object instead.
         """
         with self._lock:
-            self.watches.append(resource_version)
-            self.timeouts.append(timeout_seconds)
+            self.watch_versions.append(resource_version)
+            self.watch_timeouts.append(timeout_seconds)
             if self.watch_errors:
                 raise self.watch_errors.popleft()
             if initial_events and not self._streaming_list:
@@ -200,8 +200,8 @@ class FakeSource(ListWatch):
 
     def _register_or_end(self, watch: FakeWatch) -> None:
         if self.end_at_once:
-            if self.repeat is not None:
-                watch.push(self.repeat)
+            if self.final_event is not None:
+                watch.push(self.final_event)
             watch.end(error=None)
             return
         self._open.append(watch)

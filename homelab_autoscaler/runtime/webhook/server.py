@@ -105,7 +105,7 @@ class WebhookServer:
             ValueError: The path has no leading slash or is already registered.
         """
         if not path.startswith("/") or path in self._paths:
-            raise ValueError(f'"{path}" cannot be the path of a webhook: no leading slash, or taken')
+            raise ValueError(f'webhook path "{path}" has no leading slash or is already registered')
         self._app.router.add_post(path, partial(self._handle, path, handler))
         self._paths.add(path)
         self._metrics.webhook_in_flight.labels(path)  # Export the series as 0 before the first request.

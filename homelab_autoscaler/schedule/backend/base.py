@@ -137,6 +137,9 @@ class BackendResult:
 class ScheduleBackend(Protocol):
     """Creates, maintains and removes the machine of a ScheduledMachine.
 
+    The `machine` argument is the ScheduledMachine resource, and `observed` is what `observe` returned for it in the
+    same reconcile.
+
     Every method raises ApiError if a request fails. The reconcile is then retried.
     """
 
@@ -153,13 +156,19 @@ class ScheduleBackend(Protocol):
         ...
 
     def reclaim(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
-        """Start or continue a reclaim. The request is stored in the status before any action is taken."""
+        """Start or continue taking the machine out of the cluster for its owner.
+
+        The reclaim request is stored in the status before any action is taken.
+        """
         ...
 
-    def track_reclaim(
-        self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_open: bool
+    def record_reclaim_and_auto_return(
+        self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_requests_machine: bool
     ) -> BackendResult:
-        """Track a reclaimed machine and end its reclaim when due. `window_open` means that the schedule needs it."""
+        """Check on a machine that is already reclaimed, and end its reclaim when due.
+
+        `window_requests_machine` is True if the schedule would request the machine now if it were not reclaimed.
+        """
         ...
 
     def remove(

@@ -53,11 +53,11 @@ class NotInstalledBackend:
         del machine, observed, now
         return BackendResult()
 
-    def track_reclaim(
-        self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_open: bool
+    def record_reclaim_and_auto_return(
+        self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_requests_machine: bool
     ) -> BackendResult:
         """Do nothing."""
-        del machine, observed, now, window_open
+        del machine, observed, now, window_requests_machine
         return BackendResult()
 
     def remove(

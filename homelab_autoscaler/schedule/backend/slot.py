@@ -34,12 +34,12 @@ from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME, INDEX_SCHEDULED_SLOT
 from homelab_autoscaler.reclaim.auto_return import (
-    count_return,
-    reset_return_count,
     return_delayed_condition,
     slot_reclaim_status,
     slot_return_time,
     with_disabled_generation,
+    with_return_count_reset,
+    with_return_counted,
 )
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.schedule.backend.base import (
@@ -97,7 +97,7 @@ class SlotBackend:
         validate_slot: Callable[[SlotSnapshot], Condition | None],
     ) -> None:
         self._deps = deps
-        self._machines = deps.cache.lister(ScheduledMachine)
+        self._schedules = deps.cache.lister(ScheduledMachine)
         self._factory = ClaimFactory(deps.client, deps.clock, deps.settings)
         self._stagger = StartupStagger(deps.settings.start_spread)
         self._manual_power_on = manual_power_on
@@ -111,7 +111,7 @@ class SlotBackend:
         conflict = self._slot_conflict(machine)
         owning_claim = snapshot.owning_claim
         if owning_claim is not None and owning_claim.active and _ignores_schedule(owning_claim):
-            owning_claim = None
+            owning_claim = None  # The schedule does not manage this claim, so it observes no machine.
         if conflict is not None or owning_claim is None:
             return ObservedMachine(
                 reclaimed=snapshot.is_reclaimed,
@@ -135,7 +135,7 @@ class SlotBackend:
     def create(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Create a claim for the slot. An unavailable slot is not an error, because that is usually temporary."""
         del observed
-        read_at = self._deps.clock.monotonic()
+        read_at = self._deps.clock.monotonic()  # The factory reads the slot again if this read gets too old.
         snapshot = self._read_slot(machine)
         if snapshot is None:
             return BackendResult(done=False)
@@ -164,15 +164,15 @@ class SlotBackend:
         """
         del observed, now
         self._sync_scale_down_annotation(machine, scheduled=machine.spec.mode is Mode.ALWAYS)
-        return BackendResult(reclaim=reset_return_count(machine))
+        return BackendResult(reclaim=with_return_count_reset(machine))
 
     def reclaim(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Do nothing. Reclaim requests for slots are handled through a NodeReclaim."""
         del machine, observed, now
         return BackendResult()
 
-    def track_reclaim(
-        self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_open: bool
+    def record_reclaim_and_auto_return(
+        self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_requests_machine: bool
     ) -> BackendResult:
         """Record the reclaim in `status.reclaim`, and delete the NodeReclaim when an automatic return is due.
 
@@ -188,23 +188,23 @@ class SlotBackend:
         handled_request = last_handled_request(snapshot.slot)
         is_complete = reclaim is not None and snapshot.is_reclaim_complete(reclaim) and not reclaim.deleting
         if reclaim is None or handled_request is None or not is_complete:
-            return BackendResult()
+            return BackendResult()  # There is no reclaim, or it is still in progress or already being returned.
         status = slot_reclaim_status(machine, reclaim, handled_request, now)
         status = with_disabled_generation(machine, status, reclaim.uid)
         return_at = None
         if self._slot_conflict(machine) is None:
-            return_at = slot_return_time(machine, reclaim, status, window_open=window_open)
+            return_at = slot_return_time(machine, reclaim, status, window_requests_machine=window_requests_machine)
         if return_at is None:
             return BackendResult(reclaim=status)
         if now < return_at:
             return BackendResult(
                 reclaim=status, requeue_at=return_at, conditions=(return_delayed_condition(return_at),)
             )
-        counted_status = count_return(status, now)
+        counted_status = with_return_counted(status, now)
         if counted_status is not None:  # None means that an earlier reconcile has stored the count.
             return BackendResult(reclaim=counted_status, requeue_at=now)
         if reclaim.spec.source is ReclaimSource.POWER_BUTTON:
-            self._manual_power_on.lend_to_schedule(snapshot.slot, handled_request)
+            self._manual_power_on.record_taken_by_schedule(snapshot.slot, handled_request)
         with suppress(NotFoundError, ConflictError):
             self._deps.client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
         return BackendResult(reclaim=status)
@@ -245,7 +245,7 @@ class SlotBackend:
     def _slot_conflict(self, machine: ScheduledMachine) -> Condition | None:
         """Return a SlotTaken condition if the slot follows another ScheduledMachine, otherwise None."""
         assert machine.spec.slot_ref is not None
-        schedules = self._machines.by_index(INDEX_SCHEDULED_SLOT, f"{machine.namespace}/{machine.spec.slot_ref.name}")
+        schedules = self._schedules.by_index(INDEX_SCHEDULED_SLOT, f"{machine.namespace}/{machine.spec.slot_ref.name}")
         effective = effective_schedule(schedules)
         # A slot never follows a schedule that is being deleted, but that schedule must still delete its own claims.
         if machine.deleting or effective is None or effective.uid == machine.uid:
@@ -382,7 +382,7 @@ def _released_at(machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetim
         was_ready = last.reached_ready
         ended_at = last.withdrawn_at or last.finished_at
     else:
-        # The claim was deleted before its startup began and left no record.
+        # The claim was deleted before its startup began and left no record. Only its source (`call`) is known.
         return now if claim_ref.call and SOURCES[claim_ref.call].early_deletion_is_deliberate else None
     deliberate = reason in _USER_RELEASE_REASONS or (was_ready and reason in _AUTOSCALER_RELEASE_REASONS)
     return ended_at if deliberate else None

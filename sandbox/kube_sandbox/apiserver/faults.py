@@ -68,7 +68,7 @@ class Fault:
         latency: Delay the request by `seconds`.
         conflict: Reject a write with 409, as for a stale resourceVersion.
         too-many-requests: Reject the request with 429 and a Retry-After of `retry_after` seconds.
-        error: Reject the request with the HTTP status `code`.
+        error: Reject the request with the HTTP status `code` and `message`. A 504 also includes `retry_after`.
         drop-reply: Execute the request, then close the connection without a response.
         reset: Close the connection without executing the request.
         stale-read: Serve get and list from `revisions` revisions ago, or from the oldest one that is still stored.
@@ -148,7 +148,7 @@ class Fault:
             and fnmatch.fnmatchcase(target.namespace or "", self.namespace)
             and fnmatch.fnmatchcase(target.name, self.name)
             and fnmatch.fnmatchcase(call.user.name, self.user)
-            and fnmatch.fnmatchcase(call.manager, self.agent)
+            and fnmatch.fnmatchcase(call.agent, self.agent)
         )
 
 
@@ -175,8 +175,8 @@ class _ActiveFault:
         self.seen = 0
         self.hits = 0
 
-    def should_trigger(self, rng: random.Random) -> bool:
-        """Count a match and return whether it triggers the fault."""
+    def count_match_and_decide(self, rng: random.Random) -> bool:
+        """Count a match and return whether it triggers the fault. If it does, also count a hit."""
         if self.fault.count is not None and self.hits >= self.fault.count:
             return False
         self.seen += 1
@@ -263,12 +263,12 @@ class Faults:
         drop_reply = False
         for active in list(self._active):
             fault = active.fault
-            # `_wrap_watch` applies the watch faults, and `read_revision` applies stale-read.
+            # `_wrap_watch` applies the watch faults, and `stale_read_revision` applies stale-read.
             if fault.kind in _WATCH_KINDS or fault.kind == "stale-read" or not fault.matches(call):
                 continue
             if fault.kind == "conflict" and call.verb not in _WRITE_VERBS:
                 continue
-            if not active.should_trigger(self._random):
+            if not active.count_match_and_decide(self._random):
                 continue
             if fault.kind == "latency":
                 await asyncio.sleep(fault.seconds)
@@ -281,18 +281,21 @@ class Faults:
         response = await proceed()
         if drop_reply:
             if response.stream is not None:
-                await _close(response.stream)
+                await _close_stream(response.stream)
             return ApiResponse(status=0, abort=True)
         if response.stream is not None and call.verb == "watch":
             response.stream = self._wrap_watch(call, response.stream)
         return response
 
-    def read_revision(self, call: ApiCall) -> int | None:
-        """Return the revision that a stale-read fault forces for this read, or None for the latest."""
+    def stale_read_revision(self, call: ApiCall) -> int | None:
+        """Return the revision that a stale-read fault forces for this read, or None for the latest.
+
+        Call this once per request, because each call counts as a match.
+        """
         for active in self._active:
             fault = active.fault
-            if fault.kind == "stale-read" and fault.matches(call) and active.should_trigger(self._random):
-                return max(self._store.revision - fault.revisions, self._store.oldest)
+            if fault.kind == "stale-read" and fault.matches(call) and active.count_match_and_decide(self._random):
+                return max(self._store.revision - fault.revisions, self._store.oldest_revision)
         return None
 
     async def _wrap_watch(self, call: ApiCall, stream: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
@@ -324,7 +327,7 @@ class Faults:
                         yield final_chunk
                     return
         finally:
-            await _close(stream)
+            await _close_stream(stream)
 
     def _schedule_interruptions(
         self, call: ApiCall, evaluated_ids: set[int], interruptions: list[tuple[_ActiveFault, int]], sent: int
@@ -342,7 +345,7 @@ class Faults:
             if active.fault_id in evaluated_ids or fault.kind not in {"watch-cut", "watch-stall", "watch-expired"}:
                 continue
             evaluated_ids.add(active.fault_id)
-            if fault.matches(call) and active.should_trigger(self._random):
+            if fault.matches(call) and active.count_match_and_decide(self._random):
                 interruptions.append((active, sent + fault.events))
 
     async def _apply_interruptions(self, interruptions: list[tuple[_ActiveFault, int]], sent: int) -> bytes | None:
@@ -374,7 +377,7 @@ class Faults:
             fault = active.fault
             if fault.kind not in {"duplicate-event", "delay-event"} or not fault.matches(call):
                 continue
-            if active.should_trigger(self._random):
+            if active.count_match_and_decide(self._random):
                 if fault.kind == "duplicate-event":
                     copies = 2
                 else:
@@ -382,7 +385,7 @@ class Faults:
         return copies
 
 
-async def _close(stream: AsyncIterator[bytes]) -> None:
+async def _close_stream(stream: AsyncIterator[bytes]) -> None:
     close = getattr(stream, "aclose", None)
     if close is not None:
         await close()

@@ -147,7 +147,7 @@ class Pipeline:
                 name = parse_fields(request.parameter("fieldSelector"), None).name() or ""
         namespace = target.namespace or ""
         if target.group == "" and target.resource == "namespaces" and target.name:
-            namespace = target.name
+            namespace = target.name  # As in kube-apiserver, a Role in a namespace can cover the Namespace object.
         attributes = AuthorizationAttributes(
             verb, target.group, target.version, target.resource, target.subresource, namespace, name
         )
@@ -166,14 +166,16 @@ class Pipeline:
             raise method_not_allowed()
         if verb not in resource.verbs:
             raise method_not_allowed()
+        # A read uses the latest revision, unless an injected stale-read fault selects an older one.
         if verb == "get":
-            return self._reader.get(call, self._faults.read_revision(call))
+            return self._reader.get(call, self._faults.stale_read_revision(call))
         if verb == "list":
-            return self._reader.list_(call, at_revision=self._faults.read_revision(call))
+            return self._reader.list_(call, at_revision=self._faults.stale_read_revision(call))
         if verb == "watch":
             return self.watch_handler.watch(call)
-        if "list" not in resource.verbs:
-            return self._reviews.create(call)  # TokenReviews and access reviews are answered, but not stored.
+        is_review = "list" not in resource.verbs  # TokenReviews and access reviews are answered, but not stored.
+        if is_review:
+            return self._reviews.create(call)
         if verb == "create":
             return await self._create(call)
         if verb == "update":
@@ -200,7 +202,7 @@ class Pipeline:
             raise method_not_allowed()
         if subresource.name == "status":
             if call.verb == "get":
-                return self._reader.get(call, self._faults.read_revision(call))
+                return self._reader.get(call, self._faults.stale_read_revision(call))
             return await (self._update(call) if call.verb == "update" else self._patch(call))
         if subresource.name == "scale":
             return await self._subresources.scale(call)
@@ -216,6 +218,7 @@ class Pipeline:
             await self._subresources.reject_connect(call)  # Always raises.
         if subresource.name == "token":
             return self._service_account_tokens.create_token(call)
+        # Only ephemeralcontainers is left. It reads and writes the whole Pod.
         if call.verb == "get":
             return self._reader.get(call)
         return await (self._update(call) if call.verb == "update" else self._patch(call))
@@ -296,9 +299,9 @@ class Pipeline:
             return
         plural, namespace = call.resource.plural, call.target.namespace or ""
         if plural in {"roles", "clusterroles"}:
-            self._authorizer.check_escalation(call.user, body, namespace, plural=plural)
+            self._authorizer.check_role_escalation(call.user, body, namespace, plural=plural)
         else:
-            self._authorizer.check_binding(call.user, body, namespace, plural=plural)
+            self._authorizer.check_binding_escalation(call.user, body, namespace, plural=plural)
 
     async def _delete(self, call: ApiCall) -> ApiResponse:
         representation = negotiate(call.request.headers.get("accept", ""))
@@ -330,7 +333,7 @@ class Pipeline:
         if path in {"/readyz", "/livez", "/healthz"}:
             return ApiResponse(200, b"ok", "text/plain; charset=utf-8")
         parts = path.strip("/").split("/")
-        if parts[0] == "sandbox":
+        if parts[0] == "sandbox":  # Test control endpoints, which are not part of the Kubernetes API.
             return self._control.handle(request, parts[1:]) or _plain_404()
         if request.method not in {"GET", "HEAD"}:
             return _plain_404()
@@ -361,6 +364,7 @@ class Pipeline:
         return make_response(self._discovery.api() if core else self._discovery.apis(), 200)
 
     def _handle_openapi(self, request: ApiRequest, key: str) -> ApiResponse:
+        """Serve /openapi/v3. `key` is the rest of the path, such as `apis/batch/v1`, or empty for the index."""
         if not key:
             return make_response(self._openapi.root(), 200)
         current = self._openapi.current_hash(key)

@@ -43,7 +43,7 @@ class ApiRequest:
         query: The values of each query parameter, in order.
         headers: The first value of each header, by lower-case name.
         body: The raw body.
-        multi_headers: All values of the impersonation headers, by lower-case name.
+        impersonation_headers: All values of each `Impersonate-*` header, by lower-case name. They can be repeated.
         user: The caller of an in-process request. None means that the request must be authenticated.
     """
 
@@ -52,7 +52,7 @@ class ApiRequest:
     query: dict[str, list[str]] = field(default_factory=dict)
     headers: Mapping[str, str] = field(default_factory=dict)
     body: bytes = b""
-    multi_headers: Mapping[str, list[str]] = field(default_factory=dict)
+    impersonation_headers: Mapping[str, list[str]] = field(default_factory=dict)
     user: User | None = None
 
     def parameter(self, name: str, default: str = "") -> str:

@@ -81,15 +81,15 @@ class Simulators:
     `close` leaves no task or process behind.
     """
 
-    def __init__(self, client: Callable[[str], ApiClient], clock: SandboxClock, options: SimulatorOptions) -> None:
+    def __init__(self, client_for: Callable[[str], ApiClient], clock: SandboxClock, options: SimulatorOptions) -> None:
         """Create the simulators without starting them.
 
         Args:
-            client: Returns a client for a user name, so that each write can be attributed to its component.
+            client_for: Returns a client for a user name, so that each write can be attributed to its component.
             clock: The sandbox clock.
             options: The components to run.
         """
-        self._client = client
+        self._client_for = client_for
         self._clock = clock
         self._options = options
         self._tasks: list[asyncio.Task[None]] = []
@@ -101,7 +101,7 @@ class Simulators:
 
     def _new_process_runtime(self, client: ApiClient, node: str) -> ProcessRuntime:
         """Create a runtime that runs pods as local processes, for one boot of a node."""
-        assert self._root is not None, "nodes run between start and close only"
+        assert self._root is not None, "call start() first"
         root = self._root / "nodes" / f"{node}-{len(self._runtimes)}"
         runtime = ProcessRuntime(client, self._clock, root, self.logs, environment=self._environment)
         self._runtimes.append(runtime)
@@ -126,15 +126,15 @@ class Simulators:
         """
         self._root = Path(tempfile.mkdtemp(prefix="kube-sandbox-"))
         self._logs = LogStore(self._root / "logs", self._clock.now)
-        context = CompanionContext(self._client, self._clock, self._options.timings, self._new_process_runtime)
+        context = CompanionContext(self._client_for, self._clock, self._options.timings, self._new_process_runtime)
         for companion in self._options.companions:
             self._environment.update(await companion.start(context))
-        informers = InformerSet(self._client("system:kube-controller-manager"), self._clock)
+        informers = InformerSet(self._client_for("system:kube-controller-manager"), self._clock)
         if self._options.controllers:
             for controller in self._build_controllers(informers):
                 self._spawn(controller.component, controller.run)
         if self._options.scheduler:
-            scheduler = Scheduler(self._client("system:kube-scheduler"), self._clock, informers)
+            scheduler = Scheduler(self._client_for("system:kube-scheduler"), self._clock, informers)
             self._spawn(scheduler.component, scheduler.run)
         self._spawn("informers", informers.run)
         if self._options.host_node:
@@ -146,7 +146,7 @@ class Simulators:
         timings = self._options.timings
 
         def client(name: str) -> ApiClient:
-            return self._client(f"system:serviceaccount:kube-system:{name}")
+            return self._client_for(f"system:serviceaccount:kube-system:{name}")
 
         shared = (self._clock, informers)
         return (
@@ -168,7 +168,7 @@ class Simulators:
         )
 
     def _host_kubelet(self) -> Kubelet:
-        client = self._client(f"system:node:{HOST_NODE}")
+        client = self._client_for(f"system:node:{HOST_NODE}")
         node = NodeSpec(
             HOST_NODE,
             labels={CONTROL_PLANE_ROLE: ""},
@@ -179,8 +179,8 @@ class Simulators:
         return Kubelet(client, self._clock, node, self._new_process_runtime(client, HOST_NODE), timings)
 
     def _simulated_kubelet(self, node: NodeSpec) -> Kubelet:
-        client = self._client(f"system:node:{node.name}")
-        runtime = SimulatedRuntime(self._clock, pause=1.0 / self._options.timings.factor)
+        client = self._client_for(f"system:node:{node.name}")
+        runtime = SimulatedRuntime(self._clock, default_delay=1.0 / self._options.timings.factor)
         return Kubelet(client, self._clock, node, runtime, self._options.timings.kubelet)
 
     def _spawn(self, name: str, work: Callable[[], Coroutine[None, None, None]]) -> None:
@@ -220,9 +220,10 @@ class AttachedSimulators:
         """Create simulators for the cluster of the kubeconfig's current context."""
         self._kubeconfig = kubeconfig
         self._clients: dict[str, HttpClient] = {}
-        self.simulators = Simulators(self._client, SystemSandboxClock(), options)
+        self.simulators = Simulators(self._client_for, SystemSandboxClock(), options)
 
-    def _client(self, user: str) -> HttpClient:
+    def _client_for(self, user: str) -> HttpClient:
+        """Return a separate client for each user name. All of them authenticate as the kubeconfig's user."""
         if user not in self._clients:
             self._clients[user] = HttpClient.from_kubeconfig(self._kubeconfig)
         return self._clients[user]

@@ -29,7 +29,7 @@ class DisruptionController(Controller[ObjectKey]):
     `spec.replicas` of the pods' controllers, and pods without a controller are not counted, as upstream.
     """
 
-    component = "controllermanager"
+    component = "controllermanager"  # The source that the real controller gives its Events.
 
     def __init__(self, client: ApiClient, clock: SandboxClock, informers: InformerSet) -> None:
         super().__init__(client, clock, informers)

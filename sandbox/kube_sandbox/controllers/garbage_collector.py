@@ -159,7 +159,8 @@ class GarbageCollector(Controller[str]):
         await self._remove_finalizer(entry.identity, ORPHAN_FINALIZER)
 
     async def _process_foreground_deletion(self, entry: GraphEntry) -> None:
-        blocking = self._graph.blocking(entry.identity.uid)
+        """Queue the blocking dependents, whose own sync deletes them. Remove the finalizer when none is left."""
+        blocking = self._graph.blocking_dependents(entry.identity.uid)
         if not blocking:
             await self._remove_finalizer(entry.identity, FOREGROUND_FINALIZER)
         self._enqueue({dependent.identity.uid for dependent in blocking if not dependent.deleting})
@@ -167,7 +168,8 @@ class GarbageCollector(Controller[str]):
     async def _delete_if_unowned(self, entry: GraphEntry) -> float | None:
         """Delete an object if each of its owners is gone or in foreground deletion.
 
-        If another owner remains, only remove the references to those owners. Return a retry delay in seconds, or None.
+        If another owner remains, keep the object and remove only its references to the gone and deleting owners.
+        Return a retry delay in seconds, or None.
         """
         live = await self._get_live(entry.identity)
         if live is None or objects.is_deleting(live):
@@ -224,6 +226,11 @@ class GarbageCollector(Controller[str]):
         await self._patch_metadata(identity, live, {"ownerReferences": references})
 
     async def _get_owner(self, dependent: ObjectIdentity, reference: JsonObject) -> JsonObject | None:
+        """Read an owner from the API server. Return None if no object has the reference's name and UID.
+
+        Raises:
+            LookupError: The server does not serve the owner's kind.
+        """
         info = await self._discovery.resource(str(reference.get("apiVersion")), str(reference.get("kind")))
         namespace = dependent.namespace if info.namespaced else None
         if info.namespaced and not namespace:
@@ -232,6 +239,7 @@ class GarbageCollector(Controller[str]):
         return owner if owner is not None and objects.uid(owner) == reference.get("uid") else None
 
     async def _get_live(self, identity: ObjectIdentity) -> JsonObject | None:
+        """Read an object from the API server. Return None if it is gone, even if a new object has its name."""
         obj = await ignore_not_found(self.client.get(self._path(identity)))
         return obj if obj is not None and objects.uid(obj) == identity.uid else None
 

@@ -71,7 +71,7 @@ class JobController(Controller[ObjectKey]):
             await self._sync_orphaned_pod((namespace, name.removeprefix(_POD_KEY_PREFIX)))
             return None
         job = self._jobs.get(key)
-        if job is None or not job_plan.is_managed(job):
+        if job is None or not job_plan.is_managed(job):  # `spec.managedBy` can name another controller.
             return None
         if objects.spec(job).get("completionMode") == "Indexed":
             await self.events.record(
@@ -81,17 +81,22 @@ class JobController(Controller[ObjectKey]):
         uid = objects.uid(job)
         pods = self._pods.where(lambda pod: _owning_job_uid(pod) == uid)
         plan = job_plan.plan(job, pods, self.clock.now())
-        if plan.create and not await self.is_up_to_date(self._jobs, job):
+        if plan.create and not await self.refresh_and_check_unchanged(self._jobs, job):
             return _STALE_CACHE_RETRY_SECONDS
         await self._apply_plan(job, plan)
         return plan.requeue
 
     async def _apply_plan(self, job: JsonObject, plan: job_plan.JobPlan) -> None:
+        """Create and delete the planned pods, then write the status in two steps.
+
+        The tracking finalizer keeps a finished pod until the Job's status records it. The interim status lists the pod
+        in `uncountedTerminatedPods`. After the finalizer is removed, the counted status adds the pod to a counter.
+        """
         for created in range(plan.create):
             try:
                 await self._create_pod(job)
             except ApiStatusError:
-                await self._write_status_after_failed_create(job, plan, plan.create - created)
+                await self._write_status_after_failed_create(job, plan, missing=plan.create - created)
                 raise
         for pod in plan.delete_uncounted:
             # Without the finalizer, the deleted pod does not count as a failure.

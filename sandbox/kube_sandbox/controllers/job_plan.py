@@ -92,10 +92,6 @@ class _PodGroups:
     terminating: list[JsonObject] = field(default_factory=list)
     tracked: list[JsonObject] = field(default_factory=list)
 
-    @property
-    def ready(self) -> int:
-        return sum(objects.condition_is(pod, "Ready") for pod in self.active)
-
 
 def plan(job: JsonObject, pods: list[JsonObject], now: datetime) -> JobPlan:
     """Return the next actions for a Job. A finished Job only needs its pods' finalizers removed.
@@ -138,16 +134,17 @@ class _Planner:
         self.requeue: float | None = None
         self.start_time: str | None = self.old_status.get("startTime")
         self.suspended = bool(self.spec.get("suspend"))
+        # These hold the UIDs of finished pods that `status.succeeded` and `status.failed` do not include yet.
         uncounted = self.old_status.get("uncountedTerminatedPods") or {}
-        self.succeeded_uids: list[str] = list(uncounted.get("succeeded") or [])
-        self.failed_uids: list[str] = list(uncounted.get("failed") or [])
+        self.uncounted_succeeded: list[str] = list(uncounted.get("succeeded") or [])
+        self.uncounted_failed: list[str] = list(uncounted.get("failed") or [])
 
     def plan(self) -> JobPlan:
         self._sync_suspended_condition()
         if self.start_time is None and not self.suspended:
             self.start_time = self.timestamp
         self._record_finished_pods()
-        interim_condition = self._interim_condition()
+        interim_condition = self._sync_interim_condition()
         create, delete_uncounted, delete = 0, (), ()  # type: int, tuple[JsonObject, ...], tuple[JsonObject, ...]
         if interim_condition is not None and interim_condition["type"] == "FailureTarget":
             delete = tuple(self.groups.active)
@@ -157,16 +154,16 @@ class _Planner:
         elif self.suspended:
             delete_uncounted = tuple(self.groups.active)
         else:
-            create, delete_uncounted = self._pods_to_change()
+            create, delete_uncounted = self._plan_pod_changes()
         deleted_uids = {objects.uid(pod) for pod in (*delete_uncounted, *delete)}
         active = [pod for pod in self.groups.active if objects.uid(pod) not in deleted_uids]
         terminating = len(self.groups.terminating) + len(deleted_uids)
-        recorded = {*self.succeeded_uids, *self.failed_uids}
+        recorded = {*self.uncounted_succeeded, *self.uncounted_failed}
         untrack = tuple(
             pod for pod in self.groups.tracked if objects.uid(pod) in recorded or objects.is_deleting(self.job)
         )
         interim_status = self._interim_status(active, terminating, create)
-        counted_status = self._counted_status(interim_status, interim_condition)
+        counted_status = self._count_pods_and_finish(interim_status, interim_condition)
         return JobPlan(
             create=create,
             delete_uncounted=delete_uncounted,
@@ -180,14 +177,14 @@ class _Planner:
 
     def _sync_suspended_condition(self) -> None:
         """Sync the Suspended condition with `spec.suspend`. As upstream, a Job that was never suspended has none."""
-        has_condition = objects.condition_is(self.job, "Suspended")
+        was_suspended = objects.condition_is(self.job, "Suspended")
         if self.suspended:
             # The deadline does not run while the Job is suspended, and it restarts on resume.
             self.start_time = None
-            if not has_condition:
+            if not was_suspended:
                 self._set_condition("Suspended", "True", "JobSuspended", "Job suspended")
                 self.job_events.append(JobEvent("Normal", "Suspended", "Job suspended"))
-        elif has_condition:
+        elif was_suspended:
             self._set_condition("Suspended", "False", "JobResumed", "Job resumed")
             self.job_events.append(JobEvent("Normal", "Resumed", "Job resumed"))
             self.start_time = self.timestamp
@@ -206,36 +203,36 @@ class _Planner:
     def _record_finished_pods(self) -> None:
         """Record newly finished pods. A terminating pod counts as failed unless podReplacementPolicy is Failed."""
         replace_only_failed = self.spec.get("podReplacementPolicy") == "Failed"
-        recorded = {*self.succeeded_uids, *self.failed_uids}
+        recorded = {*self.uncounted_succeeded, *self.uncounted_failed}
         for pod in self.groups.tracked:
             uid = objects.uid(pod)
             if uid in recorded:
                 continue
             if objects.phase(pod) == "Succeeded":
-                self.succeeded_uids.append(uid)
+                self.uncounted_succeeded.append(uid)
             elif objects.phase(pod) == "Failed" or (objects.is_deleting(pod) and not replace_only_failed):
-                self.failed_uids.append(uid)
+                self.uncounted_failed.append(uid)
 
     def _record_as_failed(self, pods: tuple[JsonObject, ...]) -> None:
         """Record these pods and all terminating pods as failed, except those already recorded or counted."""
-        recorded = {*self.succeeded_uids, *self.failed_uids}
+        recorded = {*self.uncounted_succeeded, *self.uncounted_failed}
         tracked = {objects.uid(pod) for pod in self.groups.tracked}
-        self.failed_uids += [
+        self.uncounted_failed += [
             objects.uid(pod)
             for pod in (*pods, *self.groups.terminating)
             if objects.uid(pod) in tracked and objects.uid(pod) not in recorded
         ]
 
     @property
-    def _succeeded(self) -> int:
-        return int(self.old_status.get("succeeded") or 0) + len(self.succeeded_uids)
+    def _succeeded_total(self) -> int:
+        return int(self.old_status.get("succeeded") or 0) + len(self.uncounted_succeeded)
 
     @property
-    def _failed(self) -> int:
-        return int(self.old_status.get("failed") or 0) + len(self.failed_uids)
+    def _failed_total(self) -> int:
+        return int(self.old_status.get("failed") or 0) + len(self.uncounted_failed)
 
-    def _interim_condition(self) -> JsonObject | None:
-        """Return the SuccessCriteriaMet or FailureTarget condition, setting it if it is due, or None."""
+    def _sync_interim_condition(self) -> JsonObject | None:
+        """Set SuccessCriteriaMet or FailureTarget once the Job's result is known. Return that condition, or None."""
         for condition_type in ("FailureTarget", "SuccessCriteriaMet"):
             condition = next(
                 (c for c in self.conditions if c["type"] == condition_type and c["status"] == "True"), None
@@ -248,7 +245,7 @@ class _Planner:
             reason, message = "BackoffLimitExceeded", "Job has reached the specified backoff limit"
             self._set_condition("FailureTarget", "True", reason, message)
             self.job_events.append(JobEvent("Warning", reason, message))
-        elif self._is_past_deadline():
+        elif self._check_deadline():
             reason, message = "DeadlineExceeded", "Job was active longer than specified deadline"
             self._set_condition("FailureTarget", "True", reason, message)
             self.job_events.append(JobEvent("Warning", reason, message))
@@ -260,7 +257,7 @@ class _Planner:
 
     def _is_past_backoff_limit(self) -> bool:
         limit = int(self.spec.get("backoffLimit", 6))
-        if self._failed > limit:
+        if self._failed_total > limit:
             return True
         if (self.spec.get("template") or {}).get("spec", {}).get("restartPolicy") != "OnFailure":
             return False
@@ -272,7 +269,7 @@ class _Planner:
         )
         return restarts > 0 if limit == 0 else restarts >= limit
 
-    def _is_past_deadline(self) -> bool:
+    def _check_deadline(self) -> bool:
         """Return whether `activeDeadlineSeconds` has expired. If it is still running, requeue for when it expires."""
         seconds = self.spec.get("activeDeadlineSeconds")
         start = objects.parse_time(self.start_time)
@@ -280,26 +277,26 @@ class _Planner:
             return False
         remaining = float(seconds) - (self.now - start).total_seconds()
         if remaining > 0:
-            self._requeue(remaining)
+            self._requeue_within(remaining)
         return remaining <= 0
 
     def _is_complete(self) -> bool:
         completions = self.spec.get("completions")
         if completions is None:
-            return self._succeeded > 0 and not self.groups.active
+            return self._succeeded_total > 0 and not self.groups.active
         # A Job with `completions: 0` needs no pod, but it does not complete while it is suspended.
-        return self._succeeded >= int(completions) and (not self.suspended or int(completions) > 0)
+        return self._succeeded_total >= int(completions) and (not self.suspended or int(completions) > 0)
 
-    def _pods_to_change(self) -> tuple[int, tuple[JsonObject, ...]]:
-        """Return the number of pods to create and the surplus pods to delete."""
+    def _plan_pod_changes(self) -> tuple[int, tuple[JsonObject, ...]]:
+        """Return the number of pods to create and the surplus pods to delete. During a backoff, requeue instead."""
         parallelism = int(self.spec.get("parallelism", 1))
         completions = self.spec.get("completions")
         active = len(self.groups.active)
         if completions is None:
             # Without `completions`, no more pods are started after the first success.
-            desired = active if self._succeeded > 0 else parallelism
+            desired = active if self._succeeded_total > 0 else parallelism
         else:
-            desired = min(max(int(completions) - self._succeeded, 0), parallelism)
+            desired = min(max(int(completions) - self._succeeded_total, 0), parallelism)
         if active > desired:
             return 0, tuple(self.groups.active[desired:])
         present = active
@@ -308,7 +305,7 @@ class _Planner:
         missing = max(desired - present, 0)
         wait = self._remaining_backoff()
         if missing and wait > 0:
-            self._requeue(wait)
+            self._requeue_within(wait)
             return 0, ()
         return missing, ()
 
@@ -333,16 +330,16 @@ class _Planner:
         last_failure_at = ends[-1][0]
         return (last_failure_at + timedelta(seconds=delay) - self.now).total_seconds()
 
-    def _requeue(self, seconds: float) -> None:
+    def _requeue_within(self, seconds: float) -> None:
         self.requeue = seconds if self.requeue is None else min(self.requeue, seconds)
 
     def _interim_status(self, active: list[JsonObject], terminating: int, create: int) -> JsonObject:
         """Return the status with finished pods listed as uncounted. The `create` new pods already count as active."""
         uncounted: JsonObject = {}
-        if self.succeeded_uids:
-            uncounted["succeeded"] = list(self.succeeded_uids)
-        if self.failed_uids:
-            uncounted["failed"] = list(self.failed_uids)
+        if self.uncounted_succeeded:
+            uncounted["succeeded"] = list(self.uncounted_succeeded)
+        if self.uncounted_failed:
+            uncounted["failed"] = list(self.uncounted_failed)
         status: JsonObject = {key: self.old_status[key] for key in ("succeeded", "failed") if self.old_status.get(key)}
         status |= {
             "ready": sum(objects.condition_is(pod, "Ready") for pod in active),
@@ -357,10 +354,13 @@ class _Planner:
             status["conditions"] = self.conditions
         return status
 
-    def _counted_status(self, interim_status: JsonObject, interim_condition: JsonObject | None) -> JsonObject:
-        """Return the status with updated counters, plus the final condition if no pod is active or terminating."""
+    def _count_pods_and_finish(self, interim_status: JsonObject, interim_condition: JsonObject | None) -> JsonObject:
+        """Return the status in which the uncounted pods are added to the counters.
+
+        If the result is known and no pod is active or terminating, also set Complete (with its Event) or Failed.
+        """
         status = dict(interim_status) | {"uncountedTerminatedPods": {}}
-        for name, uids in (("succeeded", self.succeeded_uids), ("failed", self.failed_uids)):
+        for name, uids in (("succeeded", self.uncounted_succeeded), ("failed", self.uncounted_failed)):
             total = int(self.old_status.get(name) or 0) + len(uids)
             if total:
                 status[name] = total

@@ -29,7 +29,7 @@ class ObjectIdentity:
 
 @dataclass(frozen=True, slots=True)
 class GraphEntry:
-    """The metadata of one object that matters for garbage collection."""
+    """The metadata of one object that matters for garbage collection. `owners` holds its owner references."""
 
     identity: ObjectIdentity
     owners: tuple[JsonObject, ...] = ()
@@ -86,7 +86,7 @@ class OwnerGraph:
         """Return the objects that have an owner reference to this UID."""
         return [self._entries[dependent] for dependent in sorted(self._dependents.get(uid, ()))]
 
-    def blocking(self, uid: str) -> list[GraphEntry]:
+    def blocking_dependents(self, uid: str) -> list[GraphEntry]:
         """Return the dependents that block a foreground deletion of this UID."""
         blockers = []
         for dependent in self.dependents(uid):
@@ -96,23 +96,26 @@ class OwnerGraph:
         return blockers
 
     def put(self, obj: JsonObject) -> set[str]:
-        """Add or update an object, and return the UIDs that need a sync."""
+        """Add or update an object, and return the UIDs that the garbage collector must check again.
+
+        These are the object's waiting owners, and the object itself if its owners changed or it waits for dependents.
+        """
         entry = graph_entry(obj)
         uid = entry.identity.uid
         old = self._entries.get(uid)
         self._entries[uid] = entry
-        before = {str(reference["uid"]) for reference in old.owners} if old else set()
-        after = {str(reference["uid"]) for reference in entry.owners}
-        for owner in before - after:
+        old_owner_uids = {str(reference["uid"]) for reference in old.owners} if old else set()
+        owner_uids = {str(reference["uid"]) for reference in entry.owners}
+        for owner in old_owner_uids - owner_uids:
             self._unlink(owner, uid)
-        for owner in after - before:
+        for owner in owner_uids - old_owner_uids:
             self._dependents.setdefault(owner, set()).add(uid)
         to_sync: set[str] = set()
-        if after and (old is None or old.owners != entry.owners):
+        if owner_uids and (old is None or old.owners != entry.owners):
             to_sync.add(uid)
         if entry.is_deleting_dependents or entry.is_orphaning:
             to_sync.add(uid)
-        to_sync |= self._waiting(before | after)
+        to_sync |= self._waiting_owners(old_owner_uids | owner_uids)
         return to_sync
 
     def remove(self, uid: str) -> set[str]:
@@ -124,7 +127,7 @@ class OwnerGraph:
         owners = {str(reference["uid"]) for reference in entry.owners}
         for owner in owners:
             self._unlink(owner, uid)
-        return to_sync | self._waiting(owners)
+        return to_sync | self._waiting_owners(owners)
 
     def _unlink(self, owner: str, uid: str) -> None:
         dependents = self._dependents.get(owner)
@@ -133,7 +136,7 @@ class OwnerGraph:
             if not dependents:
                 del self._dependents[owner]
 
-    def _waiting(self, owners: Iterable[str]) -> set[str]:
+    def _waiting_owners(self, owners: Iterable[str]) -> set[str]:
         """Return the UIDs of those owners whose deletion is waiting for their dependents."""
         waiting = set()
         for owner in owners:

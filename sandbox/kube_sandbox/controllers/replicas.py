@@ -53,7 +53,7 @@ class ReplicaSetController(Controller[ObjectKey]):
         pods = _controlled_by(self._pods.items(), replica_set)
         active = [pod for pod in pods if not objects.is_finished_pod(pod) and not objects.is_deleting(pod)]
         desired = int(objects.spec(replica_set).get("replicas", 1))
-        if desired > len(active) and not await self.is_up_to_date(self._replica_sets, replica_set):
+        if desired > len(active) and not await self.refresh_and_check_unchanged(self._replica_sets, replica_set):
             return _STALE_CACHE_RETRY_SECONDS
         for _ in range(desired - len(active)):
             pod = await self._create_pod(replica_set)
@@ -121,7 +121,7 @@ class DeploymentController(Controller[ObjectKey]):
         desired = int(objects.spec(deployment).get("replicas", 1))
         current_name = f"{key[1]}-{template_hash(objects.spec(deployment)['template'])}"
         owned = {objects.name(item): item for item in _controlled_by(self._replica_sets.items(), deployment)}
-        if current_name not in owned and not await self.is_up_to_date(self._deployments, deployment):
+        if current_name not in owned and not await self.refresh_and_check_unchanged(self._deployments, deployment):
             return _STALE_CACHE_RETRY_SECONDS
         current = owned.pop(current_name, None)
         old_replica_sets = owned.values()
@@ -143,6 +143,7 @@ class DeploymentController(Controller[ObjectKey]):
         return None
 
     def _status(self, deployment: JsonObject, current: JsonObject, total: int, desired: int) -> JsonObject:
+        """Return the Deployment's status. `current` has the current template, and `total` includes old pods."""
         reported = objects.status(current)
         available = int(reported.get("availableReplicas") or 0)
         updated = int(reported.get("replicas") or 0)
@@ -150,7 +151,7 @@ class DeploymentController(Controller[ObjectKey]):
         done = is_available and total == updated == desired
         name = objects.name(current)
         conditions = list(objects.status(deployment).get("conditions") or [])
-        for kind, status, reason, message in (
+        for condition_type, is_true, reason, message in (
             (
                 "Available",
                 is_available,
@@ -164,7 +165,7 @@ class DeploymentController(Controller[ObjectKey]):
                 f'ReplicaSet "{name}" {"has successfully progressed" if done else "is progressing"}.',
             ),
         ):
-            conditions = self._with_condition(deployment, conditions, kind, str(status), reason, message)
+            conditions = self._with_condition(deployment, conditions, condition_type, str(is_true), reason, message)
         return {
             "replicas": total,
             "updatedReplicas": updated,
@@ -176,10 +177,17 @@ class DeploymentController(Controller[ObjectKey]):
         }
 
     def _with_condition(
-        self, deployment: JsonObject, conditions: list[JsonObject], kind: str, status: str, reason: str, message: str
+        self,
+        deployment: JsonObject,
+        conditions: list[JsonObject],
+        condition_type: str,
+        status: str,
+        reason: str,
+        message: str,
     ) -> list[JsonObject]:
-        existing = objects.condition(deployment, kind)
-        condition = {"type": kind, "status": status, "reason": reason, "message": message}
+        """Return `conditions` with one condition set. An unchanged condition keeps its timestamps."""
+        existing = objects.condition(deployment, condition_type)
+        condition = {"type": condition_type, "status": status, "reason": reason, "message": message}
         if existing is not None and all(existing.get(field) == value for field, value in condition.items()):
             return conditions
         now = objects.format_time(self.clock.now())

@@ -66,8 +66,8 @@ class Controller(ABC, Generic[K]):
             Seconds after which to requeue the key, or None to wait for the next change.
         """
 
-    async def is_up_to_date(self, informer: Informer, cached: JsonObject) -> bool:
-        """Return whether a cached object matches the server's version, and refresh the cache with that version.
+    async def refresh_and_check_unchanged(self, informer: Informer, cached: JsonObject) -> bool:
+        """Read an object from the server into the cache, and return whether it still exists and equals `cached`.
 
         Call this on an owner, such as a Job, before creating its pods. The cache may be stale, and the pod of a deleted
         owner would run until the garbage collector finds it.

@@ -53,20 +53,21 @@ class PodWorker:
         """Create a worker for a pod that is bound to the node."""
         self._pod = pod
         self._context = context
-        self._changed = asyncio.Event()
-        self._deleted = False
-        self._stopping = False
-        self._rebooted = False
+        self._changed = asyncio.Event()  # Set when the Pod object changes or disappears.
+        self._object_gone = False  # The API server has removed the Pod. A terminating Pod still exists.
+        self._stopping = False  # No container may start or restart any more.
+        self._rebooted = False  # A container of this pod ran before the machine rebooted.
         # The `reason` and `message` for the final status, if the pod exceeded its activeDeadlineSeconds.
-        self._failure_fields: JsonObject = {}
+        self._deadline_failure: JsonObject = {}
         self._running_containers: dict[str, RunningContainer] = {}
         spec = objects.spec(pod)
         self._restart_policy = str(spec.get("restartPolicy") or "Always")
-        self._init_states = [self._initial_state(container) for container in spec.get("initContainers") or []]
-        self._main_states = [self._initial_state(container) for container in spec["containers"]]
+        self._init_states = [self._restore_state(container) for container in spec.get("initContainers") or []]
+        self._main_states = [self._restore_state(container) for container in spec["containers"]]
         self._status_lock = asyncio.Lock()
 
-    def _initial_state(self, container: JsonObject) -> ContainerState:
+    def _restore_state(self, container: JsonObject) -> ContainerState:
+        """Return a container's initial state based on the pod's status, and set `_rebooted` if it has run before."""
         reported = next(
             (
                 entry
@@ -96,7 +97,7 @@ class PodWorker:
 
     def mark_deleted(self) -> None:
         """Record that the Pod object is gone. The worker stops the containers and posts no more status."""
-        self._deleted = True
+        self._object_gone = True
         self._changed.set()
 
     async def run(self) -> None:
@@ -115,8 +116,8 @@ class PodWorker:
         try:
             await asyncio.wait({containers_task, termination}, return_when=asyncio.FIRST_COMPLETED)
             if termination.done() and not containers_task.done():
-                if not (self._deleted or objects.is_deleting(self._pod)):
-                    self._failure_fields = {"reason": "DeadlineExceeded", "message": _DEADLINE_EXCEEDED_MESSAGE}
+                if not (self._object_gone or objects.is_deleting(self._pod)):
+                    self._deadline_failure = {"reason": "DeadlineExceeded", "message": _DEADLINE_EXCEEDED_MESSAGE}
                 await self._stop(containers_task)
             if not containers_task.cancelled():
                 containers_task.result()  # Raises the task's exception, if any.
@@ -130,7 +131,7 @@ class PodWorker:
         seconds = objects.spec(self._pod).get("activeDeadlineSeconds")
         deadline = asyncio.ensure_future(self._context.clock.sleep(float(seconds))) if seconds is not None else None
         try:
-            while not (self._deleted or objects.is_deleting(self._pod)):
+            while not (self._object_gone or objects.is_deleting(self._pod)):
                 self._changed.clear()
                 change = asyncio.ensure_future(self._changed.wait())
                 try:
@@ -152,7 +153,7 @@ class PodWorker:
             objects.spec(self._pod).get("initContainers") or [], self._init_states, strict=True
         ):
             state.waiting = ("PodInitializing", "")
-            await self._run_container(container, state, init=True)
+            await self._run_with_restarts(container, state, init=True)
             if state.exit is None or state.exit.code != 0:
                 for main in self._main_states:
                     main.waiting = main.waiting or ("PodInitializing", "")
@@ -160,7 +161,7 @@ class PodWorker:
         containers = objects.spec(self._pod)["containers"]
         async with asyncio.TaskGroup() as group:
             for container, state in zip(containers, self._main_states, strict=True):
-                group.create_task(self._run_container(container, state, init=False))
+                group.create_task(self._run_with_restarts(container, state, init=False))
 
     async def _prepare(self) -> bool:
         """Wait until the pod's volumes and configuration are available. Return False if it is stopped first."""
@@ -178,7 +179,7 @@ class PodWorker:
                 return not self._stopping
         return False
 
-    async def _run_container(self, container: JsonObject, state: ContainerState, *, init: bool) -> None:
+    async def _run_with_restarts(self, container: JsonObject, state: ContainerState, *, init: bool) -> None:
         # An init container that has succeeded never runs again, even with restartPolicy Always.
         policy = "OnFailure" if init and self._restart_policy == "Always" else self._restart_policy
         exit_count = 0
@@ -242,6 +243,7 @@ class PodWorker:
             raise
 
     async def _become_ready(self, state: ContainerState, delay: float | None) -> None:
+        """Report the container as ready after `delay` seconds, or never if `delay` is None."""
         if delay is None:
             return
         if delay > 0:
@@ -284,7 +286,7 @@ class PodWorker:
 
     def _grace_period(self) -> float:
         """Return the current termination grace period in seconds."""
-        if self._deleted:
+        if self._object_gone:
             return _FORCE_DELETE_GRACE
         seconds = objects.metadata(self._pod).get("deletionGracePeriodSeconds")
         if seconds is None:
@@ -293,16 +295,16 @@ class PodWorker:
 
     async def _finish(self) -> None:
         """Post the final status, wait for the pod to be deleted, and then remove its object and files."""
-        if not self._deleted and not objects.is_finished_pod(self._pod):
+        if not self._object_gone and not objects.is_finished_pod(self._pod):
             self._mark_unfinished_as_killed()
             await self._post_status(final=True)
-        while not self._deleted and not objects.is_deleting(self._pod):
+        while not self._object_gone and not objects.is_deleting(self._pod):
             # Keep the logs of a finished pod available until the pod is deleted.
             self._changed.clear()
             await self._changed.wait()
-        if not self._deleted:
+        if not self._object_gone:
             await self._delete_pod_object()
-            while not self._deleted:
+            while not self._object_gone:
                 self._changed.clear()
                 await self._changed.wait()
         await self._context.runtime.forget(self._pod)
@@ -319,12 +321,12 @@ class PodWorker:
                 state.waiting = None
 
     async def _post_status(self, *, final: bool = False) -> None:
-        """Write the pod's status, unless the pod is gone."""
+        """Write the pod's status, unless the pod is gone. Only the `final` write may report Succeeded or Failed."""
         async with self._status_lock:
-            if self._deleted:
+            if self._object_gone:
                 return
             failed_init = any(state.exit is not None and state.exit.code != 0 for state in self._init_states)
-            if final and (failed_init or self._failure_fields):
+            if final and (failed_init or self._deadline_failure):
                 phase = "Failed"
             else:
                 phase = pod_phase(self._restart_policy, self._main_states, stopping=final or self._stopping)
@@ -340,17 +342,17 @@ class PodWorker:
                 now=self._context.clock.now(),
             )
             # The UID keeps the patch from changing a new pod with the same name.
-            patch = {"metadata": {"uid": self.uid}, "status": {**body, **(self._failure_fields if final else {})}}
+            patch = {"metadata": {"uid": self.uid}, "status": {**body, **(self._deadline_failure if final else {})}}
             path = resources.path(resources.PODS, *objects.key(self._pod), sub="status")
             await self._patch_with_retry(path, patch)
 
     async def _patch_with_retry(self, path: str, patch: JsonObject) -> None:
-        """Send a status patch and retry until the server accepts it or rejects it for good.
+        """Send a status patch and retry until the server accepts it or rejects it permanently (404 or 422).
 
         Only this worker knows how the containers exited, so the update must not be lost.
         """
         backoff = 0.05
-        while not self._deleted:
+        while not self._object_gone:
             try:
                 self._update_if_newer(await self._context.client.patch(path, patch, STRATEGIC_PATCH))
             except (ApiStatusError, OSError) as error:
@@ -373,7 +375,7 @@ class PodWorker:
         path = resources.path(resources.PODS, *objects.key(self._pod))
         options = {"gracePeriodSeconds": 0, "preconditions": {"uid": self.uid}}
         backoff = 0.05
-        while not self._deleted:
+        while not self._object_gone:
             try:
                 await self._context.client.delete(path, options)
             except (ApiStatusError, OSError) as error:

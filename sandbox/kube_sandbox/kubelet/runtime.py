@@ -108,10 +108,16 @@ class PodRuntime(Protocol):
 class SimulatedRuntime:
     """A runtime that runs no commands. Pod annotations control when containers become ready, exit and stop."""
 
-    def __init__(self, clock: SandboxClock, pause: float = 1.0) -> None:
-        """Create the runtime. By default, a container takes `pause` seconds to start, become ready or stop."""
+    def __init__(self, clock: SandboxClock, default_delay: float = 1.0) -> None:
+        """Create the runtime.
+
+        Args:
+            clock: The sandbox clock.
+            default_delay: The seconds that a pod takes to be prepared, to become ready, to stop and, if it belongs to a
+                Job, to run. Pod annotations override all but the first.
+        """
         self._clock = clock
-        self._default_delay = pause
+        self._default_delay = default_delay
 
     async def prepare(self, pod: JsonObject) -> None:
         """Simulate the time that pulling images and mounting volumes takes."""

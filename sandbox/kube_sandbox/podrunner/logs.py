@@ -1,4 +1,7 @@
-"""Stores container output in one file per run, and reads it back with the options of `kubectl logs`."""
+"""Stores container output in one file per run, and reads it back with the options of `kubectl logs`.
+
+A run is identified by the pod's `uid`, the container name and `attempt`, the restart count (0 for the first run).
+"""
 
 from __future__ import annotations
 
@@ -67,15 +70,15 @@ class LogWriter:
         self._partial_line += data
         *lines, self._partial_line = self._partial_line.split(b"\n")
         for line in lines:
-            self._write(line)
+            self._write_line(line)
         while len(self._partial_line) > _MAX_LINE_BYTES:
-            self._write(self._partial_line[:_MAX_LINE_BYTES])
+            self._write_line(self._partial_line[:_MAX_LINE_BYTES])
             self._partial_line = self._partial_line[_MAX_LINE_BYTES:]
         if lines:
             self._file.flush()
             self._changed()
 
-    def _write(self, line: bytes) -> None:
+    def _write_line(self, line: bytes) -> None:
         for start in range(0, max(len(line), 1), _MAX_LINE_BYTES):
             self._write_part(line[start : start + _MAX_LINE_BYTES])
 
@@ -91,7 +94,7 @@ class LogWriter:
     def close(self) -> None:
         """Write any buffered incomplete line and close the file."""
         if self._partial_line:
-            self._write(self._partial_line)
+            self._write_line(self._partial_line)
             self._partial_line = b""
         self._file.close()
         self._changed()
@@ -109,20 +112,20 @@ class LogStore:
         """
         self._root = root
         self._now = now
-        self._open: set[Path] = set()
+        self._incomplete_logs: set[Path] = set()
         self._waiters: dict[Path, asyncio.Event] = {}
 
     def writer(self, uid: str, container: str, attempt: int) -> LogWriter:
         """Return a writer for one run of a container."""
         path = self._path(uid, container, attempt)
         path.parent.mkdir(parents=True, exist_ok=True)
-        self._open.add(path)
+        self._incomplete_logs.add(path)
         return LogWriter(path, self._now, lambda: self._wake_readers(path))
 
     def mark_complete(self, uid: str, container: str, attempt: int) -> None:
         """Mark a run's log as complete, so that readers stop following it."""
         path = self._path(uid, container, attempt)
-        self._open.discard(path)
+        self._incomplete_logs.discard(path)
         self._wake_readers(path)
 
     def forget(self, uid: str) -> None:
@@ -167,12 +170,12 @@ class LogStore:
             for line in self._filter_lines(file.read(), query):
                 yield line
             while query.follow:
-                is_open = path in self._open
+                may_grow = path in self._incomplete_logs
                 more = file.read()
                 for line in more.splitlines(keepends=True):
                     yield line
                 if not more:
-                    if not is_open:
+                    if not may_grow:
                         return
                     await self._waiters.setdefault(path, asyncio.Event()).wait()
 

@@ -40,7 +40,7 @@ class Scheduler(Controller[Literal["round"]]):
             self.queue.add(_QUEUE_KEY)
 
     def _pod_changed(self, old: JsonObject | None, new: JsonObject | None) -> None:
-        became_pending = new is not None and _is_pending(new) and (old is None or not _is_pending(old))
+        became_pending = new is not None and _needs_scheduling(new) and (old is None or not _needs_scheduling(old))
         frees_resources = old is not None and _occupies_node(old) and (new is None or not _occupies_node(new))
         if became_pending or frees_resources:
             self.queue.add(_QUEUE_KEY)
@@ -48,7 +48,7 @@ class Scheduler(Controller[Literal["round"]]):
     async def sync(self, key: Literal["round"]) -> float | None:
         """Bind every pending pod that fits on a node, and mark the others as unschedulable."""
         del key
-        pending = self._pods.where(_is_pending)
+        pending = self._pods.where(_needs_scheduling)
         if not pending:
             return None
         by_node: dict[str, list[JsonObject]] = {}
@@ -101,11 +101,11 @@ class Scheduler(Controller[Literal["round"]]):
         stored = await self.client.patch(
             resources.path(resources.PODS, namespace, name, "status"), patch, STRATEGIC_PATCH
         )
-        self._pods.observe(stored)
+        self._pods.observe(stored)  # Update the cache, so that the next round does not repeat the patch and the Event.
         await self.events.record(pod, "Warning", "FailedScheduling", message)
 
 
-def _is_pending(pod: JsonObject) -> bool:
+def _needs_scheduling(pod: JsonObject) -> bool:
     spec = objects.spec(pod)
     return (
         not spec.get("nodeName")

@@ -27,7 +27,7 @@ class RunningApiServer:
     """An API server that runs on a background thread.
 
     Attributes:
-        server: The server. Access it only through `call` or `run`, or from its own loop.
+        server: The server. Access it only through `call` (coroutines) or `run` (functions), or from its own loop.
         url: The server's base URL.
         kubeconfig: The path of an admin kubeconfig.
         loop: The server's event loop, on which other components may run too.
@@ -111,7 +111,7 @@ def running_api_server(
         await server.stop()
 
     def run() -> None:
-        with contextlib.suppress(Exception):
+        with contextlib.suppress(Exception):  # A startup error is in `errors` and is raised in the calling thread.
             asyncio.run(main())
 
     thread = threading.Thread(target=run, name="sandbox-apiserver", daemon=True)

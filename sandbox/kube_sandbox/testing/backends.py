@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final
 from kube_sandbox.apimachinery import objects, resources
 from kube_sandbox.apiserver import ApiServerOptions
 from kube_sandbox.client import HttpClient
-from kube_sandbox.clock import LeapSandboxClock
+from kube_sandbox.clock import FastForwardSandboxClock
 from kube_sandbox.kubeconfig import KubeconfigContext, read_kubeconfig
 from kube_sandbox.testing.api_server import running_api_server
 from kube_sandbox.testing.base import ControlPlane
@@ -36,7 +36,10 @@ if TYPE_CHECKING:
 
 
 class EmbeddedControlPlane(ControlPlane):
-    """A control plane backed by the embedded API server, which runs on a background thread of this process."""
+    """A control plane backed by the embedded API server, which runs on a background thread of this process.
+
+    `self._server.run` executes a function on that thread, and `self._server.call` executes a coroutine there.
+    """
 
     description = "the embedded control plane"
 
@@ -161,7 +164,8 @@ class ExistingControlPlane(ControlPlane):
     def _create_namespace(self, name: str) -> None:
         self.client.create(resources.path(resources.NAMESPACES), {"metadata": {"name": name}})
         service_account_path = "/api/v1/namespaces/{}/serviceaccounts/default"
-        if self.client.request("GET", service_account_path.format("default")).status == 200:
+        creates_service_accounts = self.client.request("GET", service_account_path.format("default")).status == 200
+        if creates_service_accounts:
             # The cluster rejects pods until it has created the default ServiceAccount.
             self.eventually(
                 lambda: self.client.get(service_account_path.format(name)), f"{name} has its service account"
@@ -202,7 +206,7 @@ class ExistingControlPlane(ControlPlane):
 @contextlib.contextmanager
 def embedded_control_plane() -> Iterator[EmbeddedControlPlane]:
     """Run the embedded API server for the duration of the block."""
-    started = running_api_server(LeapSandboxClock(), ApiServerOptions(rbac=True))
+    started = running_api_server(FastForwardSandboxClock(), ApiServerOptions(rbac=True))
     with started as server, contextlib.closing(EmbeddedControlPlane(server)) as plane:
         yield plane
 
@@ -232,7 +236,7 @@ def existing_control_plane(kubeconfig: Path) -> Iterator[ExistingControlPlane]:
     with contextlib.ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="sandbox-"))
         plane = stack.enter_context(contextlib.closing(ExistingControlPlane(context, Path(folder))))
-        plane.client.get("/api/v1/namespaces/default")
+        plane.client.get("/api/v1/namespaces/default")  # Fail early if the cluster is unreachable or denies access.
         yield plane
         plane.wait_for_namespace_deletion()
 

@@ -107,7 +107,7 @@ def _start(assets: Path, folder: Path, stack: contextlib.ExitStack) -> RealApiSe
         f"--service-account-signing-key-file={folder / 'sa.key'}",
     ]
     if _minor_version(assets) < 24:
-        flags.append("--insecure-port=0")
+        flags.append("--insecure-port=0")  # Disables plain HTTP. Kubernetes 1.24 removed the flag.
     process = _start_process(stack, folder, [str(assets / "kube-apiserver"), *flags])
     url = f"https://127.0.0.1:{port}"
     kubeconfig = folder / "kubeconfig"
@@ -119,7 +119,8 @@ def _start(assets: Path, folder: Path, stack: contextlib.ExitStack) -> RealApiSe
 
 
 def _write_secrets(folder: Path, token: str) -> KeyPair:
-    ca = self_signed("")
+    """Write the server's certificates, keys and token file, and return the CA. It is also the serving certificate."""
+    ca = self_signed(host="")
     key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
     service_account_key = key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption()

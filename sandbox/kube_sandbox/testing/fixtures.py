@@ -1,11 +1,14 @@
-"""The objects behind the `faults`, `write_log` and `cluster_clock` fixtures. They need the embedded API server."""
+"""The objects behind the `faults`, `write_log` and `cluster_clock` fixtures. They need the embedded API server.
+
+The server runs in another thread. `RunningApiServer.run` runs a function there, and `call` runs a coroutine.
+"""
 
 from __future__ import annotations
 
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING
 
-from kube_sandbox.clock import LeapSandboxClock
+from kube_sandbox.clock import FastForwardSandboxClock
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -76,9 +79,10 @@ class WriteLogView:
         """Start the view at the current end of the server's write log."""
         self._server = server
         self._log = server.server.writes
-        self._start_index = server.run(self._total)
+        self._start_index = server.run(self._total_writes)
 
-    def _total(self) -> int:
+    def _total_writes(self) -> int:
+        """Return the number of logged writes, including old ones that the log has dropped."""
         return len(self._log) + self._log.dropped
 
     def __iter__(self) -> Iterator[Write]:
@@ -140,9 +144,9 @@ class ClusterClock:
     """
 
     def __init__(self, server: RunningApiServer) -> None:
-        """Wrap the server's clock, which must be a `LeapSandboxClock`."""
+        """Wrap the server's clock, which must be a `FastForwardSandboxClock`."""
         clock = server.server.clock
-        assert isinstance(clock, LeapSandboxClock), "the server must be started by embedded_control_plane"
+        assert isinstance(clock, FastForwardSandboxClock), "the server must be started by embedded_control_plane"
         self._server = server
         self._clock = clock
 

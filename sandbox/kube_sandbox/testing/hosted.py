@@ -111,7 +111,7 @@ class HostedControlPlane:
         """Poll `check` in the caller's thread until it returns a truthy value, and return that value.
 
         The check runs after every write to the API server, and also periodically. A 404 error from it counts as "not
-        yet".
+        yet". `what` describes the condition for the error message.
 
         Raises:
             AssertionError: The timeout expired.

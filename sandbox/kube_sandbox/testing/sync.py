@@ -26,6 +26,7 @@ class SyncClient:
     """
 
     def __init__(self, client: ApiClient, call: Callable[[Coroutine[Any, Any, Any]], Any]) -> None:
+        """Wrap a client. `call` runs a coroutine on the client's event loop and returns the result."""
         self._client = client
         self._call = call
 
@@ -129,7 +130,7 @@ class BackgroundLoop:
         Raises:
             TimeoutError: The coroutine took longer than a minute.
         """
-        assert self._loop is not None, "enter the loop first"
+        assert self._loop is not None, "BackgroundLoop is not running. Use it in a `with` block."
         return asyncio.run_coroutine_threadsafe(coroutine, self._loop).result(_TIMEOUT)
 
 

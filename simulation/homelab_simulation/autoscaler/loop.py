@@ -37,6 +37,10 @@ class Autoscaler:
         provider: The client for the cloud provider.
         clock: The source of time.
         options: The autoscaler's flags.
+
+    Attributes:
+        state: The data that the autoscaler keeps between iterations, including the journal.
+        snapshot: The cluster and the node groups as they were last observed.
     """
 
     def __init__(self, cluster: Cluster, provider: ProviderClient, clock: Clock, options: AutoscalerOptions) -> None:
@@ -65,7 +69,7 @@ class Autoscaler:
             for _ in range(pauses):
                 if clock.sleep(pause_length, stop):
                     break
-                self.advance()
+                self.advance_deletions()
         try:
             self._context.provider.cleanup()
         except CallError as error:
@@ -86,7 +90,7 @@ class Autoscaler:
             self._observer.add_journal_entry("LoopFailed", text=f"the API server: {error}")
         return any(entry.reason in _SCALING_REASONS for entry in self.state.journal[before:])
 
-    def advance(self) -> None:
+    def advance_deletions(self) -> None:
         """Advance the node deletions in progress. If the API server is unreachable, they are retried later."""
         try:
             self._scale_down.advance()

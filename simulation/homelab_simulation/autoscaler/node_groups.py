@@ -1,6 +1,10 @@
-"""Pure functions that classify nodes and describe a node group in one iteration of the simulated Cluster Autoscaler.
+"""Functions that classify nodes and describe a node group in one iteration of the simulated Cluster Autoscaler.
 
-They also build templates. A template is a Node that stands in for a group's future nodes when scheduling is simulated.
+The *provision time* is how long an instance may take to register its node. The *startup time* is how long that node
+may then take to become ready.
+
+The functions also build templates. A template is a Node that stands in for a group's future nodes when scheduling is
+simulated.
 """
 
 from __future__ import annotations
@@ -50,12 +54,13 @@ class GroupState:
         ready: Nodes that are ready.
         starting: Unready nodes that are still within the startup time.
         unready: Unready nodes that are past the startup time.
-        deleted: Nodes with the deletion taint.
+        being_deleted: Nodes with the deletion taint.
         suspended: Unready nodes with the Suspended condition, which marks a sleeping machine.
         unregistered: Instances that have no node yet and are still within the provision time.
         overdue: Instances that did not register within the provision time.
-        errors: Instances with a creation error.
-        upcoming: The number of nodes that the autoscaler expects to arrive.
+        failed_instances: Instances with a creation error.
+        upcoming: The number of future nodes that the scheduling simulation includes. It is normally `missing()`, but
+            some releases use 0 unless they requested a scale-up and the group is not in backoff.
     """
 
     group: NodeGroup
@@ -64,11 +69,11 @@ class GroupState:
     ready: list[JsonObject] = field(default_factory=list)
     starting: list[JsonObject] = field(default_factory=list)
     unready: list[JsonObject] = field(default_factory=list)
-    deleted: list[JsonObject] = field(default_factory=list)
+    being_deleted: list[JsonObject] = field(default_factory=list)
     suspended: list[JsonObject] = field(default_factory=list)
     unregistered: list[InstanceInfo] = field(default_factory=list)
     overdue: list[InstanceInfo] = field(default_factory=list)
-    errors: list[InstanceInfo] = field(default_factory=list)
+    failed_instances: list[InstanceInfo] = field(default_factory=list)
     upcoming: int = 0
 
     @property
@@ -135,7 +140,7 @@ def stable_for(node: JsonObject, now: datetime) -> float:
 def classify_node(group_state: GroupState, node: JsonObject, *, ready: bool, now: datetime) -> None:
     """Add a registered node to the matching list of the group's state."""
     if has_taint(node, TO_BE_DELETED_TAINT):
-        group_state.deleted.append(node)
+        group_state.being_deleted.append(node)
     elif ready:
         group_state.ready.append(node)
     elif objects.condition_is(node, "Suspended"):

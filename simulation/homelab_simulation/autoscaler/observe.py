@@ -1,7 +1,8 @@
 """Reads nodes, pods, groups and templates into the snapshot for one iteration of the simulated Cluster Autoscaler.
 
 A template is a Node object that shows what a new node of a group would look like. Refresh is the provider's gRPC method
-that the autoscaler calls once per iteration.
+that the autoscaler calls once per iteration. `options.generation` describes the behaviour that differs between Cluster
+Autoscaler releases.
 """
 
 from __future__ import annotations
@@ -146,7 +147,7 @@ class ObserveStep(LoopStep):
             group_state = self._build_group_state(snapshot, group)
             snapshot.group_states[group.id] = group_state
             instances = self._instances(group.id)
-            group_state.errors = [instance for instance in instances if instance.error]
+            group_state.failed_instances = [instance for instance in instances if instance.error]
             for instance in node_groups.unregistered_instances(instances, snapshot.nodes):
                 # The result is unused. The real autoscaler makes this call, so the provider must handle it.
                 self.group_of(fake_node(instance.id, reason="unregistered"))

@@ -18,7 +18,6 @@ class Generation(Enum):
     """A range of Cluster Autoscaler releases that behave the same towards a provider.
 
     V1_33 covers 1.29 to 1.33, plus 1.34.0 and 1.34.1. V1_34 covers 1.34.2 and later 1.34 releases.
-    In the properties below, "it" is a release in the range.
     """
 
     V1_33 = "1.33"
@@ -28,17 +27,17 @@ class Generation(Enum):
 
     @property
     def uses_old_fields(self) -> bool:
-        """Whether it uses the Kubernetes-typed protobuf fields (durations in nanoseconds and `nodeInfo`)."""
+        """Whether the release uses the Kubernetes-typed protobuf fields (durations in nanoseconds and `nodeInfo`)."""
         return self in {Generation.V1_33, Generation.V1_34}
 
     @property
     def uses_new_fields(self) -> bool:
-        """Whether it uses the protobuf well-known types and `nodeBytes`. They take precedence over the old fields."""
+        """Whether the release uses the protobuf well-known types and `nodeBytes`, in preference to the old fields."""
         return self is not Generation.V1_33
 
     @property
     def crashes_without_durations(self) -> bool:
-        """Whether group options without a duration crash it. Later releases read a missing duration as 0."""
+        """Whether group options without a duration crash the release. Later releases read a missing duration as 0."""
         return self.uses_old_fields
 
     @property
@@ -51,35 +50,35 @@ class Generation(Enum):
 
     @property
     def queries_before_refresh(self) -> bool:
-        """Whether it requests the group and template of ready nodes before calling Refresh."""
+        """Whether the release requests the group and template of ready nodes before calling Refresh."""
         return self in {Generation.V1_35, Generation.V1_36}
 
     @property
     def cordons(self) -> bool:
-        """Whether, by default, it cordons a node before deleting the node."""
+        """Whether, by default, the release cordons a node before deleting the node."""
         return self is not Generation.V1_33
 
     @property
     def reverts_timed_out_scale_ups(self) -> bool:
-        """Whether it reverts a timed-out scale-up by calling DecreaseTargetSize."""
+        """Whether the release reverts a timed-out scale-up by calling DecreaseTargetSize."""
         return self is Generation.V1_36
 
     @property
     def needs_request_for_upcoming(self) -> bool:
-        """Whether it counts upcoming nodes only while it tracks a scale-up request and the group is not in backoff.
+        """Whether upcoming nodes count only while their group has a tracked scale-up request and is not in backoff.
 
-        Upcoming nodes are those that it has requested and still expects to arrive.
+        Upcoming nodes are nodes that the autoscaler has requested and still expects to arrive.
         """
         return self is Generation.V1_36
 
     @property
     def queries_template_after_delete(self) -> bool:
-        """Whether it requests the group's template after a successful deletion."""
+        """Whether the release requests the group's template after a successful deletion."""
         return self is Generation.V1_36
 
     @property
     def crashes_when_node_loses_group(self) -> bool:
-        """Whether it crashes if a node loses its group during scale-down."""
+        """Whether the release crashes if a node loses its group during scale-down."""
         return self is not Generation.V1_36
 
 

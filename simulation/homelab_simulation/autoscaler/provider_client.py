@@ -95,6 +95,8 @@ class GroupOptions:
         startup_time: How long an unready node still counts as starting. From Cluster Autoscaler 1.35 on, this is 0
             whenever the provider returns options, because the protocol has no field for it.
         zero_or_max: The group scales only as a whole, to zero or to its maximum size.
+
+    The other fields override the matching flags in `AutoscalerOptions` and `AutoscalerDurations`.
     """
 
     utilization_threshold: float
@@ -122,6 +124,9 @@ class ProviderClient:
     Args:
         channel: The gRPC channel to the provider.
         options: Provides the simulated release, the call timeout and the default group options.
+
+    Attributes:
+        calls: All RPCs so far, oldest first.
     """
 
     def __init__(self, channel: grpc.Channel, options: AutoscalerOptions) -> None:
@@ -315,13 +320,18 @@ class ProviderClient:
     def _read_duration(
         self, group: str, message: pb.NodeGroupAutoscalingOptions, new_field: Any, old_field: Any
     ) -> float:
+        """Return a duration in seconds. `new_field` and `old_field` are the names of its two protobuf fields.
+
+        Raises:
+            CrashError: No field that the release reads is set, and the release cannot handle that.
+        """
         generation = self._options.generation
         if generation.uses_new_fields and message.HasField(new_field):
             return float(getattr(message, new_field).ToTimedelta().total_seconds())
         if generation.uses_old_fields and message.HasField(old_field):
             return float(getattr(message, old_field).duration) / _NANOSECONDS_PER_SECOND
         if generation.crashes_without_durations:
-            raise CrashError(f"group {group}: options without {old_field}")
+            raise CrashError(f"group {group}: the options do not set {old_field}")
         return 0.0
 
     def _set_period(
@@ -341,7 +351,10 @@ def provider_id(node: JsonObject) -> str:
 
 
 def fake_node(instance_id: str, reason: str) -> JsonObject:
-    """Build the placeholder node that the autoscaler sends to the provider for an instance without a Node."""
+    """Build the placeholder node that the autoscaler sends to the provider for an instance without a Node.
+
+    `reason` is "unregistered" or "create-error", and is sent as an annotation. An empty reason adds no annotation.
+    """
     annotations = {FAKE_NODE_REASON: reason} if reason else {}
     return {"metadata": {"name": instance_id, "annotations": annotations}, "spec": {"providerID": instance_id}}
 
@@ -356,7 +369,9 @@ def decode_template(group: str, encoded: bytes) -> JsonObject:
         node = node_pb.Node.FromString(encoded)
     except Exception as error:
         # The code is OK because the RPC itself succeeded.
-        raise CallError("NodeGroupTemplateNodeInfo", grpc.StatusCode.OK, f"does not decode: {error}") from error
+        raise CallError(
+            "NodeGroupTemplateNodeInfo", grpc.StatusCode.OK, f"cannot decode the template: {error}"
+        ) from error
     return {
         "metadata": {"name": f"template-node-for-{group}", "labels": dict(node.metadata.labels)},
         "spec": {

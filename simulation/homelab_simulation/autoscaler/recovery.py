@@ -20,14 +20,17 @@ class RecoveryStep(LoopStep):
     """The step of the loop that handles failures, after reading the cluster and before scaling."""
 
     def update_scale_up_requests(self, snapshot: ClusterSnapshot) -> None:
-        """Drop fulfilled scale-up requests. Drop timed-out ones too, and put their groups in backoff."""
+        """Drop fulfilled scale-up requests. Drop timed-out ones too, and put their groups in backoff.
+
+        Some releases of Cluster Autoscaler also lower the target size again after a timeout.
+        """
         now = self._clock.monotonic()
         for group_id, request in list(self._state.scale_up_requests.items()):
             group_state = snapshot.group_states.get(group_id)
             if group_state is None or group_state.missing() <= 0:
                 del self._state.scale_up_requests[group_id]
                 continue
-            if now - request.at <= group_state.options.provision_time:
+            if now - request.last_increase_at <= group_state.options.provision_time:
                 continue
             self.add_journal_entry(
                 "ScaleUpTimedOut", group_id, f"{request.increase} asked, {group_state.missing()} missing"
@@ -52,16 +55,20 @@ class RecoveryStep(LoopStep):
         remains and no backoff starts. The pods may then trigger a scale-up of any group, including the same one.
         """
         for group_state in snapshot.group_states.values():
-            new_errors = [instance for instance in group_state.errors if instance.id not in self._state.errors_seen]
+            newly_failed = [
+                instance for instance in group_state.failed_instances if instance.id not in self._state.errors_seen
+            ]
             request = self._state.scale_up_requests.get(group_state.id)
-            if new_errors and request is not None and group_state.missing() > 0:
-                code_and_message = new_errors[0].error or ()
+            if newly_failed and request is not None and group_state.missing() > 0:
+                code_and_message = newly_failed[0].error or ()
                 self.add_journal_entry("ScaleUpFailed", group_state.id, ": ".join(code_and_message))
-                request.increase -= len(new_errors)
+                request.increase -= len(newly_failed)
                 if request.increase <= 0:
                     del self._state.scale_up_requests[group_state.id]
                 self.record_failure(snapshot, group_state.id, "create error")
-        self._state.errors_seen = {i.id for group_state in snapshot.group_states.values() for i in group_state.errors}
+        self._state.errors_seen = {
+            instance.id for group_state in snapshot.group_states.values() for instance in group_state.failed_instances
+        }
 
     def remove_long_unregistered(self, snapshot: ClusterSnapshot) -> bool:
         """Delete instances that did not register in time, down to minSize. Return whether any was deleted."""
@@ -90,11 +97,11 @@ class RecoveryStep(LoopStep):
     def delete_failed_instances(self, snapshot: ClusterSnapshot) -> None:
         """Delete the instances with creation errors. This repeats in every iteration until they are gone."""
         for group_state in snapshot.group_states.values():
-            if group_state.errors:
+            if group_state.failed_instances:
                 self._delete_failed(group_state)
 
     def _delete_failed(self, group_state: GroupState) -> None:
-        to_delete = group_state.errors
+        to_delete = group_state.failed_instances
         reason = "create-error"
         try:
             if self._provider.group_options(group_state.id).zero_or_max:
@@ -110,15 +117,18 @@ class RecoveryStep(LoopStep):
     def fix_target_sizes(self, snapshot: ClusterSnapshot) -> None:
         """Lower a target size that has exceeded the group's nodes and instances for the whole provision time.
 
+        A group with neither nodes nor unregistered instances is never corrected.
+
         Raises:
             IterationAbortedError: A correction was attempted, which ends the iteration.
         """
         now = self._clock.monotonic()
         for group_state in snapshot.group_states.values():
-            registered = len(group_state.registered) + len(group_state.deleted)
+            node_count = len(group_state.registered) + len(group_state.being_deleted)
             unregistered = len(group_state.unregistered) + len(group_state.overdue)
-            difference = registered - group_state.target  # Negative if the target is too high, as `decrease` expects.
-            if group_state.target <= registered + unregistered or (registered == 0 and unregistered == 0):
+            difference = node_count - group_state.target  # Negative if the target is too high, as `decrease` expects.
+            is_empty = node_count == 0 and unregistered == 0
+            if group_state.target <= node_count + unregistered or is_empty:
                 self._state.mismatch_since.pop(group_state.id, None)
                 continue
             previous_difference, since = self._state.mismatch_since.get(group_state.id, (difference, now))

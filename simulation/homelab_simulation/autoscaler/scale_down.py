@@ -117,6 +117,9 @@ class ScaleDownStep(LoopStep):
 
     The real autoscaler deletes nodes in goroutines. Here `advance` moves each deletion forward explicitly, so that a
     test can stop at any point.
+
+    `_options` holds the autoscaler's own flags and `_times` its delays in seconds. `_options.generation` is the range
+    of Cluster Autoscaler releases that is simulated. Settings for one group come from the provider as `GroupOptions`.
     """
 
     def __init__(self, context: AutoscalerContext, observer: ObserveStep) -> None:
@@ -153,25 +156,26 @@ class ScaleDownStep(LoopStep):
         return {"key": key, "value": str(int(self._clock.now().timestamp())), "effect": effect}
 
     def _try_start_deletion(self, snapshot: ClusterSnapshot, name: str, now: float) -> bool:
+        """Taint a node for deletion and return True, unless it is too early or its group is at its minimum size."""
         node = next(node for node in snapshot.nodes if objects.name(node) == name)
         group_state = snapshot.group_states[snapshot.group_of_node[name]]
         try:
-            options = self._provider.group_options(group_state.id)
-            target = self._provider.target_size(group_state.id)
+            group_options = self._provider.group_options(group_state.id)
+            target_size = self._provider.target_size(group_state.id)
         except CallError as error:
             self.add_journal_entry("ScaleDownRefused", name, str(error))
             return False
-        required_time = options.unneeded_time if snapshot.ready[name] else options.unready_time
+        required_time = group_options.unneeded_time if snapshot.ready[name] else group_options.unready_time
         if now - self._state.unneeded_since[name] < required_time:
             return False
         deleting_count = sum(deletion.group == group_state.id for deletion in self._state.deletions.values())
-        if target - deleting_count <= group_state.group.min_size:
+        if target_size - deleting_count <= group_state.group.min_size:
             return False
         taints = [
             *taints_except(node, DELETION_CANDIDATE_TAINT),
             self._new_taint(TO_BE_DELETED_TAINT, "NoSchedule"),
         ]
-        # This depends on the simulated release. None leaves an existing cordon unchanged.
+        # Only some releases cordon the node. None leaves an existing cordon unchanged.
         cordon = True if self._options.generation.cordons else None
         if not self._cluster.update_node(node, taints, unschedulable=cordon):
             return False
@@ -198,10 +202,10 @@ class ScaleDownStep(LoopStep):
                 for state in snapshot.schedulable_nodes()
                 if objects.name(state.node) != name and objects.name(state.node) not in unneeded
             ]
-            options = snapshot.group_states[group_id].options
+            group_options = snapshot.group_states[group_id].options
             ready = snapshot.ready[name]
             if is_removable(
-                node, snapshot.pods, others, options, ready=ready, skip_system_pods=self._options.skip_system_pods
+                node, snapshot.pods, others, group_options, ready=ready, skip_system_pods=self._options.skip_system_pods
             ):
                 unneeded.append(name)
         return sorted(unneeded, key=lambda name: (self._state.unneeded_since.get(name, now), name))

@@ -116,7 +116,10 @@ class ScaleUpStep(LoopStep):
     """The step of the loop that adds nodes."""
 
     def scale_up(self, snapshot: ClusterSnapshot) -> bool:
-        """Request nodes for pods that fit on no ready or requested node. Return whether any pod is unschedulable."""
+        """Request nodes for pods that fit on no ready or requested node. Return whether any pod is unschedulable.
+
+        The loop skips scale-down if the result is True, even if no node was requested.
+        """
         pods = unschedulable_pods(snapshot.pods, self._clock.now(), self._times.new_pod_delay)
         if not pods:
             return False
@@ -169,7 +172,7 @@ class ScaleUpStep(LoopStep):
     def _is_group_healthy(self, group_state: GroupState) -> bool:
         """Return whether few enough nodes are unready. Nodes being added or deleted do not count."""
         request = self._state.scale_up_requests.get(group_state.id)
-        expected = group_state.target - (request.increase if request else 0) - len(group_state.deleted)
+        expected = group_state.target - (request.increase if request else 0) - len(group_state.being_deleted)
         unready = expected - len(group_state.ready)
         tolerated_fraction = self._options.max_total_unready_percentage / 100
         return unready <= self._options.ok_total_unready or unready <= max(expected, 0) * tolerated_fraction

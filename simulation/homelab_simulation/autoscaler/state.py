@@ -17,11 +17,11 @@ class ScaleUpRequest:
 
     Attributes:
         increase: The total number of nodes requested. Creation errors reduce it, but arriving nodes do not.
-        at: The time of the latest increase.
+        last_increase_at: The time of the latest increase. The scale-up times out relative to it.
     """
 
     increase: int
-    at: float
+    last_increase_at: float
 
 
 @dataclass(slots=True)
@@ -94,6 +94,7 @@ class AutoscalerState:
         deleted_at: When the provider accepted a deletion, by node name.
         last_failure_at: When a scale-up or a node deletion last failed. Scale-down pauses for a while after this time,
             and after `last_scale_up_at` and `last_scale_down_at`.
+        journal: What the autoscaler has done, oldest entry first.
         old_taints_cleaned: Whether the deletion taints that an earlier process left behind have been removed.
     """
 
@@ -134,5 +135,5 @@ class AutoscalerState:
             self.scale_up_requests[group] = ScaleUpRequest(delta, now)
         else:
             existing.increase += delta
-            existing.at = now
+            existing.last_increase_at = now
         self.last_scale_up_at = now

@@ -47,18 +47,19 @@ class ClusterApi:
         self.kinds = ClusterApiKinds(version)
         self._tasks: list[asyncio.Task[None]] = []
         self._chassis_controller: ChassisController | None = None
+        """The infrastructure provider, which runs a simulated machine for each SimulatedChassis object."""
 
     async def start(self, cluster: CompanionContext) -> Mapping[str, str]:
-        """Install the CRDs and start the controllers."""
+        """Install the CRDs and start the controllers. Return no environment variables for pods."""
         client = cluster.client(USER)
         await self._install_crds(client)
         informers = InformerSet(client, cluster.clock)
-        shared = (cluster.clock, informers, self.kinds)
-        self._chassis_controller = ChassisController(cluster.client, *shared, cluster.timings)
+        shared_args = (cluster.clock, informers, self.kinds)
+        self._chassis_controller = ChassisController(cluster.client, *shared_args, cluster.timings)
         controllers: tuple[Any, ...] = (
-            ClusterController(client, *shared),
-            MachineController(client, *shared, cluster.timings.factor),
-            BootstrapController(cluster.client("system:serviceaccount:capi-system:simulated-bootstrap"), *shared),
+            ClusterController(client, *shared_args),
+            MachineController(client, *shared_args, cluster.timings.factor),
+            BootstrapController(cluster.client("system:serviceaccount:capi-system:simulated-bootstrap"), *shared_args),
             self._chassis_controller,
         )
         for controller in controllers:
@@ -85,6 +86,8 @@ class ClusterApi:
             await _wait_until_served(client, resources.path(resource))
 
     def _spawn(self, name: str, work: Callable[[], Coroutine[None, None, None]], cluster: CompanionContext) -> None:
+        """Run `work` in a background task, and restart it whenever it returns or fails."""
+
         async def keep_running() -> None:
             while True:
                 try:

@@ -86,6 +86,7 @@ def _with_required(schema: JsonObject, *required: str) -> JsonObject:
     return {**schema, "required": list(required)}
 
 
+# The spec of a SimulatedChassis. docs/simulated-machines.md describes the delays and the faults.
 _CHASSIS_SPEC: Final = _object(
     providerID=_STRING,
     bootSeconds=_SECONDS,
@@ -95,6 +96,7 @@ _CHASSIS_SPEC: Final = _object(
 
 
 def _reference(*, v1beta1: bool) -> JsonObject:
+    """Return the schema of a reference to another object, such as `infrastructureRef`."""
     if v1beta1:
         return _object(apiVersion=_STRING, kind=_STRING, name=_STRING, namespace=_STRING, uid=_STRING)
     return _with_required(_object(apiGroup=_STRING, kind=_STRING, name=_STRING), "apiGroup", "kind", "name")

@@ -49,12 +49,12 @@ class MachineController(Controller[ObjectKey]):
     component = "machine-controller"
 
     def __init__(
-        self, client: ApiClient, clock: SandboxClock, informers: InformerSet, kinds: ClusterApiKinds, factor: float
+        self, client: ApiClient, clock: SandboxClock, informers: InformerSet, kinds: ClusterApiKinds, speedup: float
     ) -> None:
-        """Create the controller. `factor` is the speed-up of the simulation, which shortens the retry interval."""
+        """Create the controller. `speedup` is how many times faster than real time the simulation runs."""
         super().__init__(client, clock, informers)
         self._kinds = kinds
-        self._requeue_seconds = _REQUEUE_SECONDS / factor
+        self._requeue_seconds = _REQUEUE_SECONDS / speedup
         self._machines = self.informer(kinds.machine)
         self._nodes = self.informer(resources.NODES)
         self.informer(kinds.cluster).on_change(lambda old, new: self._cluster_changed(new or old))
@@ -221,20 +221,22 @@ class MachineController(Controller[ObjectKey]):
     async def _drain_and_detach(self, machine: JsonObject, node_name: str) -> str | None:
         """Drain the node and check its volumes. Return a message about what is pending, or None when done."""
         machine_annotations = objects.annotations(machine)
-        drain_fields = ("nodeDrainTimeout", "nodeDrainStartTime")
-        if SKIP_DRAIN not in machine_annotations and not await self._has_timed_out(machine, *drain_fields):
+        if SKIP_DRAIN not in machine_annotations and not await self._start_or_check_timeout(
+            machine, timeout_field="nodeDrainTimeout", start_field="nodeDrainStartTime"
+        ):
             remaining = await drain(self.client, node_name)
             if remaining:
                 return f"drain of node {node_name} is not completed: {', '.join(remaining)}"
-        detach_fields = ("nodeVolumeDetachTimeout", "waitForNodeVolumeDetachStartTime")
-        if SKIP_DETACH not in machine_annotations and not await self._has_timed_out(machine, *detach_fields):
+        if SKIP_DETACH not in machine_annotations and not await self._start_or_check_timeout(
+            machine, timeout_field="nodeVolumeDetachTimeout", start_field="waitForNodeVolumeDetachStartTime"
+        ):
             volumes = await volume_attachments(self.client, node_name)
             if volumes:
                 return f"volumes are attached to node {node_name}: {', '.join(volumes)}"
         return None
 
-    async def _has_timed_out(self, machine: JsonObject, timeout_field: str, start_field: str) -> bool:
-        """Return whether a deletion step has timed out. The first call records the step's start time."""
+    async def _start_or_check_timeout(self, machine: JsonObject, timeout_field: str, start_field: str) -> bool:
+        """Write a deletion step's start time to the status if it is missing. Return whether the step has timed out."""
         timestamp = (objects.status(machine).get("deletion") or {}).get(start_field)
         started_at = objects.parse_time(timestamp)
         if started_at is None:

@@ -77,15 +77,15 @@ class ChassisController(Controller[ObjectKey]):
 
     def __init__(
         self,
-        clients: Callable[[str], ApiClient],
+        client_for: Callable[[str], ApiClient],
         clock: SandboxClock,
         informers: InformerSet,
         kinds: ClusterApiKinds,
         timings: Timings,
     ) -> None:
-        """Create the controller. `clients` returns a client for a user name, because each kubelet has its own."""
-        super().__init__(clients(f"system:serviceaccount:capi-system:{self.component}"), clock, informers)
-        self._clients = clients
+        """Create the controller. `client_for` returns the client of a user name. Each kubelet has its own."""
+        super().__init__(client_for(f"system:serviceaccount:capi-system:{self.component}"), clock, informers)
+        self._client_for = client_for
         self._kinds = kinds
         self._timings = timings
         self._kubelet_tasks: dict[str, asyncio.Task[None]] = {}
@@ -114,7 +114,7 @@ class ChassisController(Controller[ObjectKey]):
                 "resourceVersion": objects.metadata(chassis)["resourceVersion"],
             }
             self._chassis.observe(await self._patch(key, {"metadata": metadata}))
-            return None
+            return None  # The change queues the chassis again.
         owner = owning_machine(chassis)
         machine = self._machines.get(owner) if owner is not None else None
         if machine is None or not (objects.spec(machine).get("bootstrap") or {}).get("dataSecretName"):
@@ -163,12 +163,12 @@ class ChassisController(Controller[ObjectKey]):
         return None
 
     def _new_kubelet(self, node: NodeSpec) -> Kubelet:
-        client = self._clients(f"system:node:{node.name}")
+        client = self._client_for(f"system:node:{node.name}")
         return Kubelet(
             client,
             self.clock,
             node,
-            SimulatedRuntime(self.clock, pause=1.0 / self._timings.factor),
+            SimulatedRuntime(self.clock, default_delay=1.0 / self._timings.factor),
             self._timings.kubelet,
         )
 
@@ -178,6 +178,7 @@ class ChassisController(Controller[ObjectKey]):
             task.cancel()
 
     async def _patch(self, key: ObjectKey, body: Any, sub: str | None = None) -> JsonObject:
+        """Patch a SimulatedChassis, or its subresource `sub`."""
         return await self.client.patch(resources.path(self._kinds.chassis, *key, sub=sub), body)
 
     async def close(self) -> None:

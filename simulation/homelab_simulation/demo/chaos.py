@@ -37,11 +37,11 @@ class ManagerKiller:
         self,
         children: ChildProcesses,
         screen: Screen,
-        holder: Callable[[], str],
-        busy: Callable[[], bool],
+        get_leader: Callable[[], str],
+        is_busy: Callable[[], bool],
         *,
         kills: int,
-        length: float,
+        spread_seconds: float,
         seed: int | None,
     ) -> None:
         """Plan the kills. Entering the context starts the thread.
@@ -49,20 +49,20 @@ class ManagerKiller:
         Args:
             children: Holds the manager process and restarts it.
             screen: Displays each kill.
-            holder: Returns the identity of the current leader. It may raise ApiError.
-            busy: Returns whether any machine is booting or shutting down.
+            get_leader: Returns the identity of the current leader. It may raise ApiError.
+            is_busy: Returns whether the countdown should run at full speed, for example while a machine boots.
             kills: The number of kills.
-            length: The kill times are drawn from this many seconds of countdown at full speed.
+            spread_seconds: The kill times are drawn from this many seconds of countdown at full speed.
             seed: The random seed for the kill times, or None to pick one.
         """
         self.seed = random.randrange(10**6) if seed is None else seed  # noqa: S311 - not used for security
         rng = random.Random(self.seed)  # noqa: S311 - not used for security
-        moments = sorted(rng.uniform(0, length) for _ in range(kills))
+        moments = sorted(rng.uniform(0, spread_seconds) for _ in range(kills))
         self._countdowns = [later - earlier for earlier, later in pairwise([0.0, *moments])]
         self._children = children
         self._screen = screen
-        self._get_leader = holder
-        self._is_busy = busy
+        self._get_leader = get_leader
+        self._is_busy = is_busy
         self._stop = threading.Event()
         self._done = threading.Event()
         self._thread = threading.Thread(target=self._run, name="killer", daemon=True)
@@ -102,6 +102,7 @@ class ManagerKiller:
         self._done.set()
 
     def _leader(self) -> str:
+        """Return the leader's identity, or an empty string if there is none or it cannot be read."""
         try:
             return self._get_leader()
         except ApiError:

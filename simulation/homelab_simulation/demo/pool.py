@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
 NAMESPACE: Final = "default"
 GROUP: Final = "rack"
+"""The name of the pool's Group object. `names.GROUP` is the API group."""
 API_VERSION: Final = f"{names.GROUP}/v2alpha1"
 CREDENTIALS_SECRET: Final = "bmc"  # noqa: S105 - a name, not a credential
 MACHINE_CAPACITY: Final = {"cpu": "4", "memory": "8Gi", "pods": "110"}
@@ -30,14 +31,14 @@ def slot_name(number: int) -> str:
     return f"{GROUP}-{number}"
 
 
-def machines(names: Iterable[str]) -> list[JsonObject]:
+def machines(machine_names: Iterable[str]) -> list[JsonObject]:
     """Return definitions of small simulated machines that start powered off and boot in 40 seconds."""
     behaviour = {"boot_seconds": 40.0, "stop_seconds": 5.0}
-    return [{"name": name, "capacity": MACHINE_CAPACITY, "behaviour": behaviour} for name in names]
+    return [{"name": name, "capacity": MACHINE_CAPACITY, "behaviour": behaviour} for name in machine_names]
 
 
-def group(machines: int, time_factor: float) -> JsonObject:
-    """Return the Group for a pool of `machines` machines. Its drain timeout is divided by `time_factor`.
+def group(size: int, time_factor: float) -> JsonObject:
+    """Return the Group for a pool of `size` machines. Its drain timeout is divided by `time_factor`.
 
     It sets no autoscaler options on purpose. From 1.35 on, Cluster Autoscaler uses a node startup time of zero for a
     group with options. It then requests an extra machine if it sees a node that is registered but not yet ready.
@@ -48,7 +49,7 @@ def group(machines: int, time_factor: float) -> JsonObject:
         "metadata": {"name": GROUP, "namespace": NAMESPACE},
         "spec": {
             "minSize": 0,
-            "maxSize": machines,
+            "maxSize": size,
             "nodeReadinessTaints": [],
             "template": {"capacity": MACHINE_CAPACITY, "labels": {"kubernetes.io/os": "linux"}},
             "drain": {"timeout": format_duration(300 / time_factor), "force": True},
@@ -109,6 +110,6 @@ def pod(number: int) -> JsonObject:
     }
 
 
-def format_duration(value: float) -> str:
+def format_duration(seconds: float) -> str:
     """Format seconds as an API duration in whole milliseconds, at least `1ms`."""
-    return f"{max(1, round(value * 1000))}ms"
+    return f"{max(1, round(seconds * 1000))}ms"

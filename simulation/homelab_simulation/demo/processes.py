@@ -90,9 +90,9 @@ class ChildProcesses:
             module: The module to run. Defaults to the `homelab-autoscaler` CLI.
             restart_on_exit: Make `check` restart the process when it exits, instead of raising an error.
         """
-        return self.run(name, (sys.executable, "-m", module, *arguments), restart_on_exit=restart_on_exit)
+        return self.start_command(name, (sys.executable, "-m", module, *arguments), restart_on_exit=restart_on_exit)
 
-    def run(self, name: str, command: Sequence[str], *, restart_on_exit: bool = False) -> ChildProcess:
+    def start_command(self, name: str, command: Sequence[str], *, restart_on_exit: bool = False) -> ChildProcess:
         """Start any command in the background. `name` and `restart_on_exit` work as in `start`."""
         child = self._launch(name, tuple(command), restart_on_exit=restart_on_exit)
         self._children.append(child)

@@ -99,7 +99,10 @@ def parse_ledger(lines: str) -> list[PowerCommand]:
 
 
 def manager_writes(writes: Iterable[dict[str, Any]]) -> Counter[str]:
-    """Count the manager's committed writes by resource, excluding Lease renewals and Events."""
+    """Count the manager's committed writes by resource, excluding Lease renewals and Events.
+
+    `writes` are the entries of the sandbox API server's write log. Their `agent` is the client's User-Agent.
+    """
     return Counter(
         f"{write['resource']}.{write['group']}" if write["group"] else write["resource"]
         for write in writes
@@ -131,7 +134,8 @@ def autoscaling_report(outcome: ScenarioResult, time_factor: float) -> Renderabl
         Text(""),
         Text.assemble(
             ("Manager", "bold"),
-            f"  led {outcome.leading_after:.1f} s after its start, {outcome.manager_peak_mib:.0f} MiB resident at most",
+            f"  led {outcome.seconds_until_leader:.1f} s after its start, "
+            f"{outcome.manager_peak_mib:.0f} MiB resident at most",
         ),
     )
 

@@ -129,7 +129,7 @@ class BmcServer:
     async def _patch_behaviour(self, request: web.Request) -> web.Response:
         machine = self._find_machine(request)
         try:
-            machine.change(machine.behaviour.changed(await _json_body(request)))
+            machine.set_behaviour(machine.behaviour.with_changes(await _json_body(request)))
         except ValueError as error:
             raise _HttpError(400, str(error)) from None
         return web.json_response(machine.to_json())

@@ -74,7 +74,7 @@ def machine_from_json(entry: object, location: str) -> MachineSpec:
         **capacity_argument,
     )
     try:
-        behaviour = Behaviour().changed(entry.get("behaviour") or {})
+        behaviour = Behaviour().with_changes(entry.get("behaviour") or {})
     except ValueError as error:
         raise ValueError(f"{location}.behaviour: {error}") from None
     return MachineSpec(name, node, behaviour, initially_on=bool(entry.get("initiallyOn")))

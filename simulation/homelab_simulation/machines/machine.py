@@ -65,7 +65,8 @@ class CommandResult:
     """The outcome of a power command.
 
     Attributes:
-        result: `accepted`, `unchanged`, `ignored` or `refused`, as recorded in the ledger.
+        result: The ledger entry. `accepted` starts a transition. `unchanged` means that the machine is already in or
+            moving to that state. `ignored` (success is reported) and `refused` are simulated firmware faults.
         acknowledged: Whether the sender receives a success response.
     """
 
@@ -89,11 +90,11 @@ class Machine:
         self._history: list[tuple[datetime, Power]] = []
         self._listeners: list[Callable[[Machine], None]] = []
         self._power_changed = asyncio.Event()
-        self._transition: asyncio.Task[None] | None = None
-        self._pending_command: str | None = None
-        self._os_task: asyncio.Task[None] | None = None
+        self._transition: asyncio.Task[None] | None = None  # The boot or shutdown in progress.
+        self._pending_command: str | None = None  # `on` or `off`: the command that `_transition` executes.
+        self._os_task: asyncio.Task[None] | None = None  # Runs the kubelet.
         self._kubelet: Kubelet | None = None
-        self._suspended = False
+        self._suspended = False  # Suspended to RAM: the power is off, but the paused kubelet is kept.
         self._runtime: MachineRuntime | None = None
 
     @property
@@ -196,7 +197,7 @@ class Machine:
             self._set_power(Power.BOOTING)
             self._start_transition("on", self._boot())
 
-    def change(self, behaviour: Behaviour) -> None:
+    def set_behaviour(self, behaviour: Behaviour) -> None:
         """Replace the machine's behaviour. A delay that is already running keeps its original length."""
         self.behaviour = behaviour
         if self._kubelet is not None and not self._suspended:
@@ -262,7 +263,7 @@ class Machine:
         self._set_power(Power.BOOTING)
         await self._context.clock.sleep(self.behaviour.boot_seconds)
         if self.behaviour.dead:
-            return
+            return  # A dead machine draws power but stays in BOOTING.
         self._suspended = False
         if self.behaviour.restarts_kubelet:
             self._stop_os()
@@ -275,12 +276,13 @@ class Machine:
         self._set_power(Power.BOOTING)
         await self._context.clock.sleep(self.behaviour.boot_seconds)
         if self.behaviour.dead:
-            return
+            return  # A dead machine draws power but stays in BOOTING.
         self._start_os()
         self._set_power(Power.UP)
 
     async def _power_off(self) -> None:
         await self._context.clock.sleep(self.behaviour.firmware_delay)
+        # A machine that is still resuming has not left its suspend yet, so it stays suspended.
         suspends = self._suspended or (self.behaviour.suspends and self._kubelet is not None)
         if self._power is Power.UP:
             self._set_power(Power.STOPPING)
@@ -307,7 +309,7 @@ class Machine:
         node = self.spec.node_spec
         behaviour = self.behaviour
         tainted_node = replace(node, taints=(*node.taints, *behaviour.startup_taints))
-        simulated = SimulatedRuntime(context.clock, pause=1.0 / context.factor)
+        simulated = SimulatedRuntime(context.clock, default_delay=1.0 / context.factor)
         client = context.client(f"system:node:{node.name}")
         processes = context.processes(client, node.name) if context.processes is not None else None
         self._runtime = MachineRuntime(simulated, processes)

@@ -79,7 +79,7 @@ class Behaviour:
     startup_taints: tuple[JsonObject, ...] = ()
     startup_taints_clear: float | None = 5.0
 
-    def changed(self, values: JsonObject) -> Behaviour:
+    def with_changes(self, values: JsonObject) -> Behaviour:
         """Return a copy with the fields from a JSON object applied.
 
         Raises:

@@ -131,7 +131,7 @@ def test_detects_schedule_that_never_ends_claims(monkeypatch):
 @pytest.mark.slow
 def test_detects_schedule_that_forgets_it_ended_claim(monkeypatch):
     def mutate(patch):
-        patch.setattr(ScheduleSnapshot, "has_unrecorded_shutdown", False)
+        patch.setattr(ScheduleSnapshot, "must_store_shutdown_start", False)
 
     assert problems_with_mutation(
         monkeypatch, mutate, FaultPlan(Fault.KILL_AFTER, CLAIM_ENDED), "window_closes_before_boot"

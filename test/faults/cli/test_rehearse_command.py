@@ -36,7 +36,7 @@ def rehearse(cluster, on_sleep=lambda: None, *, at_the_machine=True):
 
 
 def is_under_test(cluster):
-    return names.ANNOTATION_REHEARSAL in cluster.slot().metadata.annotations
+    return names.ANNOTATION_POWER_CYCLE_TEST in cluster.slot().metadata.annotations
 
 
 def ready_claim_calls(cluster):
@@ -128,7 +128,7 @@ def test_reclaim_aborts_power_cycle_test(adopted_cluster):
     adopted_cluster.run(60)
     assert not is_under_test(adopted_cluster)
     assert [
-        claim for claim in adopted_cluster.claims() if names.ANNOTATION_REHEARSAL in claim.metadata.annotations
+        claim for claim in adopted_cluster.claims() if names.ANNOTATION_POWER_CYCLE_TEST in claim.metadata.annotations
     ] == []
 
 
@@ -140,7 +140,7 @@ def _add_blocking_pdb(cluster):
 
 def _start_test_on_other_slot(cluster):
     cluster.add_machine("n")
-    patch_metadata(cluster, Node, "n", annotations={names.ANNOTATION_REHEARSAL: "{}"})
+    patch_metadata(cluster, Node, "n", annotations={names.ANNOTATION_POWER_CYCLE_TEST: "{}"})
 
 
 BLOCKERS = {
@@ -171,7 +171,7 @@ def test_failed_precondition_is_reported_and_nothing_is_written(adopted_cluster,
 @pytest.mark.parametrize("text", ["", "[]", json.dumps({"until": "2900-01-01T00:00:00Z", "found": [], "by": 1})])
 def test_invalid_rehearsal_annotation_does_not_block_scale_up(cluster, text):
     cluster.add_machine()
-    patch_metadata(cluster, Node, "m", annotations={names.ANNOTATION_REHEARSAL: text})
+    patch_metadata(cluster, Node, "m", annotations={names.ANNOTATION_POWER_CYCLE_TEST: text})
     cluster.run(5)
     assert cluster.claims() == []
     assert cluster.increase_size()

@@ -79,7 +79,7 @@ def test_machine_that_cannot_join_is_reported_as_not_registered(cluster):
 def test_shutdown_is_not_confirmed_while_second_machine_uses_same_node_name(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
-    twin = MachineSpec("twin", NodeSpec("node-m"), Behaviour().changed({"boot_seconds": 1.0}), initially_on=True)
+    twin = MachineSpec("twin", NodeSpec("node-m"), Behaviour().with_changes({"boot_seconds": 1.0}), initially_on=True)
     cluster.call_in_loop(lambda: cluster.room.fleet.add(twin))
     cluster.run(60)
     cluster.delete_claim(claim)

@@ -14,7 +14,7 @@ from homelab_autoscaler.runtime import MergePatch
 pytestmark = pytest.mark.faults
 
 DISABLED = names.ANNOTATION_SCALE_DOWN_DISABLED
-SET_BY_OPERATOR = names.ANNOTATION_SCALE_DOWN_OURS
+SET_BY_OPERATOR = names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR
 
 
 @pytest.fixture

@@ -444,7 +444,9 @@ def test_reclaim_prevents_pending_forced_power_off(cluster):
 
 @pytest.mark.parametrize(("configured_mac", "outcome"), [("52-54-00-12-34-AB", "ok"), ("02:00:00:00:00:00", "found")])
 def test_mac_address_probe_uses_host_network_and_reports_mismatch(cluster, configured_mac, outcome):
-    cluster.assembly = replace(cluster.assembly, policy=replace(cluster.assembly.policy, allow_wake_on_lan=True))
+    cluster.assembly = replace(
+        cluster.assembly, pod_policy=replace(cluster.assembly.pod_policy, allow_wake_on_lan=True)
+    )
     cluster.restart()
     power = {"startup": {"wakeOnLan": {"mac": configured_mac}}, "shutdown": redfish_slot_spec("m")["power"]}
     cluster.add_machine(slot={**redfish_slot_spec("m"), "power": power})

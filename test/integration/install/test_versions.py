@@ -17,7 +17,7 @@ from homelab_api.revision import SCHEMA_REVISION
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.commands.uninstall_check import uninstall_check
 from homelab_autoscaler.cli.errors import CommandError
-from homelab_autoscaler.cli.manager.preflight import CustomResourceDefinition, SchemaGuard
+from homelab_autoscaler.cli.manager.preflight import CrdVersionChecker, CustomResourceDefinition
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import MergePatch, StopSignal, SystemClock, load_config
@@ -40,13 +40,13 @@ def set_schema_version(world, version):
 
 
 def test_manager_does_not_lead_with_outdated_crds(world):
-    guard = SchemaGuard(load_config(world.kubeconfig), SystemClock(), interval=0.01)
+    checker = CrdVersionChecker(load_config(world.kubeconfig), SystemClock(), interval=0.01)
     for version in (None, "new", str(SCHEMA_REVISION - 1)):
         set_schema_version(world, version)
         with pytest.raises(
             CommandError, match=rf"groups\.infra.* is older .* needed is {SCHEMA_REVISION}.* manifests crds"
         ):
-            guard.run(StopSignal())
+            checker.run(StopSignal())
 
     flags = [
         f"--kubeconfig={world.kubeconfig}",
@@ -92,7 +92,7 @@ def test_rollback_keeps_newer_fields_and_uninstall_matches_docs(world, tmp_path,
     (older / "crd/kustomization.yaml").write_text("resources: [all.yaml]")
     (rollback,) = (text for text in code_blocks("upgrade.md", "sh") if "crd$" in text)
     world.shell(rollback, older.parent)
-    SchemaGuard(load_config(world.kubeconfig), SystemClock()).check()
+    CrdVersionChecker(load_config(world.kubeconfig), SystemClock()).check()
     add_finalizer = MergePatch({"metadata": {"finalizers": [names.FINALIZER_SLOT]}})
     assert world.client.patch(Node, "rack-1", POOLS_NAMESPACE, add_finalizer).spec.power == power is not None
 

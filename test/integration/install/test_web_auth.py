@@ -17,7 +17,7 @@ from homelab_autoscaler.runtime.errors import ForbiddenError
 from homelab_autoscaler.runtime.testing import eventually
 from homelab_autoscaler.web.access import REVIEW_CACHE_SECONDS, UnsafeAddressError
 from homelab_autoscaler.web.server import serve_web_ui
-from homelab_autoscaler.web.streams import EventStreams, event
+from homelab_autoscaler.web.streams import EventStreams, encode_event
 from kube_sandbox.net import free_port
 
 COMPONENT = ROOT / "config" / "components" / "page"
@@ -99,7 +99,7 @@ def test_web_ui_delegates_auth_to_api_server_and_caches_results(installed):
             assert live.readline() == b":\n"
             installed.kubectl("delete", "clusterrolebinding", "page-reader")
             eventually(lambda: statuses_after_cache_expiry()[0] == 403, TIMEOUT_SECONDS, what="access is revoked")
-            streams.publish(event("row", "news"))
+            streams.publish(encode_event("row", "news"))
             assert b"news" not in live.read()
 
         installed.kubectl("delete", "clusterrolebinding", WEB_UI_SERVICE)

@@ -44,7 +44,7 @@ def test_claim_sends_wake_packet_and_slot_records_address(world):
         pool.until("the Job has ended", lambda: world.client.get(Job, job.name, POOLS_NAMESPACE).status.succeeded == 1)
         pool.until(
             "the slot records the address",
-            lambda: pool.slot(machine).metadata.annotations.get(names.ANNOTATION_ADDRESS),
+            lambda: pool.slot(machine).metadata.annotations.get(names.ANNOTATION_LAST_ADDRESS),
         )
         pool.delete_claim(claim)
         pool.until("the machine is off", lambda: pool.phase(claim) in {"completed", "gone"})

@@ -16,9 +16,9 @@ from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import DriverContext, ExitCode
 from homelab_autoscaler.power.request import (
     ENV_MESSAGE,
-    ENV_RELEASED,
     ENV_REQUEST,
     ENV_SECRETS,
+    ENV_UNSUSPEND_TOKEN,
     Action,
     DriverStep,
     PowerRequest,
@@ -46,7 +46,7 @@ def environment(bmc, **overrides):
 
 @pytest.mark.slow
 def test_job_powers_on_and_writes_the_termination_message(bmc):
-    variables, message = environment(bmc, **{ENV_RELEASED: "lease/1/claim"})
+    variables, message = environment(bmc, **{ENV_UNSUSPEND_TOKEN: "lease/1/claim"})
     done = subprocess.run(COMMAND, env=variables, capture_output=True, text=True, check=False)
     assert (done.returncode, done.stderr) == (ExitCode.DONE, "")
     assert bmc.commands() == ["on"]
@@ -66,7 +66,7 @@ def test_job_without_an_unsuspend_token_sends_no_command(bmc):
 @pytest.mark.slow
 def test_terminated_job_reports_that_it_sent_a_command(bmc):
     bmc.machine.ignores_commands = True
-    variables, message = environment(bmc, **{ENV_RELEASED: "lease/1/claim"})
+    variables, message = environment(bmc, **{ENV_UNSUSPEND_TOKEN: "lease/1/claim"})
     job = subprocess.Popen(COMMAND, env=variables, stdout=subprocess.DEVNULL)
     pause, end_time = threading.Event(), time.monotonic() + 60
     while not bmc.commands() and time.monotonic() < end_time:
@@ -81,7 +81,7 @@ def main(bmc, capsys):
     """Run a Job in this process. Return its exit code and termination message."""
 
     def call(request, *, released="lease/1/claim", **options):
-        variables, message = environment(bmc, **{ENV_REQUEST: request, ENV_RELEASED: released})
+        variables, message = environment(bmc, **{ENV_REQUEST: request, ENV_UNSUSPEND_TOKEN: released})
         handlers = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGINT)}
         streams = sys.stdout, sys.stderr
         try:

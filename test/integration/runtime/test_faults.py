@@ -315,7 +315,7 @@ def test_leader_that_cannot_renew_stops_and_rejects_writes(embedded, client, man
     eventually(successor.manager.leadership.is_leader, 20)
     assert successor.manager.leadership.transitions == 1
     for group in (leader.manager._leaders, leader.manager._caches, leader.manager._recorders):
-        group.signal()
+        group.request_stop()
 
 
 @pytest.mark.requirement("RUNTIME-73")

@@ -164,10 +164,10 @@ def test_a_hung_kubelet_makes_its_node_unknown_although_the_machine_is_on():
     async def scenario(world):
         await wait_for_ready_status(world, "True")
         simulated = world.fleet["m1"]
-        simulated.change(simulated.behaviour.changed({"kubelet_hung": True}))
+        simulated.set_behaviour(simulated.behaviour.with_changes({"kubelet_hung": True}))
         await wait_for_ready_status(world, "Unknown")
         assert simulated.power is Power.UP
-        simulated.change(simulated.behaviour.changed({"kubelet_hung": False}))
+        simulated.set_behaviour(simulated.behaviour.with_changes({"kubelet_hung": False}))
         await wait_for_ready_status(world, "True")
 
     run(scenario)
@@ -194,7 +194,7 @@ def test_node_registers_only_once_join_is_allowed():
         simulated = world.fleet["m1"]
         assert simulated.power is Power.UP
         assert await is_missing(world, NODES, "m1")
-        simulated.change(simulated.behaviour.changed({"join_refused": False}))
+        simulated.set_behaviour(simulated.behaviour.with_changes({"join_refused": False}))
         await wait_for_ready_status(world, "True")
 
     run(scenario, machine(join_refused=True))
@@ -219,7 +219,7 @@ def test_stuck_startup_taint_stays_until_fault_is_cleared():
         await world.advance(900)
         assert taints(await world.get(NODES, "m1")) == [("agent-not-ready", "NoExecute")]
         simulated = world.fleet["m1"]
-        simulated.change(simulated.behaviour.changed({"startup_taints_clear": 0}))
+        simulated.set_behaviour(simulated.behaviour.with_changes({"startup_taints_clear": 0}))
 
         async def has_no_taints():
             return taints(await world.get(NODES, "m1")) == []

@@ -202,7 +202,7 @@ class ModelCache:
     def informer(self, kind, **options):
         return None
 
-    def on_failure(self, observer):
+    def add_error_observer(self, observer):
         del observer
 
     def lister(self, kind):

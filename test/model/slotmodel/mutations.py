@@ -492,10 +492,14 @@ MUTATIONS = {
         manual_changes=1,
     ),
     "a deleted schedule releases its claim": Mutation(
-        _remove_schedule_rule(ScheduleAction.REMOVE), SCHEDULED, intents=1, faults=0, expected_violation="stays forever"
+        _remove_schedule_rule(ScheduleAction.REMOVE_FOR_DELETION),
+        SCHEDULED,
+        intents=1,
+        faults=0,
+        expected_violation="stays forever",
     ),
     "the kill switch removes the machine": Mutation(
-        _remove_schedule_rule(ScheduleAction.KILL),
+        _remove_schedule_rule(ScheduleAction.REMOVE_FOR_KILL_SWITCH),
         SCHEDULED,
         intents=1,
         faults=0,
@@ -509,7 +513,7 @@ MUTATIONS = {
         expected_violation="without a reason",
     ),
     "a schedule releases its claim when the window closes": Mutation(
-        _remove_schedule_rule(ScheduleAction.END),
+        _remove_schedule_rule(ScheduleAction.REMOVE_AFTER_GRACE_PERIOD),
         SCHEDULED,
         intents=1,
         faults=0,
@@ -557,7 +561,7 @@ MUTATIONS = {
         expected_violation="long after",
     ),
     "a schedule records a shutdown in its status before it continues": Mutation(
-        _override(schedule_snapshot.ScheduleSnapshot, "has_unrecorded_shutdown", False),
+        _override(schedule_snapshot.ScheduleSnapshot, "must_store_shutdown_start", False),
         WINDOW_CLOSED,
         intents=1,
         faults=1,

@@ -76,8 +76,8 @@ def _ignore_disabled_annotation(patch):
 def _auto_return(when):
     """Return a mutation that automatically returns the machine whenever `when` is true."""
 
-    def due_at(machine, reclaim, status, *, window_open):
-        del reclaim, window_open
+    def due_at(machine, reclaim, status, *, window_requests_machine):
+        del reclaim, window_requests_machine
         return status.handled_at if when(machine) else None
 
     return lambda patch: patch.setattr(slot_backend, "slot_return_time", due_at)

@@ -137,7 +137,9 @@ def _on_schedule():
         **{**before.body["status"], "jobName": "s-p-startup"},
     )
     node = state.find("CoreNode", "n").body
-    kept = dict.fromkeys((names.ANNOTATION_SCALE_DOWN_DISABLED, names.ANNOTATION_SCALE_DOWN_OURS), "true")
+    kept = dict.fromkeys(
+        (names.ANNOTATION_SCALE_DOWN_DISABLED, names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR), "true"
+    )
     protected_node = store("CoreNode", {**node, "metadata": {**node["metadata"], "annotations": kept}})
     state = state.put(before.key, claim, protected_node)._replace(history=frozenset({"s-p"}), created_names=frozenset())
     return _scheduled(state, schedule(claim=claim), open=True)

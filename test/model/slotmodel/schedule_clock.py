@@ -102,4 +102,4 @@ def install_clock(patch, context):
     patch.setattr(
         evaluation.ScheduleStateCache, "get", lambda self, machine, now: evaluation.evaluate_schedule(machine, now)
     )
-    patch.setattr(FiveSpotDetector, "active_controller", lambda self, now: None)
+    patch.setattr(FiveSpotDetector, "describe_active_controller", lambda self, now: None)

@@ -227,7 +227,7 @@ class SystemUnderTest:
         schedule_clock.install_clock(patch, self.context)
         pauses = tuple(timedelta(seconds=TICK * ticks) for ticks in RETURN_PAUSES)
         patch.setattr(auto_return, "_RETURN_DELAYS", pauses)
-        patch.setattr(Ejector, "_has_timed_out", lambda ejector, uid: self.context.are_pods_late())
+        patch.setattr(Ejector, "_start_or_check_timeout", lambda ejector, uid: self.context.are_pods_late())
         manager = _Manager(self.context)
         deps = setup.setup_controllers(manager, SETTINGS, ControllerOptions())
         self._slot = manager.reconcilers["slot"]

@@ -51,7 +51,7 @@ def build_backend(client, clock, node):
         client=client,
         clock=clock,
         node_patcher=NodeWriter(client),
-        drainer=PodEvictor(client, clock, 1.0),
+        evictor=PodEvictor(client, clock, 1.0),
         get_node=node,
         drain_timeout=lambda machine: parse_duration(machine.spec.node_drain_timeout),
         disabler=ScheduleDisabler(client, NullRecorder()),

@@ -78,12 +78,17 @@ class BackendReconciler:
         action = match_schedule_rule(inputs).action
         started = None
         outcome = None
-        if action in {ScheduleAction.END, ScheduleAction.FINISH_REMOVAL, ScheduleAction.REMOVE, ScheduleAction.KILL}:
+        if action in {
+            ScheduleAction.REMOVE_AFTER_GRACE_PERIOD,
+            ScheduleAction.CONTINUE_REMOVAL,
+            ScheduleAction.REMOVE_FOR_DELETION,
+            ScheduleAction.REMOVE_FOR_KILL_SWITCH,
+        }:
             started = machine.status.shutdown_started_at or now.replace(microsecond=0)
             outcome = self._backend.remove(
                 machine, observed, self._removal_request(machine, observed, action, started), now
             )
-            if action is ScheduleAction.REMOVE and outcome.done:
+            if action is ScheduleAction.REMOVE_FOR_DELETION and outcome.done:
                 outcome = self._backend.clean_up(machine, observed, now)
                 if outcome.done:
                     finalizers = [entry for entry in machine.metadata.finalizers if entry != FINALIZER]
@@ -102,9 +107,9 @@ class BackendReconciler:
     def _removal_request(self, machine, observed, action, started):
         grace = parse_duration(machine.spec.graceful_shutdown_timeout)
         drain = parse_duration(machine.spec.node_drain_timeout)
-        if action is ScheduleAction.KILL or machine.spec.kill_switch:
+        if action is ScheduleAction.REMOVE_FOR_KILL_SWITCH or machine.spec.kill_switch:
             return RemovalRequest(RemovalCause.KILL_SWITCH, started, timedelta())
-        if action is ScheduleAction.REMOVE:
+        if action is ScheduleAction.REMOVE_FOR_DELETION:
             return RemovalRequest(RemovalCause.DELETION, started, drain)
         return RemovalRequest(RemovalCause.WINDOW, started + (grace if observed.may_run_pods else timedelta()), drain)
 

@@ -198,7 +198,7 @@ class HarnessCluster:
 
     def set_behaviour(self, machine: str, **values: object) -> None:
         """Change fields of a simulated machine's behaviour."""
-        self.on_machine(machine, lambda simulated: simulated.change(replace(simulated.behaviour, **values)))
+        self.on_machine(machine, lambda simulated: simulated.set_behaviour(replace(simulated.behaviour, **values)))
 
     def on_machine(self, machine: str, action) -> object:
         """Call `action` with the simulated machine on its event loop."""

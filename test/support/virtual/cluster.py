@@ -395,7 +395,7 @@ class VirtualCluster:
             machine_id=machine_id,
         )
         defaults = {"boot_seconds": 60.0, "stop_seconds": 5.0, "firmware_delay": 1.0, "dead": never_boots}
-        spec = MachineSpec(name, node, Behaviour().changed(defaults | behaviour), initially_on=on)
+        spec = MachineSpec(name, node, Behaviour().with_changes(defaults | behaviour), initially_on=on)
         self.call_in_loop(lambda: self.room.fleet.add(spec))
         if create_slot:
             self.client.create_json(Node, self.slot_body(name, group, **(slot or {})), NAMESPACE)
@@ -416,7 +416,7 @@ class VirtualCluster:
     def set_behaviour(self, machine: str, **values: Any) -> None:
         """Change fields of a simulated machine's behaviour."""
         simulated = self.simulated_machine(machine)
-        self.call_in_loop(lambda: simulated.change(simulated.behaviour.changed(values)))
+        self.call_in_loop(lambda: simulated.set_behaviour(simulated.behaviour.with_changes(values)))
 
     def make_unbootable(self, machine: str) -> None:
         """From now on, the machine powers on but its operating system never starts."""

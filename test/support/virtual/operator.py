@@ -85,11 +85,11 @@ class FakeEventRecorder:
         message: str,
         *,
         dedupe: Sequence[str] | None = None,
-        window: float = DEDUPE_WINDOW,
+        dedupe_window: float = DEDUPE_WINDOW,
     ) -> None:
         if dedupe is not None:
             key, now = (obj.uid, type_, reason, *dedupe), self._clock.monotonic()
-            if now - self._last.get(key, -window) < window:
+            if now - self._last.get(key, -dedupe_window) < dedupe_window:
                 return
             self._last[key] = now
         self._events.append(RecordedEvent(self._clock.now(), type(obj).__name__, obj.name, type_, reason, message))
@@ -137,7 +137,7 @@ class FakeCache:
         self.of[kind].transform = transform or self.of[kind].transform
         return self.of[kind]
 
-    def on_failure(self, observer: Any) -> None:
+    def add_error_observer(self, observer: Any) -> None:
         del observer
 
     def lister(self, kind: type[KubeObject]) -> FakeInformer:

@@ -98,8 +98,8 @@ def healthy(bundle):
         crds={crd["metadata"]["name"]: CrdWithSchemas.from_json(crd) for crd in definitions()},
         webhook_denial='admission: "homelab-autoscaler-webhook" belongs to the manager',
         webhook=webhook(bundle),
-        leader=lease("homelab-autoscaler", -5),
-        leases={"w1": lease("w1", -3)},
+        leader_lease=lease("homelab-autoscaler", -5),
+        kubelet_leases={"w1": lease("w1", -3)},
         autoscaler=deployment("--cloud-provider=externalgrpc"),
     )
 
@@ -146,8 +146,8 @@ CASES = {
         "spec.power",
     ),
     "kinds may not be read": (lambda _: {"crds": None}, DoctorCheck.CRDS, "may not read"),
-    "no leader": (lambda _: {"leader": lease("l", -60)}, DoctorCheck.MANAGER, "no manager leads"),
-    "no Lease": (lambda _: {"leader": None}, DoctorCheck.MANAGER, "--own-namespace"),
+    "no leader": (lambda _: {"leader_lease": lease("l", -60)}, DoctorCheck.MANAGER, "no manager leads"),
+    "no Lease": (lambda _: {"leader_lease": None}, DoctorCheck.MANAGER, "--own-namespace"),
     "a slot was never reconciled": (
         lambda _: {"slots": (slot("one", "w1").model_copy(update={"status": type(slot("a", "b").status)()}),)},
         DoctorCheck.MANAGER,
@@ -166,13 +166,13 @@ CASES = {
     ),
     "no authority": (lambda _: {"webhook": webhook(b"")}, DoctorCheck.CERTIFICATES, "no authority"),
     "CA expires": (
-        lambda well: {"at": NOW + timedelta(days=36500), "leader": well.leader},
+        lambda well: {"at": NOW + timedelta(days=36500), "leader_lease": well.leader_lease},
         DoctorCheck.CERTIFICATES,
         "ends 20",
     ),
     "no configuration": (lambda _: {"webhook": None}, DoctorCheck.CERTIFICATES, "no webhook configuration"),
     "client clock skew": (lambda _: {"local_clock_skew": -3600.0}, DoctorCheck.CLOCKS, "3600 s behind"),
-    "a machine's clock": (lambda _: {"leases": {"w1": lease("w1", 90)}}, DoctorCheck.CLOCKS, "90 s ahead"),
+    "a machine's clock": (lambda _: {"kubelet_leases": {"w1": lease("w1", 90)}}, DoctorCheck.CLOCKS, "90 s ahead"),
     "a domain too many": (lambda _: {"slots": (slot("one", "W1.lan"),)}, DoctorCheck.NODE_NAMES, 'there is "w1"'),
     "a node without a slot": (
         lambda well: {"nodes": (*well.nodes, node("w9", {names.LABEL_GROUP: "rack"}))},
@@ -191,7 +191,7 @@ CASES = {
         "wrong password",
     ),
     "a device of which no answer came": (
-        lambda _: {"slots": (redfish_slot(condition("Power")),), "unanswered": frozenset({"one"})},
+        lambda _: {"slots": (redfish_slot(condition("Power")),), "slots_without_probe_result": frozenset({"one"})},
         DoctorCheck.DEVICES,
         "no answer",
     ),

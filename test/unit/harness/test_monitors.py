@@ -58,7 +58,7 @@ def cordoned_node(**fields):
     return HistoryBuilder().put("node", "node-m", by="", spec={"unschedulable": True, **fields})
 
 
-SCALE_DOWN_ANNOTATIONS = (names.ANNOTATION_SCALE_DOWN_DISABLED, names.ANNOTATION_SCALE_DOWN_OURS)
+SCALE_DOWN_ANNOTATIONS = (names.ANNOTATION_SCALE_DOWN_DISABLED, names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR)
 
 
 def delete_claim(scenario):

@@ -138,7 +138,7 @@ def test_every_permission_has_a_purpose_and_verbs_that_fit_its_resource_names():
 
 def test_five_spot_lease_is_listed_with_name_field_selector():
     client = RecordingClient()
-    FiveSpotDetector(client).active_controller(datetime(2026, 3, 4, tzinfo=UTC))
+    FiveSpotDetector(client).describe_active_controller(datetime(2026, 3, 4, tzinfo=UTC))
     assert client.requests == [(Lease, None, f"metadata.name={ORIGINAL_LEASE}")]
 
 

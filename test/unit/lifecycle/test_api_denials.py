@@ -4,13 +4,13 @@ import pytest
 
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, ApiDenials, SlotKey
+from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, ApiDenials, DenialKey
 from homelab_autoscaler.runtime import errors
 from homelab_autoscaler.runtime.client.request import RequestInfo
 from homelab_autoscaler.runtime.errors import ForbiddenError
 from homelab_autoscaler.runtime.testing import FakeClock
 
-SLOT_KEY = SlotKey("lab", "m")
+SLOT_KEY = DenialKey("lab", "m")
 PATCH, LIST = RequestInfo("patch", CoreNode, "", "n"), RequestInfo("list", Pod, "")
 WEBHOOK_DOWN = errors.InternalServerError("failed calling webhook", status=500)
 
@@ -27,7 +27,7 @@ def deny_requests(denials, *requests):
 
 
 def denied_requests(denials):
-    return [entry.request for entry in denials.for_slot(SLOT_KEY)]
+    return [entry.request for entry in denials.visible_denials(SLOT_KEY)]
 
 
 @pytest.mark.requirement("FIELD-170")
@@ -131,7 +131,7 @@ def retry_delay(clock, denials):
 def test_only_permanent_errors_are_reported_and_each_has_its_reason(api_request, error, reason):
     _, denials = make_tracker()
     denials.observe(api_request, error)
-    assert [entry.reason for entry in denials.for_slot(GLOBAL_KEY)] == ([reason] if reason else [])
+    assert [entry.reason for entry in denials.visible_denials(GLOBAL_KEY)] == ([reason] if reason else [])
 
 
 def test_retry_delay_doubles_up_to_the_limit_and_the_message_keeps_the_first_time():
@@ -163,7 +163,7 @@ def test_unreachable_webhook_is_reported_after_30_seconds(seconds, expected):
     denials.observe(PATCH, WEBHOOK_DOWN)
     clock.step(seconds)
     denials.observe(PATCH, WEBHOOK_DOWN)
-    assert [entry.reason for entry in denials.for_slot(GLOBAL_KEY)] == expected
+    assert [entry.reason for entry in denials.visible_denials(GLOBAL_KEY)] == expected
 
 
 @pytest.mark.parametrize(
@@ -182,7 +182,7 @@ def test_start_up_lasts_60_seconds_and_a_denied_watch_expires_90_seconds_after_i
     clock.step(seconds)
     assert denials.is_warmed_up == is_warmed_up
     assert denied_requests(denials) == ["patch Node n"]
-    assert [entry.request for entry in denials.for_slot(GLOBAL_KEY)] == ["watch pods"] * watch_denials
+    assert [entry.request for entry in denials.visible_denials(GLOBAL_KEY)] == ["watch pods"] * watch_denials
 
 
 @pytest.mark.parametrize(
@@ -227,7 +227,7 @@ def test_denied_job_pods_pause_jobs_and_stay_one_denial_until_a_pod_is_created()
     until = clock.now() + timedelta(seconds=300)
     assert denials.jobs_blocked_until(SLOT_KEY, clock.now()) == until
     assert denials.jobs_blocked_until(SLOT_KEY, until) is None
-    assert len(denials.for_slot(SLOT_KEY)[0].message) == 600, "the message is truncated"
+    assert len(denials.visible_denials(SLOT_KEY)[0].message) == 600, "the message is truncated"
     clock.step(300)
     with denials.tracking(SLOT_KEY, "slot"):
         denials.keep_pod_denial()

@@ -14,7 +14,7 @@ from homelab_autoscaler.lifecycle import conditions
         (conditions.mass_failure_suspected, "PoolSuspect", "2026-03-04T09:38:15Z"),
         (conditions.return_grace, "ReturnGrace", "2026-03-04T09:38:15Z"),
         (conditions.never_used, "NeverUsed", "2026-03-04T09:38:15Z"),
-        (conditions.lock_window, "LockWindow", "2026-03-04T09:38:15Z"),
+        (conditions.earlier_shutdown_possible, "LockWindow", "2026-03-04T09:38:15Z"),
         (lambda _: conditions.predecessor_starting("boot-1"), "PredecessorBoots", "Job boot-1"),
         (lambda _: conditions.circuit_busy("garage", 2), "CircuitBusy", "at most 2"),
         (lambda _: conditions.boot_spacing("rack", timedelta(seconds=90)), "BootSpacing", "1m30s"),

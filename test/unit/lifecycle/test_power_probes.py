@@ -9,14 +9,14 @@ from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord, power_
 @pytest.mark.parametrize(("contradictions", "status"), [(0, None), (1, None), (2, "True"), (3, "True")])
 def test_record_is_read_back_and_two_contradictions_are_a_mismatch(make, contradictions, status):
     record = ProbeRecord(trigger="1", started_at=make.now, job_uid="uid", answer="off", contradictions=contradictions)
-    slot = make.slot(metadata={"annotations": {names.ANNOTATION_PROBED: record.serialize()}})
+    slot = make.slot(metadata={"annotations": {names.ANNOTATION_PROBE_RESULT: record.serialize()}})
     assert ProbeRecord.read(slot) == record
     assert getattr(power_mismatch_condition(slot), "status", None) == status
 
 
 @pytest.mark.parametrize("text", ["{}", "{", "[]", '{"against": "x"}'])
 def test_empty_or_malformed_record_reads_as_no_probe(make, text):
-    assert ProbeRecord.read(make.slot(metadata={"annotations": {names.ANNOTATION_PROBED: text}})) == ProbeRecord(
+    assert ProbeRecord.read(make.slot(metadata={"annotations": {names.ANNOTATION_PROBE_RESULT: text}})) == ProbeRecord(
         "", None, "", "", 0
     )
 

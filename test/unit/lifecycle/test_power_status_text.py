@@ -56,18 +56,21 @@ def make_snapshot(
         (KnownPower.NOT_READY, {"ready": "False", "heartbeat": Heartbeat.NOT_FOUND}),
         (KnownPower.NOT_READY, {"ready": "Unknown", "heartbeat": Heartbeat.ALIVE, "last_claim": COMPLETED_CLAIM}),
         (KnownPower.NOT_READY, {"ready": "", "heartbeat": Heartbeat.ALIVE}),
-        (KnownPower.SILENT, {"ready": "False", "heartbeat": Heartbeat.STOPPED}),
-        (KnownPower.SILENT, {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED}),
-        (KnownPower.SILENT, {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "last_claim": MACHINE_GONE_CLAIM}),
+        (KnownPower.NO_HEARTBEAT, {"ready": "False", "heartbeat": Heartbeat.STOPPED}),
+        (KnownPower.NO_HEARTBEAT, {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED}),
         (
-            KnownPower.SILENT,
+            KnownPower.NO_HEARTBEAT,
+            {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "last_claim": MACHINE_GONE_CLAIM},
+        ),
+        (
+            KnownPower.NO_HEARTBEAT,
             {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "last_claim": COMPLETED_CLAIM, "power_unknown": True},
         ),
         (
-            KnownPower.SILENT,
+            KnownPower.NO_HEARTBEAT,
             {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "claim": "ready", "last_claim": COMPLETED_CLAIM},
         ),
-        (KnownPower.SILENT, {"ready": "", "heartbeat": Heartbeat.STOPPED}),
+        (KnownPower.NO_HEARTBEAT, {"ready": "", "heartbeat": Heartbeat.STOPPED}),
         (KnownPower.OFF, {"ready": "Unknown", "heartbeat": Heartbeat.STOPPED, "last_claim": COMPLETED_CLAIM}),
         (KnownPower.OFF, {"last_claim": COMPLETED_CLAIM, "heartbeat": Heartbeat.NOT_FOUND}),
         (KnownPower.NO_NODE, {"heartbeat": Heartbeat.NOT_FOUND}),
@@ -83,7 +86,7 @@ def test_power_status_follows_node_heartbeat_and_last_claim(make, power, scenari
     assert wording.power_from_snapshot(make_snapshot(make, **scenario)) is power
 
 
-@pytest.mark.parametrize(("powered_on_at", "power"), [(-10, KnownPower.OFF), (10, KnownPower.SILENT)])
+@pytest.mark.parametrize(("powered_on_at", "power"), [(-10, KnownPower.OFF), (10, KnownPower.NO_HEARTBEAT)])
 def test_shutdown_before_last_startup_does_not_prove_power_off(make, powered_on_at, power):
     jobs = [make.job("shutdown", "Complete", ended=0)]
     found = make_snapshot(make, "Unknown", Heartbeat.STOPPED, claim="failed", jobs=jobs, powered_on_at=powered_on_at)

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, SlotPhase, SlotStatus
-from homelab_autoscaler.phase import ClaimInput, expire_history, next_history_expiry, record
+from homelab_autoscaler.phase import ClaimInput, expire_history, next_history_expiry, record_phase
 from homelab_autoscaler.settings import Settings
 
 NOON = datetime(2026, 3, 4, 12, 0, tzinfo=UTC)
@@ -22,14 +22,14 @@ def patched(status, fields):
 
 def record_phases(status, *phases, at=NOON, step=1, claim=None):
     for phase in phases:
-        status = patched(status, record(status, phase, at, claim, "", SETTINGS))
+        status = patched(status, record_phase(status, phase, at, claim, "", SETTINGS))
         at += timedelta(seconds=step)
     return status
 
 
 def test_phase_change_is_recorded_with_previous_phase():
     status = record_phases(SlotStatus(), SlotPhase.OFF)
-    fields = record(status, SlotPhase.PENDING, NOON + timedelta(minutes=1), CLAIM, "StartupJobCreated", SETTINGS)
+    fields = record_phase(status, SlotPhase.PENDING, NOON + timedelta(minutes=1), CLAIM, "StartupJobCreated", SETTINGS)
     assert fields == {
         "claim": "w1-7f4b9c00",
         "phase": "pending",
@@ -51,15 +51,15 @@ def test_phase_change_is_recorded_with_previous_phase():
 @pytest.mark.requirement("CLAIM-190")
 def test_unchanged_phase_writes_nothing():
     status = record_phases(SlotStatus(), SlotPhase.OFF, SlotPhase.PENDING, claim=CLAIM)
-    assert record(status, SlotPhase.PENDING, NOON + timedelta(hours=1), CLAIM, "", SETTINGS) == {}
+    assert record_phase(status, SlotPhase.PENDING, NOON + timedelta(hours=1), CLAIM, "", SETTINGS) == {}
 
 
 def test_status_shows_active_claim_and_clears_ended_claim():
     status = record_phases(SlotStatus(), SlotPhase.PENDING, claim=CLAIM)
     other = ClaimInput(ClaimPhase.PENDING, uid="v", name="w1-00000001")
-    assert record(status, SlotPhase.PENDING, NOON, other, "", SETTINGS) == {"claim": "w1-00000001"}
+    assert record_phase(status, SlotPhase.PENDING, NOON, other, "", SETTINGS) == {"claim": "w1-00000001"}
     ended = ClaimInput(ClaimPhase.FAILED, uid="u", name=CLAIM.name)
-    fields = record(status, SlotPhase.OFF, NOON, ended, "DeadlineExceeded", SETTINGS)
+    fields = record_phase(status, SlotPhase.OFF, NOON, ended, "DeadlineExceeded", SETTINGS)
     assert fields["claim"] is None
     assert fields["recentTransitions"][-1]["claim"] == CLAIM.name
 
@@ -114,7 +114,7 @@ def test_activation_list_keeps_newest_entries_and_sets_daily_count():
     status = SlotStatus(phase=SlotPhase.OFF)
     for minute in range(9):
         for phase in (SlotPhase.BOOTING, SlotPhase.OFF):
-            status = patched(status, record(status, phase, NOON + timedelta(minutes=minute), None, "", limits))
+            status = patched(status, record_phase(status, phase, NOON + timedelta(minutes=minute), None, "", limits))
     assert status.recent_activations == [NOON + timedelta(minutes=minute) for minute in range(4, 9)]
     assert status.activations_last24_h == 5
     assert status.activations_total == 9
@@ -185,7 +185,7 @@ def test_bounds_and_counts_hold_after_any_series_of_writes(series):
     for phase, seconds in series:
         at += timedelta(seconds=seconds)
         boots += phase in (SlotPhase.BOOTING, SlotPhase.READY) and status.phase in (SlotPhase.OFF, SlotPhase.PENDING)
-        status = patched(status, record(status, phase, at, None, "", SETTINGS))
+        status = patched(status, record_phase(status, phase, at, None, "", SETTINGS))
         assert len(status.recent_transitions) <= 32
         assert len(status.recent_activations) == status.activations_last24_h
         assert status.activations_total == boots

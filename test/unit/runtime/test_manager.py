@@ -16,7 +16,7 @@ from homelab_autoscaler.runtime import (
     StopSignal,
 )
 from homelab_autoscaler.runtime.cache import Cache
-from homelab_autoscaler.runtime.manager import GracePeriodExceeded, GroupStopped
+from homelab_autoscaler.runtime.manager import GroupStopped, StopTimeoutError
 from homelab_autoscaler.runtime.testing import FakeClock, FakeSource, eventually
 
 
@@ -142,7 +142,7 @@ def test_grace_period_error_names_the_hung_runnable(start):
     eventually(lambda: "hung-one" in manager._leaders._running.values())
     error = running.end()
     release.set()
-    assert isinstance(error, GracePeriodExceeded)
+    assert isinstance(error, StopTimeoutError)
     assert "hung-one" in str(error)
 
 
@@ -169,7 +169,7 @@ def test_default_grace_period_is_30_seconds(start):
     clock.step(1)
     error = running.end()
     release.set()
-    assert isinstance(error, GracePeriodExceeded)
+    assert isinstance(error, StopTimeoutError)
     assert "30 s" in str(error)
 
 
@@ -198,7 +198,7 @@ def test_liveness_fails_when_the_leader_stops_renewing(start):
     election = LeaderElectionOptions(name="lock", namespace="ns")
     manager = make_manager(start, clock=clock, leader_election=election)
     assert manager.checks.handle("/healthz/leader-election", {}).status == 200
-    manager.leadership.renewed(clock.monotonic(), 1)
+    manager.leadership.record_renewal(clock.monotonic(), 1)
     clock.step(election.lease_duration + 5)
     assert manager.checks.handle("/healthz/leader-election", {}).status == 200
     clock.step(1)
@@ -227,7 +227,7 @@ def test_runnable_added_late_starts_but_is_rejected_after_shutdown(start):
     manager.add(late)
     assert late.started.wait(5)
     running.end()
-    with pytest.raises(GroupStopped, match="too late"):
+    with pytest.raises(GroupStopped, match="manager is stopping"):
         manager.add(RecordingRunnable("later", journal))
 
 
@@ -235,7 +235,7 @@ def test_runnable_added_late_starts_but_is_rejected_after_shutdown(start):
 def test_manager_cannot_run_twice(start):
     manager = make_manager(start)
     start(manager).end()
-    with pytest.raises(RuntimeError, match="ran before"):
+    with pytest.raises(RuntimeError, match="only be run once"):
         manager.run(StopSignal())
 
 
@@ -268,7 +268,7 @@ def test_owned_object_enqueues_its_owner(start):
     owner = {"apiVersion": "v1", "kind": "Node", "name": "n", "uid": "u", "controller": True}
     jobs.add({"metadata": {"name": "j", "namespace": "ns", "ownerReferences": [owner]}})
     eventually(lambda: reconciled == ["n"])
-    with pytest.raises(ValueError, match="for_ before it"):
+    with pytest.raises(ValueError, match=r"call for_\(\) before owns"):
         ControllerBuilder(manager, "other").owns(Job)
 
 

@@ -68,7 +68,7 @@ def test_time_is_corrected_after_a_suspend(base, clock):
 
 def test_listeners_are_called_only_when_the_clock_steps(base, clock):
     steps = []
-    clock.on_step(steps.append)
+    clock.on_jump(steps.append)
     clock.observe_date(date(NOON), base.monotonic())
     base.step(100)
     clock.observe_date(date(NOON + timedelta(seconds=101)), base.monotonic())

@@ -5,12 +5,12 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from kube_sandbox.clock import LeapSandboxClock, SystemSandboxClock
+from kube_sandbox.clock import FastForwardSandboxClock, SystemSandboxClock
 
 
 def test_advance_wakes_sleepers_in_order():
     async def scenario():
-        clock = LeapSandboxClock()
+        clock = FastForwardSandboxClock()
         begin = clock.monotonic()
         wakeups = []
 
@@ -29,7 +29,7 @@ def test_advance_wakes_sleepers_in_order():
 
 def test_clock_runs_in_real_time_and_advance_shortens_sleeps():
     async def scenario():
-        clock = LeapSandboxClock()
+        clock = FastForwardSandboxClock()
         late = asyncio.create_task(clock.sleep(3600.05))
         await clock.sleep(0.01)
         assert not late.done()
@@ -41,7 +41,7 @@ def test_clock_runs_in_real_time_and_advance_shortens_sleeps():
 
 def test_cancelled_sleeper_does_not_block_advance():
     async def scenario():
-        clock = LeapSandboxClock()
+        clock = FastForwardSandboxClock()
         cancelled = asyncio.create_task(clock.sleep(10))
         remaining = asyncio.create_task(clock.sleep(20))
         await clock.sleep(0)
@@ -54,7 +54,7 @@ def test_cancelled_sleeper_does_not_block_advance():
 
 def test_resetting_wall_clock_does_not_wake_sleepers():
     async def scenario():
-        clock = LeapSandboxClock()
+        clock = FastForwardSandboxClock()
         waiting = asyncio.create_task(clock.sleep(7200))
         await clock.advance(3600)
         assert clock.now() - datetime.now(UTC) > timedelta(minutes=59)
@@ -68,7 +68,7 @@ def test_resetting_wall_clock_does_not_wake_sleepers():
     asyncio.run(scenario())
 
 
-@pytest.mark.parametrize("kind", [SystemSandboxClock, LeapSandboxClock])
+@pytest.mark.parametrize("kind", [SystemSandboxClock, FastForwardSandboxClock])
 def test_setting_wall_clock_does_not_affect_monotonic_time(kind):
     clock = kind()
     begin, new_year = clock.monotonic(), datetime(2031, 1, 1, tzinfo=UTC)

@@ -49,12 +49,12 @@ def lease(holder="5spot-0", ago=1, duration=15, **spec):
     ],
 )
 def test_five_spot_is_active_while_its_lease_is_held(held, leads):
-    message = FiveSpotDetector(FakeLeaseClient(*held)).active_controller(NOW)
+    message = FiveSpotDetector(FakeLeaseClient(*held)).describe_active_controller(NOW)
     assert (message is not None) is leads
 
 
 def test_message_names_lease_holder_and_fix():
-    assert FiveSpotDetector(FakeLeaseClient(lease())).active_controller(NOW) == (
+    assert FiveSpotDetector(FakeLeaseClient(lease())).describe_active_controller(NOW) == (
         '"5spot-0" holds the Lease 5spot-system/5spot-leader, so the original controller serves ScheduledMachines: '
         "stop it, and this one takes over what it made"
     )
@@ -64,15 +64,17 @@ def test_lease_lookup_is_cached_for_five_seconds():
     server = FakeLeaseClient(lease())
     original = FiveSpotDetector(server)
     for seconds in (0, 1, 4.9, 5, 6, -60):  # The last value simulates the clock moving backwards.
-        original.active_controller(NOW + timedelta(seconds=seconds))
+        original.describe_active_controller(NOW + timedelta(seconds=seconds))
     assert server.list_count == 3
 
 
 def test_forbidden_lease_lookup_means_not_active():
     forbidden = ForbiddenError("no right", status=403)
-    assert FiveSpotDetector(FakeLeaseClient(error=forbidden)).active_controller(NOW) is None
+    assert FiveSpotDetector(FakeLeaseClient(error=forbidden)).describe_active_controller(NOW) is None
 
 
 def test_unavailable_api_server_error_is_raised():
     with pytest.raises(UnavailableError):
-        FiveSpotDetector(FakeLeaseClient(error=UnavailableError("starting", status=503))).active_controller(NOW)
+        FiveSpotDetector(FakeLeaseClient(error=UnavailableError("starting", status=503))).describe_active_controller(
+            NOW
+        )

@@ -64,7 +64,7 @@ def test_slot_is_available_only_while_window_is_open(slot_schedule):
 def test_slot_unavailable_during_window_reports_reason(slot_schedule, changes, text):
     closed = slot_schedule.closed_reason([office(**changes)], TEN)
     assert closed.message == text
-    assert (closed.killed) == ("killSwitch" in changes)
+    assert closed.kill_switch == ("killSwitch" in changes)
 
 
 def test_open_window_requests_machine_unless_mode_is_on_demand(slot_schedule):

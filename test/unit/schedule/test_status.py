@@ -91,7 +91,7 @@ def test_shutdown_keeps_start_time_and_only_window_end_gives_grace_period(
 ):
     found = decide(time, **{"observed": RUNNING, **given}, shutdownStartedAt=at(recorded))
     assert found.timestamps.shutdown_started_at == at(started)
-    assert found.has_unrecorded_shutdown == is_unrecorded
+    assert found.must_store_shutdown_start == is_unrecorded
     assert found.in_grace_period == in_grace
     assert found.removal.cause == cause
     assert found.removal.drain_start == at(drain_from)

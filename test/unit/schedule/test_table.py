@@ -21,7 +21,12 @@ POSSIBLE_INPUTS = [
 """Only an existing machine can be shutting down, and only a reclaimed machine can be returning."""
 WITHOUT_RECLAIM_REQUEST = [inputs for inputs in POSSIBLE_INPUTS if not inputs.reclaim_requested]
 """Inputs without a reclaim request, which would take precedence over everything else."""
-REMOVAL_ACTIONS = {ScheduleAction.REMOVE, ScheduleAction.KILL, ScheduleAction.END, ScheduleAction.FINISH_REMOVAL}
+REMOVAL_ACTIONS = {
+    ScheduleAction.REMOVE_FOR_DELETION,
+    ScheduleAction.REMOVE_FOR_KILL_SWITCH,
+    ScheduleAction.REMOVE_AFTER_GRACE_PERIOD,
+    ScheduleAction.CONTINUE_REMOVAL,
+}
 
 
 def actions_where(predicate):
@@ -81,7 +86,9 @@ def test_invalid_schedule_changes_nothing_unless_user_intervenes():
         lambda inputs: inputs.unreadable and inputs.enabled and not inputs.deleting and not inputs.kill_switch
     )
     assert unreadable == {ScheduleAction.REPORT_INVALID}
-    assert ScheduleAction.END in actions_where(lambda inputs: inputs.unreadable and not inputs.enabled)
+    assert ScheduleAction.REMOVE_AFTER_GRACE_PERIOD in actions_where(
+        lambda inputs: inputs.unreadable and not inputs.enabled
+    )
 
 
 def test_reclaimed_machine_is_neither_created_nor_maintained():

@@ -64,10 +64,10 @@ def test_machine_stays_consistent_for_any_event_order(steps, initially_on):
                 case float():
                     await clock.advance(step)
                 case _:
-                    machine.change(machine.behaviour.changed(step))
+                    machine.set_behaviour(machine.behaviour.with_changes(step))
             assert_consistent(machine)
             assert len(ledger.entries()) == sent
-        machine.change(Behaviour(join_refused=True, power_off=Firmware.OBEY))
+        machine.set_behaviour(Behaviour(join_refused=True, power_off=Firmware.OBEY))
         machine.command("off", "last")
         await clock.advance(100)
         assert_consistent(machine)

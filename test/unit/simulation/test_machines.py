@@ -212,7 +212,7 @@ def test_unknown_command_is_rejected_and_not_recorded():
 def test_behaviour_change_applies_to_next_boot():
     async def body(clock, fleet):
         machine = fleet["m1"]
-        machine.change(machine.behaviour.changed({"boot_seconds": 5, "firmware_delay": 0}))
+        machine.set_behaviour(machine.behaviour.with_changes({"boot_seconds": 5, "firmware_delay": 0}))
         machine.command("on", "a")
         await clock.advance(5)
         assert machine.power is Power.UP
@@ -290,7 +290,7 @@ def test_ledger_filters_by_machine_and_command():
 )
 def test_invalid_behaviour_error_names_field_and_fix(values, message):
     with pytest.raises(ValueError, match=message.replace("(", r"\(")):
-        Behaviour().changed(values)
+        Behaviour().with_changes(values)
 
 
 def test_scaling_behaviour_shortens_only_delays():

@@ -8,7 +8,7 @@ from homelab_autoscaler.slot.power_cycle_annotation import PowerCycleTestAnnotat
 
 
 def read_annotation(make, text):
-    return PowerCycleTestAnnotation.read(make.slot(metadata={"annotations": {names.ANNOTATION_REHEARSAL: text}}))
+    return PowerCycleTestAnnotation.read(make.slot(metadata={"annotations": {names.ANNOTATION_POWER_CYCLE_TEST: text}}))
 
 
 @pytest.mark.parametrize(("call", "stored"), [(Call.MANUAL, "Manual"), (None, "off")])

@@ -13,7 +13,7 @@ from http_helpers import TIMEOUT_SECONDS, fetch_response, open_response, run_in_
 from homelab_autoscaler.runtime.testing import eventually
 from homelab_autoscaler.web.access import UnsafeAddressError
 from homelab_autoscaler.web.server import MAX_CONNECTIONS, SECURITY_HEADERS, WebServer
-from homelab_autoscaler.web.streams import QUEUE_EVENTS, RELOAD, EventQueue, EventStreams, event
+from homelab_autoscaler.web.streams import MAX_QUEUED_EVENTS, RELOAD, EventQueue, EventStreams, encode_event
 
 BODY = b"machine " * 500
 
@@ -86,7 +86,7 @@ def test_32_streams_receive_each_event_and_are_released_on_disconnect(site):
         clients = [stack.enter_context(open_response(site.port, "/live")) for _ in range(32)]
         full = fetch_response(site.port, "/live")
         assert (full.status, full.headers["Retry-After"]) == (503, "15")
-        site.streams.publish(event("row", "a\r\revent: b"))
+        site.streams.publish(encode_event("row", "a\r\revent: b"))
         assert {next_event(reader) for reader in clients} == {b"event: row\ndata: a\ndata: \ndata: event: b\n"}
     eventually(lambda: site.changes == [True, False], 20, what="disconnects are noticed without a write")
 
@@ -98,12 +98,12 @@ def test_stopping_the_server_closes_streams(site):
             reader.read()
 
 
-@pytest.mark.parametrize(("count", "size"), [(QUEUE_EVENTS + 2, 1), (4, 600_000)])
+@pytest.mark.parametrize(("count", "size"), [(MAX_QUEUED_EVENTS + 2, 1), (4, 600_000)])
 def test_slow_client_gets_a_reload_event_and_does_not_block_others(count, size):
     async def scenario():
         slow, quick = EventQueue(), EventQueue()
         for _ in range(count):
-            row = event("row", "x" * size)
+            row = encode_event("row", "x" * size)
             slow.put(row)
             quick.put(row)
             assert await quick.get() is row

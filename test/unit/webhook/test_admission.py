@@ -297,7 +297,7 @@ def test_claim_outside_schedule_window_is_denied_unless_annotated(make):
 
 @pytest.mark.requirement("SCHEDULE-11")
 def test_annotation_does_not_override_kill_switch(make):
-    killed = ClosedSchedule('the kill switch of schedule "office" is on', None, killed=True)
+    killed = ClosedSchedule('the kill switch of schedule "office" is on', None, kill_switch=True)
     decision = review_outside_window(make, killed, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
     assert causes(decision) == {
         "spec.slotRef": 'Forbidden: slot "worker-01" is not to be had: the kill switch of schedule "office" is on'

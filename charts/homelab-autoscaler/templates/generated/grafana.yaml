@@ -90,7 +90,7 @@ data:
           "id": 2,
           "type": "stat",
           "title": "Wanted",
-          "description": "`homelab_autoscaler_group_claims`: Claims that want a machine now, by who asked: IncreaseSize, Manual, Schedule, Adopt.",
+          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Schedule, Adopt.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -320,7 +320,7 @@ data:
           "id": 7,
           "type": "stat",
           "title": "In trouble",
-          "description": "`homelab_autoscaler_slot_condition`: 1 for each condition that holds of a slot.\n\n`homelab_autoscaler_group_slots`: Slots of a pool in each phase.",
+          "description": "`homelab_autoscaler_slot_condition`: 1 for each slot condition whose status is True.\n\n`homelab_autoscaler_group_slots`: Slots of a pool in each phase.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -366,7 +366,7 @@ data:
           "id": 8,
           "type": "state-timeline",
           "title": "Phases",
-          "description": "`homelab_autoscaler_slot_phase`: 1 for the phase that a slot is in: off, pending, booting, ready, draining, reclaimed.",
+          "description": "`homelab_autoscaler_slot_phase`: 1 for the current phase of a slot. Phases: off, pending, booting, ready, draining, reclaimed.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -443,7 +443,7 @@ data:
           "id": 9,
           "type": "timeseries",
           "title": "Power",
-          "description": "`homelab_autoscaler_slot_power_state`: 1 for what is known of a machine's power: On, OnNotReady, Silent, Off, NoNode, Unknown.",
+          "description": "`homelab_autoscaler_slot_power_state`: 1 for the observed power state of a machine. States: On, OnNotReady, Silent, Off, NoNode, Unknown.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -487,7 +487,7 @@ data:
           "id": 10,
           "type": "timeseries",
           "title": "Who wants machines",
-          "description": "`homelab_autoscaler_group_claims`: Claims that want a machine now, by who asked: IncreaseSize, Manual, Schedule, Adopt.",
+          "description": "`homelab_autoscaler_group_claims`: Active claims that are not being deleted, by claim source: IncreaseSize, Manual, Schedule, Adopt.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -531,7 +531,7 @@ data:
           "id": 11,
           "type": "timeseries",
           "title": "Trouble",
-          "description": "`homelab_autoscaler_slot_condition`: 1 for each condition that holds of a slot.",
+          "description": "`homelab_autoscaler_slot_condition`: 1 for each slot condition whose status is True.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -588,7 +588,7 @@ data:
           "id": 13,
           "type": "stat",
           "title": "Watts now",
-          "description": "`homelab_autoscaler_slot_power_watts`: What a machine draws now; always declared, since no meter is polled.",
+          "description": "`homelab_autoscaler_slot_power_watts`: Current power draw of a machine. It is always estimated from spec.watts, because meters are not polled.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -634,7 +634,7 @@ data:
           "id": 14,
           "type": "stat",
           "title": "Energy",
-          "description": "`homelab_autoscaler_slot_energy_joules_total`: Energy of a machine, measured or declared; a meter's comes at the shutdown. Restarts with the manager.",
+          "description": "`homelab_autoscaler_slot_energy_joules_total`: Energy used by a machine. The source is declared (estimated from spec.watts) or measured (read from a meter at shutdown). Resets when the operator restarts or the leader changes.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -680,7 +680,7 @@ data:
           "id": 15,
           "type": "stat",
           "title": "Saved against always on, as declared",
-          "description": "`homelab_autoscaler_slot_energy_saved_joules_total`: Energy that a machine would have used more, had it idled instead of being off; by declared watts. Restarts with the manager.",
+          "description": "`homelab_autoscaler_slot_energy_saved_joules_total`: Energy saved by powering a machine off instead of leaving it idle, estimated from spec.watts. Resets when the operator restarts or the leader changes.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -726,7 +726,7 @@ data:
           "id": 16,
           "type": "stat",
           "title": "Cost",
-          "description": "`homelab_autoscaler_slot_cost_total`: What a machine's energy cost, at its pool's price. Restarts with the manager.",
+          "description": "`homelab_autoscaler_slot_cost_total`: Cost of the energy that a machine used, at the price set for its pool. Resets when the operator restarts or the leader changes.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -773,7 +773,7 @@ data:
           "id": 17,
           "type": "timeseries",
           "title": "Watts",
-          "description": "`homelab_autoscaler_slot_power_watts`: What a machine draws now; always declared, since no meter is polled.",
+          "description": "`homelab_autoscaler_slot_power_watts`: Current power draw of a machine. It is always estimated from spec.watts, because meters are not polled.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -817,7 +817,7 @@ data:
           "id": 18,
           "type": "bargauge",
           "title": "Most energy",
-          "description": "`homelab_autoscaler_slot_energy_joules_total`: Energy of a machine, measured or declared; a meter's comes at the shutdown. Restarts with the manager.",
+          "description": "`homelab_autoscaler_slot_energy_joules_total`: Energy used by a machine. The source is declared (estimated from spec.watts) or measured (read from a meter at shutdown). Resets when the operator restarts or the leader changes.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -863,7 +863,7 @@ data:
           "id": 19,
           "type": "bargauge",
           "title": "Longest on",
-          "description": "`homelab_autoscaler_slot_on_seconds_total`: Time for which a machine was on. Restarts with the manager.",
+          "description": "`homelab_autoscaler_slot_on_seconds_total`: Time for which a machine was powered on. Resets when the operator restarts or the leader changes.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -922,7 +922,7 @@ data:
           "id": 21,
           "type": "bargauge",
           "title": "Boots",
-          "description": "`homelab_autoscaler_boot_attempts_total`: Boots that ended: ready, failed, or interrupted through no fault of the machine.",
+          "description": "`homelab_autoscaler_boot_attempts_total`: Finished boots, by result: ready, failed, or interrupted (for example, the claim was deleted).",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -969,7 +969,7 @@ data:
           "id": 22,
           "type": "bargauge",
           "title": "Drains",
-          "description": "`homelab_autoscaler_drains_total`: Drains before a shutdown that ended: cleared, timeout (by their limit), or aborted (the machine stays on).",
+          "description": "`homelab_autoscaler_drains_total`: Finished drains before a shutdown, by result: cleared, timeout, or aborted (the machine stays on).",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -1016,7 +1016,7 @@ data:
           "id": 23,
           "type": "bargauge",
           "title": "Jobs",
-          "description": "`homelab_autoscaler_jobs_ended_total`: Jobs (probe, reclaim, shutdown, startup) that ended: succeeded, failed, timeout, withdrawn before their release, or deleted after it.",
+          "description": "`homelab_autoscaler_jobs_ended_total`: Jobs (probe, reclaim, shutdown, startup) that ended, by result: succeeded, failed, timeout, withdrawn (deleted while suspended), or deleted (while running).",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -1063,7 +1063,7 @@ data:
           "id": 24,
           "type": "bargauge",
           "title": "Ends of claims",
-          "description": "`homelab_autoscaler_claims_ended_total`: Claims that ended, failed or completed, by reason.",
+          "description": "`homelab_autoscaler_claims_ended_total`: Finished claims, by phase (completed or failed) and reason.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -1110,7 +1110,7 @@ data:
           "id": 25,
           "type": "timeseries",
           "title": "Time to boot",
-          "description": "`homelab_autoscaler_boot_duration_seconds`: From the release of the startup Job until the machine takes work.",
+          "description": "`homelab_autoscaler_boot_duration_seconds`: Time from unsuspending the startup Job until the node can accept pods.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -1161,7 +1161,7 @@ data:
           "id": 26,
           "type": "timeseries",
           "title": "Time to drain",
-          "description": "`homelab_autoscaler_drain_duration_seconds`: From the cordon until the pods have left or the limit is reached.",
+          "description": "`homelab_autoscaler_drain_duration_seconds`: Time from cordoning a node until its pods are gone or the drain times out.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -1212,7 +1212,7 @@ data:
           "id": 27,
           "type": "timeseries",
           "title": "Attempts of the worst machine",
-          "description": "`homelab_autoscaler_slot_failed_boot_attempts`: Boots of a machine that failed in a row; 0 once it was ready.\n\n`homelab_autoscaler_slot_shutdown_attempts`: Shutdown Jobs so far of a machine that is to go off; 0 of any other.",
+          "description": "`homelab_autoscaler_slot_failed_boot_attempts`: Consecutive failed boots of a machine. Reset to 0 when the machine becomes ready.\n\n`homelab_autoscaler_slot_shutdown_attempts`: Attempts made in the current shutdown of a machine. 0 unless the slot is in the draining phase.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -1276,7 +1276,7 @@ data:
           "id": 29,
           "type": "timeseries",
           "title": "Who leads",
-          "description": "`leader_election_master_status`: 1 while this process leads.",
+          "description": "`leader_election_master_status`: 1 if this process is the leader, otherwise 0.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -1320,7 +1320,7 @@ data:
           "id": 30,
           "type": "timeseries",
           "title": "Passes",
-          "description": "`controller_runtime_reconcile_total`: Passes by result.",
+          "description": "`controller_runtime_reconcile_total`: Reconciles by result.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -1364,7 +1364,7 @@ data:
           "id": 31,
           "type": "timeseries",
           "title": "Work that waits",
-          "description": "`workqueue_depth`: Keys that are ready.",
+          "description": "`workqueue_depth`: Number of keys that are ready to be processed.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -1408,7 +1408,7 @@ data:
           "id": 32,
           "type": "timeseries",
           "title": "Calls of Cluster Autoscaler",
-          "description": "`homelab_autoscaler_provider_calls_total`: Calls of the autoscaler by status code.",
+          "description": "`homelab_autoscaler_provider_calls_total`: gRPC calls from Cluster Autoscaler, by method and status code.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -1496,7 +1496,7 @@ data:
           "id": 34,
           "type": "timeseries",
           "title": "Silence of the API server",
-          "description": "`informer_silence_seconds`: Seconds since the server last said anything.",
+          "description": "`informer_silence_seconds`: Seconds since the informer last received data from the API server.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"

@@ -8,7 +8,8 @@ waits until they are gone, unless a user sets the `abandon` annotation. A node t
 until the next window. A node in another cluster is not drained or tainted here. Cluster API drains it, using the
 Machine's drain timeout.
 
-A parameter named `machine` is the ScheduledMachine, and `objects.machine` is the Cluster API Machine.
+A parameter named `machine` is the ScheduledMachine, and `objects.machine` is the Cluster API Machine. The
+*parts* are that Machine, its bootstrap config and its infrastructure object.
 """
 
 from __future__ import annotations
@@ -22,10 +23,10 @@ from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.reclaim.auto_return import (
     capi_return_time,
-    count_return,
     is_manually_reclaimed,
-    reset_return_count,
     return_delayed_condition,
+    with_return_count_reset,
+    with_return_counted,
 )
 from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.schedule.backend.base import BackendResult, ObservedMachine
@@ -71,8 +72,13 @@ class CapiBackend:
 
     Args:
         client: A client with the permissions in `CLUSTER_API_PERMISSIONS`.
+        node_patcher: Writes cordons, taints and annotations to nodes.
+        evictor: Removes pods from a node, in a drain or a reclaim.
         get_node: Returns a node by name, from a cache that keeps its full metadata and spec.
         drain_timeout: Returns the drain timeout of a ScheduledMachine.
+        disabler: Disables a reclaimed machine's schedule, and removes the annotations that record this.
+        agent_config: Writes the agent's node label and ConfigMap.
+        protection: Decides from which nodes a reclaim may not eject pods.
         managed_by_slot: Returns whether a slot has reclaimed the node or handles its agent and reclaim requests.
         force_after: How long an ejected pod may remain before it is force-deleted.
     """
@@ -83,7 +89,7 @@ class CapiBackend:
         client: Client,
         clock: Clock,
         node_patcher: NodeWriter,
-        drainer: PodEvictor,
+        evictor: PodEvictor,
         get_node: Callable[[str], CoreNode | None],
         drain_timeout: Callable[[ScheduledMachine], timedelta],
         disabler: ScheduleDisabler,
@@ -98,14 +104,14 @@ class CapiBackend:
         self._backoff = CreationBackoff()
         self._finder = CapiObjectFinder(self.discovery, get_node)
         self._creator = MachineCreator(client, self.discovery, self._backoff, drain_timeout)
-        self._deleter = MachineDeleter(client, CapiNodeDrainer(node_patcher, drainer))
+        self._deleter = MachineDeleter(client, CapiNodeDrainer(node_patcher, evictor))
         self._node_syncer = NodeSyncer(node_patcher)
         self._disabler = disabler
         self._managed_by_slot = managed_by_slot
         self._reclaimer = CapiReclaimer(
             client=client,
             node_patcher=node_patcher,
-            drainer=drainer,
+            evictor=evictor,
             deleter=self._deleter,
             disabler=disabler,
             agent_config=agent_config,
@@ -149,12 +155,13 @@ class CapiBackend:
         if return_at is not None and now < return_at:
             return BackendResult(done=False, requeue_at=return_at, conditions=(return_delayed_condition(return_at),))
         if return_at is not None and machine.status.reclaim is not None:
-            counted_record = count_return(machine.status.reclaim, now)
+            # The delay is over. This takes two reconciles: first store the count, then remove the annotation.
+            counted_record = with_return_counted(machine.status.reclaim, now)
             if counted_record is None:
                 # An earlier reconcile has stored the count, so the reclaim-disabled annotation can be removed.
                 self._disabler.clear_annotations(machine)
             return BackendResult(done=False, requeue_at=now, reclaim=counted_record)
-        reset_record = reset_return_count(machine)
+        reset_record = with_return_count_reset(machine)
         # Only a manual return resets the count. An automatic return also removes the annotation, but sets returned_at.
         if reset_record is not None and reset_record.returned_at is None:
             return BackendResult(done=False, requeue_at=now, reclaim=reset_record)
@@ -190,11 +197,11 @@ class CapiBackend:
         assert observed.reclaim_request is not None
         return self._reclaimer.reclaim(machine, _objects_of(observed), observed.reclaim_request, now)
 
-    def track_reclaim(
-        self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_open: bool
+    def record_reclaim_and_auto_return(
+        self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_requests_machine: bool
     ) -> BackendResult:
         """Do nothing. A reclaimed machine has no Cluster API objects left."""
-        del machine, observed, now, window_open
+        del machine, observed, now, window_requests_machine
         return BackendResult()
 
     def remove(

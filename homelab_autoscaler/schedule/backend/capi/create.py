@@ -267,7 +267,7 @@ class MachineCreator:
             return self._name_conflict(machine, conflicting, now)
         if not plan.is_recorded(machine):
             return BackendResult(done=False, refs=plan.apply_to(refs))
-        adopt_objects(self._client, machine, objects)
+        adopt_objects(self._client, machine, objects)  # Existing parts may have been created by finos/5-spot.
         return self._create_missing(machine, objects, plan, refs, now)
 
     def _create_missing(

@@ -60,7 +60,7 @@ class PendingDrain:
     """An unfinished drain: when to continue, and a message for the status."""
 
     requeue_at: datetime
-    text: str
+    message: str
 
 
 class CapiNodeDrainer:
@@ -69,9 +69,9 @@ class CapiNodeDrainer:
     The operator does this itself, because Cluster API's drain can wait indefinitely for a PodDisruptionBudget.
     """
 
-    def __init__(self, node_patcher: NodeWriter, drainer: PodEvictor) -> None:
+    def __init__(self, node_patcher: NodeWriter, evictor: PodEvictor) -> None:
         self._node_patcher = node_patcher
-        self._evictor = drainer
+        self._evictor = evictor
 
     def drain(
         self, machine: ScheduledMachine, node: CoreNode, removal: RemovalRequest, now: datetime
@@ -151,14 +151,14 @@ class MachineDeleter:
             ApiError: A request failed with a transient error.
         """
         if not objects.owned or (is_abandoned(machine) and stuck_objects(objects, now)):
-            return BackendResult()
+            return BackendResult(done=True)
         try:
             return self._advance(machine, objects, removal, now)
         except ApiError as error:
-            if not error.refused:
+            if not error.refused:  # Only a denial, for example by RBAC or a webhook, needs a user's attention.
                 raise
             if is_abandoned(machine):
-                return BackendResult()
+                return BackendResult(done=True)
             text = f"the machine's removal is refused: {error.message}{abandon_hint(machine)}"
             not_ready = new_condition(MachineCondition.MACHINE_READY, False, MachineReason.DELETION_STUCK, text)
             return BackendResult(done=False, requeue_at=now + _DENIED_RETRY_DELAY, conditions=(not_ready,), error=text)
@@ -166,7 +166,7 @@ class MachineDeleter:
     def _advance(
         self, machine: ScheduledMachine, objects: CapiObjects, removal: RemovalRequest, now: datetime
     ) -> BackendResult:
-        adopt_objects(self._client, machine, objects)
+        adopt_objects(self._client, machine, objects)  # Annotates the parts that finos/5-spot created.
         capi_machine = objects.machine
         if capi_machine is None:  # The other parts may only be deleted once the Machine is gone.
             for _, part in objects.owned:
@@ -177,7 +177,7 @@ class MachineDeleter:
         if objects.node is not None:
             pending_drain = self._drainer.drain(machine, objects.node, removal, now)
             if pending_drain is not None:
-                text = pending_drain.text
+                text = pending_drain.message
                 not_ready = new_condition(MachineCondition.MACHINE_READY, False, MachineReason.MACHINE_NOT_READY, text)
                 return BackendResult(done=False, requeue_at=pending_drain.requeue_at, conditions=(not_ready,))
         # The operator cannot reach a node in another cluster. Cluster API drains it, using the timeout set here.

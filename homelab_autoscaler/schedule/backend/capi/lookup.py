@@ -114,7 +114,7 @@ class CapiObjectFinder:
                 obj = self._discovery.get_object(kind, name, namespace)
                 if obj is None:
                     continue
-                if belongs_to(obj, machine, machine_uid=capi_machine.uid if capi_machine else None):
+                if belongs_to(obj, machine, capi_machine_uid=capi_machine.uid if capi_machine else None):
                     owned.append((part, obj))
                 else:
                     foreign.append(obj)

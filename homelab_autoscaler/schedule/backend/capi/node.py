@@ -216,7 +216,7 @@ class NodeSyncer:
         # node gets the slot's label only with the first claim, so the label cannot replace the caller's flag.
         managed_by_slot = managed_by_slot or names.LABEL_NODE in node.metadata.labels
         uncordon = {} if managed_by_slot else cleanup_patch(node)
-        node, denial = self._node_patcher.try_apply(node, uncordon)
+        node, uncordon_error = self._node_patcher.try_apply(node, uncordon)
         if machine.spec.kill_if_commands:
             # The controller that configures the agent finds the node's ScheduledMachine through this annotation.
             node, _ = self._node_patcher.try_apply(node, uid_annotation_patch(node, machine))
@@ -226,12 +226,12 @@ class NodeSyncer:
             text = f"node {node.name} is not ready: its taints follow when it is"
             return node, _tainted_condition(False, MachineReason.NODE_NOT_READY, text)
         taint_plan = plan_taints(node, machine.spec.node_taints or ())
-        node, taint_denial = self._node_patcher.try_apply(
+        node, taint_error = self._node_patcher.try_apply(
             node, with_uid_annotation(node, machine, taint_plan.patch(node))
         )
-        denial = taint_denial or denial
-        if denial is not None:
-            return node, _tainted_condition(False, MachineReason.PATCH_FAILED, f"node {node.name}: {denial.message}")
+        error = taint_error or uncordon_error
+        if error is not None:
+            return node, _tainted_condition(False, MachineReason.PATCH_FAILED, f"node {node.name}: {error.message}")
         if taint_plan.conflicts:
             text = f"node {node.name}: {'; '.join(taint_plan.conflicts)}"
             return node, _tainted_condition(False, MachineReason.TAINT_OWNERSHIP_CONFLICT, text)

@@ -2,9 +2,10 @@
 
 A parameter named `machine` is the ScheduledMachine, and `capi_machine` is the Cluster API Machine.
 
-An object belongs to a ScheduledMachine if it is annotated with that ScheduledMachine's UID. Objects can also come from
-finos/5-spot, the operator that defined the ScheduledMachine API. Those have no annotation and are recognized by their
-owner reference, or by name and label if they have no owner. Other objects with the same name are never modified.
+An object belongs to a ScheduledMachine if it is annotated with that ScheduledMachine's UID (`ANNOTATION_MACHINE_UID`).
+Objects can also come from finos/5-spot, the operator that defined the ScheduledMachine API. Those have no annotation
+and are recognized by their owner reference, or by name and label if they have no owner. Other objects with the same
+name are never modified.
 
 This is also the only module that handles the differences between the Machine versions:
 
@@ -67,20 +68,20 @@ def machine_manifest(machine: ScheduledMachine, spec: JsonObject) -> JsonObject:
     return {"metadata": metadata, "spec": spec}
 
 
-def belongs_to(obj: KubeObject, machine: ScheduledMachine, machine_uid: str | None = None) -> bool:
+def belongs_to(obj: KubeObject, machine: ScheduledMachine, capi_machine_uid: str | None = None) -> bool:
     """Return whether the object was created for this ScheduledMachine.
 
     Args:
         obj: An object of any kind.
         machine: The ScheduledMachine.
-        machine_uid: The UID of its Cluster API Machine, if that exists. Objects that the Machine owns also count.
+        capi_machine_uid: The UID of its Cluster API Machine, if that exists. Objects that the Machine owns also count.
     """
     annotated_uid = obj.metadata.annotations.get(ANNOTATION_MACHINE_UID)
     if annotated_uid is not None:
         return annotated_uid == machine.uid
     owner = obj.metadata.controller_owner()
     if owner is not None:
-        return owner.uid in {machine.uid, machine_uid}
+        return owner.uid in {machine.uid, capi_machine_uid}
     has_label = obj.metadata.labels.get(LABEL_SCHEDULED_MACHINE) == machine.name
     return has_label and not obj.metadata.owner_references and obj.name == machine.name
 

@@ -14,7 +14,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.lifecycle.node.patches import reclaim_patch
-from homelab_autoscaler.reclaim.auto_return import new_reclaim_status, with_disabled_generation
+from homelab_autoscaler.reclaim.auto_return import new_capi_reclaim_status, with_disabled_generation
 from homelab_autoscaler.reclaim.request import clear_request, set_request_time
 from homelab_autoscaler.schedule.backend.base import BackendResult, RemovalCause, RemovalRequest
 from homelab_autoscaler.schedule.backend.capi.node import with_uid_annotation
@@ -51,14 +51,19 @@ def _is_recorded(machine: ScheduledMachine, request: ReclaimRequest) -> bool:
 
 
 class CapiReclaimer:
-    """Carries out reclaim requests for Cluster API machines."""
+    """Carries out reclaim requests for Cluster API machines.
+
+    Args:
+        managed_by_slot: Returns whether a slot handles the node's reclaim requests instead.
+        force_after: How long a deleted pod may remain before it is force-deleted.
+    """
 
     def __init__(
         self,
         *,
         client: Client,
         node_patcher: NodeWriter,
-        drainer: PodEvictor,
+        evictor: PodEvictor,
         deleter: MachineDeleter,
         disabler: ScheduleDisabler,
         agent_config: AgentConfigWriter,
@@ -68,7 +73,7 @@ class CapiReclaimer:
     ) -> None:
         self._client = client
         self._node_patcher = node_patcher
-        self._drainer = drainer
+        self._evictor = evictor
         self._deleter = deleter
         self._disabler = disabler
         self._agent_config = agent_config
@@ -88,15 +93,16 @@ class CapiReclaimer:
         known_nodes = [known for known in (objects.node, objects.leftover_node) if known is not None]
         node = next((known for known in known_nodes if known.uid == request.node_uid), None)
         if not request.has_timestamp and node is not None:
+            # The timestamp tells this request apart from later ones, so set it before recording the request.
             set_request_time(self._client, node, now)
             return BackendResult(done=False, requeue_at=now)
         if not _is_recorded(machine, request):
-            return BackendResult(done=False, requeue_at=now, reclaim=new_reclaim_status(machine, request, now))
+            return BackendResult(done=False, requeue_at=now, reclaim=new_capi_reclaim_status(machine, request, now))
         if node is not None:
-            self._agent_config.sync(node, patterns=())
+            self._agent_config.sync(node, patterns=())  # Removes the agent's label and ConfigMap.
             patch = with_uid_annotation(node, machine, reclaim_patch(node, "NoSchedule"))
             node, _ = self._node_patcher.try_apply(node, patch)
-            self._drainer.eject(node, keep=self._protection.is_own_pod, force_after=self._force_after)
+            self._evictor.eject(node, keep=self._protection.is_own_pod, force_after=self._force_after)
             if objects.node is not None and objects.node.uid == node.uid:
                 objects = replace(objects, node=node)  # Pass on the patched node, so that the removal sees the cordon.
         assert machine.status.reclaim is not None
@@ -110,8 +116,9 @@ class CapiReclaimer:
         result = self._deleter.remove(machine, objects, without_drain, now)
         if node is not None and node.name == self._protection.own_node:
             # Delete the manager's own pod now that all urgent writes are sent. The next leader finishes the reclaim.
-            self._drainer.eject(node, keep=lambda _: False, force_after=self._force_after)
+            self._evictor.eject(node, keep=lambda _: False, force_after=self._force_after)
         if not result.done:
+            # Keep the schedule out of the Error phase. The conditions still report a denied removal.
             return replace(result, error="", reclaim=record)
         if node is not None:
             clear_request(self._client, node)

@@ -16,7 +16,7 @@ class AdmissionChain:
         self._plugins = plugins
 
     def handles(self, call: ApiCall, operation: str, subresource: str) -> bool:
-        """Return whether any plugin handles the request."""
+        """Return whether any plugin may need to review the request. `operation` is as in `review`."""
         return any(plugin.handles(call, operation, subresource) for plugin in self._plugins)
 
     async def review(
@@ -31,6 +31,15 @@ class AdmissionChain:
         dry_run: bool,
     ) -> None:
         """Run each plugin that handles the request.
+
+        Args:
+            call: The request.
+            operation: "CREATE", "UPDATE", "DELETE" or "CONNECT".
+            new: The object to admit, or None for a DELETE.
+            old: The stored object for an UPDATE or DELETE, otherwise None.
+            options: The `options` of the AdmissionRequest, such as CreateOptions.
+            name: The name of the object.
+            dry_run: Whether the request has `dryRun` set, so that nothing will be stored.
 
         Raises:
             ApiStatusError: The first denial.

@@ -78,7 +78,7 @@ class PolicyAdmission:
 
     def _on_change(self, change: Change) -> None:
         """Drop the cached policies when a policy or binding changes."""
-        if change.collection in _EXEMPT_COLLECTIONS:
+        if change.collection in {_POLICIES, _BINDINGS}:
             self._policies = None
 
     def _bound_policies(self) -> list[_Policy]:
@@ -116,6 +116,15 @@ class PolicyAdmission:
         dry_run: bool,
     ) -> None:
         """Evaluate all matching policies.
+
+        Args:
+            call: The request.
+            operation: The admission operation, such as CREATE, UPDATE or DELETE.
+            new: The object after the write, or None for a delete.
+            old: The object before the write, or None for a create.
+            options: The request's options, which expressions read as `request.options`.
+            name: The object's name. Empty for deletecollection.
+            dry_run: Whether the request is a dry run.
 
         Raises:
             ApiStatusError: The first denial. The code is 422 unless the validation sets another reason.

@@ -234,6 +234,11 @@ def _parse_response(raw: bytes, status: int, uid: str) -> JsonObject:
 
 
 def _matches_hook_conditions(hook: WebhookEntry, variables: JsonObject) -> bool:
+    """Return whether the webhook's matchConditions select the request.
+
+    Raises:
+        ApiStatusError: 500 if a condition cannot be evaluated and the failurePolicy is Fail.
+    """
     try:
         return matches_conditions(hook.body.get("matchConditions"), variables)
     except MatchConditionError as error:

@@ -57,17 +57,20 @@ class Authenticator:
     """Determines the user of a request."""
 
     def __init__(
-        self, authorizer: Authorizer, accounts: Callable[[str], User | None], tokens: dict[str, User] | None = None
+        self,
+        authorizer: Authorizer,
+        lookup_service_account: Callable[[str], User | None],
+        tokens: dict[str, User] | None = None,
     ) -> None:
         """Create an authenticator.
 
         Args:
             authorizer: Authorizes impersonation.
-            accounts: Returns the user of a ServiceAccount token, or None if the token is invalid.
+            lookup_service_account: Returns the user of a ServiceAccount token, or None if the token is invalid.
             tokens: The users of static tokens, by token.
         """
         self._authorizer = authorizer
-        self._lookup_service_account = accounts
+        self._lookup_service_account = lookup_service_account
         self._tokens = dict(tokens or {})
 
     def issue(self, user: User) -> str:
@@ -103,11 +106,11 @@ class Authenticator:
 
     def _impersonate(self, request: ApiRequest, user: User) -> User:
         name = request.headers.get("impersonate-user", "")
-        groups = request.multi_headers.get("impersonate-group", [])
+        groups = request.impersonation_headers.get("impersonate-group", [])
         uid = request.headers.get("impersonate-uid", "")
         extra = {
             unquote(key.removeprefix("impersonate-extra-")): tuple(values)
-            for key, values in request.multi_headers.items()
+            for key, values in request.impersonation_headers.items()
             if key.startswith("impersonate-extra-")
         }
         if not name:

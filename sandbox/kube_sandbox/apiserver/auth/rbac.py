@@ -227,8 +227,10 @@ class Authorizer:
         if not allowed:
             raise forbidden_error(user, action)
 
-    def check_escalation(self, user: User, role: JsonObject, namespace: str, *, plural: str) -> None:
+    def check_role_escalation(self, user: User, role: JsonObject, namespace: str, *, plural: str) -> None:
         """Reject a role that grants permissions the user lacks, unless the user has the `escalate` verb.
+
+        `plural` is "roles" or "clusterroles".
 
         Raises:
             ApiStatusError: 403 with the missing permissions.
@@ -242,8 +244,10 @@ class Authorizer:
         granted = [PolicyRule.from_json(rule) for rule in role.get("rules") or ()]
         self._check_covered(user, granted, namespace, plural=plural, name=name)
 
-    def check_binding(self, user: User, binding: JsonObject, namespace: str, *, plural: str) -> None:
+    def check_binding_escalation(self, user: User, binding: JsonObject, namespace: str, *, plural: str) -> None:
         """Reject a binding that grants permissions the user lacks, unless the user has the `bind` verb.
+
+        `plural` is "rolebindings" or "clusterrolebindings".
 
         Raises:
             ApiStatusError: 403 with the missing permissions.

@@ -42,7 +42,7 @@ class ReviewHandler:
         body["metadata"].pop("creationTimestamp", None)
         kind = call.resource.kind
         if kind == "SelfSubjectReview":
-            body["metadata"] = {"creationTimestamp": self._state.now()}
+            body["metadata"] = {"creationTimestamp": self._state.timestamp()}
             body["status"] = {"userInfo": user_info(call.user)}
         elif kind == "TokenReview":
             user = self._authenticator.user_for_token((body.get("spec") or {}).get("token", ""))

@@ -110,7 +110,11 @@ class ServiceAccountTokens:
         token = self._issue(
             call.key, stored.uid, now, expires_at, tuple(spec["audiences"]), tuple(required_objects), extra
         )
-        metadata = {"name": call.key.name, "namespace": call.key.namespace, "creationTimestamp": self._state.now()}
+        metadata = {
+            "name": call.key.name,
+            "namespace": call.key.namespace,
+            "creationTimestamp": self._state.timestamp(),
+        }
         status = {"token": token, "expirationTimestamp": expires_at.strftime("%Y-%m-%dT%H:%M:%SZ")}
         token_request = {
             "kind": "TokenRequest",

@@ -46,25 +46,25 @@ def item_key(item: Any, shape: Shape) -> str:
     return "v:" + orjson.dumps(item).decode()
 
 
-def fields_of(value: Any, shape: Shape | None, *, containers: bool = False) -> FieldSet:
+def fields_of(value: Any, shape: Shape | None, *, with_parents: bool = False) -> FieldSet:
     """Return the set of all fields in a value.
 
     Args:
         value: The parsed JSON value.
         shape: The shape of the value, or None if it is unknown.
-        containers: Whether a non-empty map or list is itself a member, in addition to its contents. This is the case
-            for Update operations, but not for Apply.
+        with_parents: Whether a non-empty map or list is itself a member, in addition to its contents. This is the
+            case for Update operations, but not for Apply.
     """
     if _is_granular(value, shape):
         result: FieldSet = {}
         for key, item in value.items():
             # Skip the recursive call for scalars, which are the common case.
             result["f:" + key] = (
-                fields_of(item, shape.field(key) if shape else None, containers=containers)
+                fields_of(item, shape.field(key) if shape else None, with_parents=with_parents)
                 if isinstance(item, dict | list)
                 else {}
             )
-        if containers and result:
+        if with_parents and result:
             result["."] = {}
         return result
     if _is_associative(value, shape):
@@ -72,10 +72,10 @@ def fields_of(value: Any, shape: Shape | None, *, containers: bool = False) -> F
         result = {}
         for item in value:
             if shape.keys:
-                result[item_key(item, shape)] = {**fields_of(item, shape.items, containers=False), ".": {}}
+                result[item_key(item, shape)] = {**fields_of(item, shape.items, with_parents=False), ".": {}}
             else:
                 result[item_key(item, shape)] = {}
-        if containers and result:
+        if with_parents and result:
             result["."] = {}
         return result
     return {}
@@ -89,12 +89,12 @@ def compare(old: Any, new: Any, shape: Shape | None) -> tuple[FieldSet, FieldSet
         for key, item in new.items():
             child = shape.field(key) if shape else None
             if key not in old:
-                changed["f:" + key] = fields_of(item, child, containers=True)
+                changed["f:" + key] = fields_of(item, child, with_parents=True)
             elif item is not old[key]:
                 _compare_into(old[key], item, child, "f:" + key, changed, removed)
         for key, item in old.items():
             if key not in new:
-                removed["f:" + key] = fields_of(item, shape.field(key) if shape else None, containers=True)
+                removed["f:" + key] = fields_of(item, shape.field(key) if shape else None, with_parents=True)
     elif _is_associative(old, shape) and _is_associative(new, shape):
         assert shape is not None
         before = {item_key(item, shape): item for item in old}
@@ -123,7 +123,7 @@ def _compare_into(old: Any, new: Any, shape: Shape | None, key: str, changed: Fi
         if child_removed:
             removed[key] = child_removed
     else:
-        changed[key] = fields_of(new, shape, containers=True)
+        changed[key] = fields_of(new, shape, with_parents=True)
 
 
 def is_member(node: FieldSet) -> bool:

@@ -138,7 +138,7 @@ def after_update(
         ignored: The subtrees that this request cannot write.
     """
     if old is None:
-        changed = ownable_fields(fieldset.fields_of(new, shape, containers=True), ignored)
+        changed = ownable_fields(fieldset.fields_of(new, shape, with_parents=True), ignored)
         removed: FieldSet = {}
     else:
         changed, removed = fieldset.compare(old, new, shape)

@@ -25,6 +25,7 @@ class ApiCall:
     """An authenticated and authorized request for a resource.
 
     Attributes:
+        target: The parsed URL path, with the namespace, name and subresource.
         verb: The API verb: get, list, watch, create, update, patch, delete or deletecollection.
         warnings: The messages to return as Warning headers.
     """
@@ -42,10 +43,10 @@ class ApiCall:
         return Key(self.target.namespace or "", self.target.name)
 
     @property
-    def manager(self) -> str:
-        """The default field manager: the client's User-Agent up to the first slash."""
-        agent = self.request.headers.get("user-agent", "")
-        return agent.partition("/")[0][:128] or "unknown"
+    def agent(self) -> str:
+        """The client's User-Agent up to the first slash. It is also the default field manager."""
+        user_agent = self.request.headers.get("user-agent", "")
+        return user_agent.partition("/")[0][:128] or "unknown"
 
     def warn(self, text: str) -> None:
         """Add a warning unless it is already present."""
@@ -71,7 +72,17 @@ class AdmissionPlugin(Protocol):
         name: str,
         dry_run: bool,
     ) -> None:
-        """Review a request and raise `ApiStatusError` to deny it."""
+        """Review a request and raise `ApiStatusError` to deny it.
+
+        Args:
+            call: The request.
+            operation: CREATE, UPDATE, DELETE or CONNECT.
+            new: The object as it would be stored. None for DELETE, and the connection options for CONNECT.
+            old: The stored object, or None for CREATE and CONNECT.
+            options: The `options` of the AdmissionReview, for example a CreateOptions object.
+            name: The object's name. On create, the URL does not contain it.
+            dry_run: Whether the write will not be stored.
+        """
         ...
 
 
@@ -86,7 +97,7 @@ class ServerState:
     Attributes:
         writes: The log of committed writes, which tests inspect.
         admission: The validating admission chain.
-        log_provider: The source of container logs. None until a simulated kubelet registers one.
+        log_provider: The source of container logs. None until `set_log_provider` of the server is called.
     """
 
     store: Store
@@ -96,7 +107,7 @@ class ServerState:
     admission: AdmissionPlugin
     log_provider: LogProvider | None = None
 
-    def now(self) -> str:
+    def timestamp(self) -> str:
         """Return the current time as a Kubernetes timestamp: UTC with whole seconds."""
         return self.clock.now().strftime("%Y-%m-%dT%H:%M:%SZ")
 
@@ -136,7 +147,7 @@ class ServerState:
                 revision=change.revision,
                 time=self.clock.now(),
                 user=call.user.name,
-                agent=call.manager,
+                agent=call.agent,
                 verb=call.verb,
                 method=call.request.method,
                 group=call.resource.group,

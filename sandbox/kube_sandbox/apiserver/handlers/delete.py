@@ -23,6 +23,7 @@ FOREGROUND_FINALIZER = "foregroundDeletion"
 ORPHAN_FINALIZER = "orphan"
 CRD_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
 _CRD_COLLECTION = "apiextensions.k8s.io/customresourcedefinitions"
+# How many times a delete is attempted if the object changes while admission is running.
 _MAX_ATTEMPTS = 6
 _ORPHAN_WARNING = (
     "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them or set "
@@ -50,7 +51,7 @@ class DeleteHandler:
         resource = call.resource
         if resource.strategy.orphans_by_default and not options.propagation and options.orphan is None:
             call.warn(_ORPHAN_WARNING)
-        body, removed = await self.remove(call, call.key, options, name=call.target.name)
+        body, removed = await self.admit_and_delete(call, call.key, options, name=call.target.name)
         if removed and not resource.strategy.returns_deleted:
             details = details_of(resource.plural, resource.group, call.target.name)
             return success(details={**details, "uid": body["metadata"]["uid"]})
@@ -66,11 +67,13 @@ class DeleteHandler:
             current = self._state.collection(call.resource).get(item.key)
             if current is not None and current.uid == item.uid:
                 before = self._state.load(call.resource, current)
-                await self.remove(call, item.key, options, name="")
+                await self.admit_and_delete(call, item.key, options, name="")
                 previous_states.append(before)
         return previous_states, metadata
 
-    async def remove(self, call: ApiCall, key: Key, options: DeleteOptions, *, name: str) -> tuple[JsonObject, bool]:
+    async def admit_and_delete(
+        self, call: ApiCall, key: Key, options: DeleteOptions, *, name: str
+    ) -> tuple[JsonObject, bool]:
         """Run admission, then remove an object or start its graceful deletion.
 
         Args:
@@ -110,8 +113,8 @@ class DeleteHandler:
         meta = body["metadata"]
         _set_finalizers(resource, meta, options)
         grace = _grace_period(resource, old, options)
-        blocked = bool(meta.get("finalizers")) or grace > 0 or _has_namespace_finalizers(resource, body)
-        if not blocked:
+        removal_blocked = bool(meta.get("finalizers")) or grace > 0 or _has_namespace_finalizers(resource, body)
+        if not removal_blocked:
             if options.dry_run:
                 return old, True
             return self._state.remove(call, key), True

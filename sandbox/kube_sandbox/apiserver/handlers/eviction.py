@@ -53,7 +53,7 @@ class EvictionHandler:
             raise not_found("pods", group="", name=call.target.name)
         if self._is_subject_to_pdb(stored):
             self._check_and_decrement(stored, options)
-        await self._deleter.remove(call, call.key, options, name=call.target.name)
+        await self._deleter.admit_and_delete(call, call.key, options, name=call.target.name)
         return make_response(success(201), 201)
 
     @staticmethod
@@ -114,7 +114,7 @@ class EvictionHandler:
             return
         # `status` is part of `budget`, so storing the budget saves both changes.
         status["disruptionsAllowed"] = allowed - 1
-        status.setdefault("disruptedPods", {})[stored.key.name] = self._state.now()
+        status.setdefault("disruptedPods", {})[stored.key.name] = self._state.timestamp()
         self._state.store.put(_PDB_COLLECTION, Key(stored.key.namespace, name), budget)
 
     @staticmethod

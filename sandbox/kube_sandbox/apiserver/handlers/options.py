@@ -178,10 +178,17 @@ def validate_delete_options(raw: JsonObject) -> DeleteOptions:
 
 @dataclass(frozen=True, slots=True)
 class ListOptions:
-    """The options of a list or watch request. Selectors, continue token and resourceVersion are not yet parsed."""
+    """The query parameters of a list or watch request. Strings are unparsed, and empty if the parameter is absent.
 
-    labels: str
-    fields: str
+    Attributes:
+        limit: The page size, or 0 for no limit.
+        bookmarks: The allowWatchBookmarks parameter.
+        timeout: The timeoutSeconds parameter, or None if it is absent or 0.
+        send_initial_events: None if the parameter is absent, which is handled differently from false.
+    """
+
+    label_selector: str
+    field_selector: str
     limit: int
     continue_token: str
     resource_version: str
@@ -189,7 +196,7 @@ class ListOptions:
     watch: bool
     bookmarks: bool
     timeout: float | None
-    initial_events: bool | None
+    send_initial_events: bool | None
 
 
 def parse_list_options(request: ApiRequest) -> ListOptions:
@@ -201,8 +208,8 @@ def parse_list_options(request: ApiRequest) -> ListOptions:
     limit = parse_integer(request.parameter("limit", "0"))
     timeout = request.parameter("timeoutSeconds", "0")
     options = ListOptions(
-        labels=request.parameter("labelSelector"),
-        fields=request.parameter("fieldSelector"),
+        label_selector=request.parameter("labelSelector"),
+        field_selector=request.parameter("fieldSelector"),
         limit=max(0, limit),
         continue_token=request.parameter("continue"),
         resource_version=request.parameter("resourceVersion"),
@@ -210,7 +217,9 @@ def parse_list_options(request: ApiRequest) -> ListOptions:
         watch=bool_parameter(request, "watch"),
         bookmarks=bool_parameter(request, "allowWatchBookmarks"),
         timeout=float(parse_integer(timeout)) or None,
-        initial_events=bool_parameter(request, "sendInitialEvents") if "sendInitialEvents" in request.query else None,
+        send_initial_events=bool_parameter(request, "sendInitialEvents")
+        if "sendInitialEvents" in request.query
+        else None,
     )
     _validate_list_options(options)
     return options
@@ -220,7 +229,7 @@ def _validate_list_options(options: ListOptions) -> None:
     problems: list[Cause] = []
     match = options.resource_version_match
     if options.watch:
-        if options.initial_events is not None:
+        if options.send_initial_events is not None:
             if match != "NotOlderThan":
                 problems.append(
                     forbidden_field(
@@ -257,7 +266,7 @@ def _validate_list_options(options: ListOptions) -> None:
                         "resourceVersionMatch", 'resourceVersionMatch "exact" is forbidden for resourceVersion "0"'
                     )
                 )
-        if options.initial_events is not None:
+        if options.send_initial_events is not None:
             problems.append(forbidden_field("sendInitialEvents", "sendInitialEvents is forbidden for list"))
     if problems:
         raise invalid("ListOptions", _META_GROUP, name="", causes=problems)

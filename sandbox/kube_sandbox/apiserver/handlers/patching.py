@@ -65,22 +65,22 @@ def patch_type(call: ApiCall) -> str:
     return media_type
 
 
-def patch_update_func(call: ApiCall, kind: str, options: WriteOptions) -> UpdateFunc:
+def patch_update_func(call: ApiCall, media_type: str, options: WriteOptions) -> UpdateFunc:
     """Return the function that applies a JSON, merge or strategic merge patch to the stored object.
 
-    `kind` is the media type that `patch_type` returned.
+    `media_type` is the result of `patch_type`.
 
     Raises:
         ApiStatusError: 400 if the patch is malformed.
     """
     patch = bodies.parse_json(call.request.body, "error decoding patch: ")
-    if kind == JSON_PATCH and not isinstance(patch, list):
+    if media_type == JSON_PATCH and not isinstance(patch, list):
         raise bad_request(
             "error decoding patch: json: cannot unmarshal object into Go value of type []jsonpatch.Operation"
         )
-    if kind == JSON_PATCH and not all(isinstance(item, dict) for item in patch):
+    if media_type == JSON_PATCH and not all(isinstance(item, dict) for item in patch):
         raise bad_request("error decoding patch: json: cannot unmarshal into Go value of type jsonpatch.Operation")
-    if kind != JSON_PATCH and not isinstance(patch, dict):
+    if media_type != JSON_PATCH and not isinstance(patch, dict):
         raise bad_request(
             "error decoding patch: json: cannot unmarshal array into Go value of type map[string]interface {}"
         )
@@ -89,12 +89,12 @@ def patch_update_func(call: ApiCall, kind: str, options: WriteOptions) -> Update
     def update(old: JsonObject | None) -> tuple[JsonObject, FieldOwners | None]:
         if old is None:
             raise not_found(resource.plural, resource.group, call.target.name)
-        patched = _patch_object(kind, old, patch, resource)
+        patched = _patch_object(media_type, old, patch, resource)
         patched_json = request_object.to_compact_json(patched)
         try:
             _check_top_level_types(patched)
-            if kind != STRATEGIC_MERGE_PATCH:
-                _check_kind(call, patched, strict=options.field_validation == "Strict")
+            if media_type != STRATEGIC_MERGE_PATCH:
+                _check_kind_unchanged(call, patched, strict=options.field_validation == "Strict")
             return request_object.decode_and_check_fields(call, patched, options.field_validation, duplicates=[]), None
         except request_object.UnknownFieldsError as error:
             raise _invalid_patch_error(
@@ -133,7 +133,7 @@ def _patch_object(media_type: str, old: JsonObject, patch: Any, resource: Resour
     return patched
 
 
-def _check_kind(call: ApiCall, body: JsonObject, *, strict: bool) -> None:
+def _check_kind_unchanged(call: ApiCall, body: JsonObject, *, strict: bool) -> None:
     """Reject a patch that changes the kind or apiVersion. Strategic merge patches skip this check."""
     resource, kind, version = call.resource, body.get("kind") or "", body.get("apiVersion") or ""
     if not resource.custom:
@@ -169,6 +169,8 @@ def _check_top_level_types(body: JsonObject) -> None:
 def apply_update_func(call: ApiCall, options: WriteOptions, state: ServerState) -> UpdateFunc:
     """Return the function that merges a server-side apply request into the stored object.
 
+    The request body is called the configuration (`config`), as in Kubernetes. A missing object is created from it.
+
     Raises:
         ApiStatusError: 400 if the configuration is malformed or has managedFields, 500 if it violates the schema.
     """
@@ -176,8 +178,8 @@ def apply_update_func(call: ApiCall, options: WriteOptions, state: ServerState) 
     config = bodies.parse_yaml(call.request.body, "error decoding YAML: ")
     if not isinstance(config, dict):
         raise bad_request("error decoding YAML: an object is wanted")
-    _check_config(call, config)
-    meta = config["metadata"]
+    _validate_and_default_config(call, config)
+    sent_metadata = config["metadata"]
     last_applied = _last_applied(config) if options.field_manager == _KUBECTL else ""
     subresource = call.target.subresource
     manager = FieldManager(options.field_manager, "Apply", subresource)
@@ -194,21 +196,22 @@ def apply_update_func(call: ApiCall, options: WriteOptions, state: ServerState) 
         if old is None:
             if subresource:
                 raise not_found(resource.plural, resource.group, call.target.name)
-            if meta.get("uid"):
+            if sent_metadata.get("uid"):
                 raise conflict(
                     resource.plural,
                     resource.group,
                     call.target.name,
-                    f"uid mismatch: the provided object specified uid {meta['uid']}, and no existing object was found",
+                    f"uid mismatch: the provided object specified uid {sent_metadata['uid']}, "
+                    "and no existing object was found",
                 )
-            if meta.get("resourceVersion"):
+            if sent_metadata.get("resourceVersion"):
                 raise not_found(resource.plural, resource.group, call.target.name)
             owners: FieldOwners = {}
         else:
             owners = managed_fields.read(old["metadata"])
             old["metadata"].pop("managedFields", None)
         decoded = _decode_copy(call, config, resource.shape_without_defaults())
-        _drop_system_fields(decoded, meta)
+        _drop_system_fields(decoded, sent_metadata)
         merged, owners = managed_fields.apply(
             old,
             decoded,
@@ -216,7 +219,7 @@ def apply_update_func(call: ApiCall, options: WriteOptions, state: ServerState) 
             owners,
             manager,
             resource.api_version,
-            state.now(),
+            state.timestamp(),
             force=options.force,
             ignored=ignored,
         )
@@ -261,7 +264,7 @@ def _drop_system_fields(config: JsonObject, sent_metadata: JsonObject) -> None:
         config["metadata"].pop("resourceVersion", None)
 
 
-def _check_config(call: ApiCall, config: JsonObject) -> None:
+def _validate_and_default_config(call: ApiCall, config: JsonObject) -> None:
     """Validate the body of a server-side apply request, and fill in a missing `metadata.name` from the URL."""
     resource = call.resource
     if not config.get("kind") or not config.get("apiVersion"):

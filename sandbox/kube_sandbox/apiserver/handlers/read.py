@@ -49,8 +49,8 @@ class SelectionPredicate:
         Raises:
             ApiStatusError: 400 if a selector is malformed.
         """
-        labels = parse_labels(options.labels)
-        fields = parse_fields(options.fields, call.resource.selectable_fields)
+        labels = parse_labels(options.label_selector)
+        fields = parse_fields(options.field_selector, call.resource.selectable_fields)
         return cls(call.target.namespace, labels, fields, call.resource)
 
     @property
@@ -64,8 +64,8 @@ class SelectionPredicate:
             return candidates
         if self.resource.custom and self.resource.from_storage is None:
             # Optimization: skip parsing objects whose JSON does not contain the selected value.
-            for _, equal, value in self.fields.terms:
-                if equal and _UNESCAPED.fullmatch(value):
+            for _field, is_equality, value in self.fields.terms:
+                if is_equality and _UNESCAPED.fullmatch(value):
                     encoded = value.encode()
                     candidates = [item for item in candidates if encoded in item.raw]
         return [item for item in candidates if self.matches(item)]
@@ -119,7 +119,7 @@ class ReadHandler:
         return object_response(resource, body, 200, representation, self._state.clock.now(), include)
 
     def _get_at_revision(self, resource: Resource, key: Key, at_revision: int) -> StoredObject | None:
-        at_revision = max(at_revision, self._state.store.oldest)
+        at_revision = max(at_revision, self._state.store.oldest_revision)
         stored_objects = self._state.store.snapshot(resource.collection, at_revision, key.namespace)
         return next((stored for stored in stored_objects if stored.key == key), None)
 
@@ -144,7 +144,7 @@ class ReadHandler:
             metadata.setdefault("continue", "")
         if representation == PLAIN_JSON and resource.from_storage is None:
             return ApiResponse(200, encode_stored_list(resource, items, metadata))
-        if representation.form:
+        if representation.form:  # A Table or metadata list.
             metadata = {key: value for key, value in metadata.items() if value != ""}
         bodies = [self._state.load(resource, item) for item in items]
         include = call.request.parameter("includeObject")
@@ -184,7 +184,7 @@ class ReadHandler:
             except ExpiredRevisionError:
                 raise _continue_expired_error(start, selection.namespace) from None
         if at_revision is not None:
-            at_revision = max(at_revision, store.oldest)
+            at_revision = max(at_revision, store.oldest_revision)
             return store.snapshot(collection_name, at_revision, selection.namespace), at_revision, None
         if options.resource_version and options.resource_version != "0":
             requested = parse_resource_version(options.resource_version)
@@ -216,7 +216,7 @@ class ReadHandler:
 
 def expired_error(error: ExpiredRevisionError) -> ApiStatusError:
     """Return the 410 error for a resourceVersion that the change log no longer covers."""
-    return failure(410, "Expired", f"too old resource version: {error.wanted} ({error.oldest})")
+    return failure(410, "Expired", f"too old resource version: {error.requested} ({error.current})")
 
 
 def _encode_continue_token(revision: int, last: Key, namespace: str | None) -> str:

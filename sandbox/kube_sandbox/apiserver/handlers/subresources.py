@@ -132,7 +132,7 @@ class SubresourceHandler:
         name = (binding.get("metadata") or {}).get("name")
         if name and name != call.target.name:
             raise bad_request("name in URL does not match name in Binding object")
-        now = self._state.now()
+        now = self._state.timestamp()
 
         def update(old: JsonObject | None) -> tuple[JsonObject, FieldOwners | None]:
             if old is None:

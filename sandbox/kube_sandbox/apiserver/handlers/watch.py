@@ -31,7 +31,7 @@ _DEFAULT_TIMEOUT = 3600.0
 _BOOKMARK_PERIOD = 60.0
 # Send a final bookmark this many seconds before the timeout, so that the client resumes from a recent revision.
 _BOOKMARK_BEFORE_END = 2.0
-# The maximum number of initial events per chunk, so that one watch does not block the event loop.
+# The maximum number of backlog events per chunk, so that one watch does not block the event loop.
 _MAX_BATCH_SIZE = 500
 
 
@@ -70,35 +70,29 @@ class WatchHandler:
             start = parse_resource_version(version, watching=True)
         store = self._state.store
         # Do not await between here and registering the watcher, or a change could be missed.
-        initial_events: list[bytes] = []
+        backlog: list[bytes] = []  # Encoded events to send before the live changes.
         expired = False
-        # `options.initial_events` is the parameter sendInitialEvents, or None if the client did not set it.
-        if start is None or options.initial_events:
+        if start is None or options.send_initial_events:
             # Start at the current revision, and first send the existing objects unless the client declined them.
-            if start is not None and start > store.revision:
-                start = None
-            if options.initial_events is not False:
+            if options.send_initial_events is not False:
                 existing = store.collection(call.resource.collection).items(selection.namespace)
-                initial_events = [encoder.encode_initial(item) for item in existing if selection.matches(item)]
-            start = store.revision
-            if options.initial_events:
-                initial_events.append(encoder.encode_bookmark(start, initial=True))
+                backlog = [encoder.encode_initial(item) for item in existing if selection.matches(item)]
+            if options.send_initial_events:
+                backlog.append(encoder.encode_bookmark(store.revision, initial=True))
         else:
             # Resume after the client's revision, and first send the changes that the client missed.
             try:
                 missed = store.changes_since(call.resource.collection, start)
-                initial_events = encoder.encode_changes(missed, selection)
+                backlog = encoder.encode_changes(missed, selection)
             except ExpiredRevisionError as error:
-                initial_events = [_encode_event("ERROR", expired_error(error).status)]
+                backlog = [_encode_event("ERROR", expired_error(error).status)]
                 expired = True
-            else:
-                start = max(start, store.revision)
         watcher = Watcher()
         if not expired:
             store.watch(call.resource.collection, watcher)
             self._watchers.add(watcher)
         collection = call.resource.collection
-        chunks = self._stream_events(watcher, options, selection, encoder, initial_events, expired=expired)
+        chunks = self._stream_events(watcher, options, selection, encoder, backlog, expired=expired)
         return ApiResponse(200, stream=_WatchStream(chunks, on_close=lambda: self._unregister(collection, watcher)))
 
     def _unregister(self, collection: str, watcher: Watcher) -> None:
@@ -111,16 +105,16 @@ class WatchHandler:
         options: ListOptions,
         selection: SelectionPredicate,
         encoder: _EventEncoder,
-        initial_events: list[bytes],
+        backlog: list[bytes],
         *,
         expired: bool,
     ) -> AsyncGenerator[bytes, None]:
-        """Yield the initial events, then changes and bookmarks until the watch ends.
+        """Yield the backlog, then changes and bookmarks until the watch ends.
 
         If `expired`, the requested revision is too old and the only event is the error.
         """
-        for offset in range(0, len(initial_events), _MAX_BATCH_SIZE):
-            yield b"".join(initial_events[offset : offset + _MAX_BATCH_SIZE])
+        for offset in range(0, len(backlog), _MAX_BATCH_SIZE):
+            yield b"".join(backlog[offset : offset + _MAX_BATCH_SIZE])
         if expired:
             return
         timeout = options.timeout if options.timeout is not None else _DEFAULT_TIMEOUT
@@ -140,7 +134,7 @@ class WatchHandler:
             if lines:
                 yield b"".join(lines)
             if watcher.overflowed:
-                return
+                return  # The client fell too far behind and changes were dropped. It must start a new watch.
             if options.bookmarks and time.monotonic() >= next_bookmark:
                 # A bookmark must not be ahead of changes that are still queued.
                 behind = watcher.pending and bool(changes)

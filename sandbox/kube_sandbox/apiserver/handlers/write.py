@@ -72,7 +72,7 @@ class WriteHandler:
         state = self._state
         meta = body["metadata"]
         namespace = call.target.namespace or ""
-        self._check_namespace(call, meta, namespace)
+        self._prepare_namespace(call, meta, namespace)
         if not options.dry_run and _is_nonzero_number(meta.get("resourceVersion", "")):
             raise failure(500, reason="", message="resourceVersion should not be set on objects to be created")
         if not meta.get("name") and meta.get("generateName"):
@@ -81,8 +81,8 @@ class WriteHandler:
             meta,
             namespace=namespace,
             uid=str(uuid.uuid4()),
-            now=state.now(),
-            generation=1 if resource.custom or resource.strategy.generation else None,
+            now=state.timestamp(),
+            generation=1 if resource.custom or resource.strategy.tracks_generation else None,
         )
         if resource.has_status and not resource.strategy.keeps_status_on_create:
             body.pop("status", None)
@@ -100,9 +100,9 @@ class WriteHandler:
                 old=None,
                 new=body,
                 shape=resource.shape,
-                manager=FieldManager(options.field_manager or call.manager, operation="Update"),
+                manager=FieldManager(options.field_manager or call.agent, operation="Update"),
                 api_version=resource.api_version,
-                now=state.now(),
+                now=state.timestamp(),
                 ignored=self._ignored_subtrees(resource, subresource=""),
             )
         managed_fields.write(meta, owners)
@@ -127,7 +127,7 @@ class WriteHandler:
             deleting = "deletionTimestamp" in existing.load()["metadata"]
             raise already_exists(resource.plural, resource.group, key.name, deleting=deleting)
 
-    def _check_namespace(self, call: ApiCall, meta: JsonObject, namespace: str) -> None:
+    def _prepare_namespace(self, call: ApiCall, meta: JsonObject, namespace: str) -> None:
         """Check the namespace of a new object, or remove it from `meta` if the resource is cluster-scoped."""
         resource = call.resource
         if not resource.namespaced:
@@ -166,7 +166,9 @@ class WriteHandler:
         patching: bool,
         operation: str = "Update",
     ) -> tuple[JsonObject, bool]:
-        """Replace an object with the result of `update_func`, or create it if `update_func` allows that.
+        """Replace an object with the result of `update_func`, or create it if it is missing.
+
+        To forbid the creation, `update_func` raises an error when it is called with None.
 
         Args:
             call: The request.
@@ -224,14 +226,14 @@ class WriteHandler:
     def _commit_update(self, call: ApiCall, new: JsonObject, options: WriteOptions) -> JsonObject:
         """Store an update, or remove a terminating object if nothing blocks its deletion any more."""
         meta = new["metadata"]
-        finalized = (
+        deletion_complete = (
             "deletionTimestamp" in meta and not meta.get("finalizers") and not meta.get("deletionGracePeriodSeconds")
         )
         if call.resource.collection == "/namespaces" and (new.get("spec") or {}).get("finalizers"):
-            finalized = False
+            deletion_complete = False
         if options.dry_run:
             return new
-        if finalized:
+        if deletion_complete:
             return self._state.remove(call, call.key, new)
         return self._state.put(call, call.key, new)
 
@@ -308,7 +310,7 @@ class WriteHandler:
     @staticmethod
     def _increments_generation(resource: Resource, old: JsonObject, new: JsonObject, subresource: str) -> bool:
         """Return whether a change increments metadata.generation."""
-        if not (resource.custom or resource.strategy.generation):
+        if not (resource.custom or resource.strategy.tracks_generation):
             return False
         ignored = {*_META_KEYS, "status"} if resource.has_status else _META_KEYS
         if subresource not in {"", "scale"}:
@@ -340,9 +342,9 @@ class WriteHandler:
                     old,
                     new,
                     resource.shape,
-                    FieldManager(options.field_manager or call.manager, operation, subresource),
+                    FieldManager(options.field_manager or call.agent, operation, subresource),
                     resource.api_version,
-                    self._state.now(),
+                    self._state.timestamp(),
                     self._ignored_subtrees(resource, subresource),
                 )
         managed_fields.write(meta, owners)
@@ -356,6 +358,7 @@ class WriteHandler:
 
     @staticmethod
     def _validate(resource: Resource, body: JsonObject, old: JsonObject | None, subresource: str = "") -> None:
+        """Raise a 422 error if the object is invalid. `old` is None for a create."""
         meta = body["metadata"]
         strategy = resource.strategy
         qualified_finalizers = strategy.qualified_finalizers and not resource.custom
@@ -366,7 +369,7 @@ class WriteHandler:
             # kube-apiserver validates the metadata of an update twice and reports each error twice.
             problems += [*update_problems, *update_problems]
         kind_problems: list[Cause] = []
-        if resource.schema is not None:
+        if resource.schema is not None:  # A custom resource.
             kind_problems = resource.schema.validate(body, old, earlier=problems)
         elif subresource == "status" and old is not None:
             kind_problems = strategy.validate_status(body, old)
@@ -374,7 +377,11 @@ class WriteHandler:
             kind_problems = strategy.validate(body)
             if old is not None and not subresource:
                 kind_problems += strategy.validate_update(body, old)
-        problems = kind_problems if kind_problems and strategy.metadata_last else [*problems, *kind_problems]
+        problems = (
+            kind_problems
+            if kind_problems and strategy.kind_errors_hide_metadata_errors
+            else [*problems, *kind_problems]
+        )
         if problems:
             # kube-apiserver reports Events of both API groups as the core kind.
             group = "" if resource.collection == "/events" else resource.group

@@ -118,7 +118,7 @@ class Discovery:
         """
         return self._cached((version, core), lambda: self._aggregated(version, core=core))
 
-    def _aggregated(self, version: str, *, core: bool) -> JsonObject:
+    def _aggregated(self, discovery_version: str, *, core: bool) -> JsonObject:
         resources_by_group_version = self._registry.group_versions()
         groups = {"": ["v1"]} if core else self._versions_by_group()
         items = []
@@ -126,21 +126,19 @@ class Discovery:
             metadata = {"name": name, "creationTimestamp": None} if name else {"creationTimestamp": None}
             entries = [
                 {
-                    "version": group_version,
+                    "version": version,
                     "freshness": "Current",
                     "resources": [
                         _aggregated_resource(resource)
-                        for resource in sorted(
-                            resources_by_group_version[name, group_version], key=lambda item: item.plural
-                        )
+                        for resource in sorted(resources_by_group_version[name, version], key=lambda item: item.plural)
                     ],
                 }
-                for group_version in versions
+                for version in versions
             ]
             items.append({"metadata": metadata, "versions": entries})
         return {
             "kind": "APIGroupDiscoveryList",
-            "apiVersion": f"apidiscovery.k8s.io/{version}",
+            "apiVersion": f"apidiscovery.k8s.io/{discovery_version}",
             "metadata": {},
             "items": items,
         }

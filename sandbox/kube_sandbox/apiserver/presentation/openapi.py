@@ -31,6 +31,7 @@ class OpenApi:
         self._hashes: dict[str, str] = {}
 
     def _refresh(self) -> None:
+        """If the registry has changed, drop the cached documents and compute the hashes that their URLs contain."""
         if self._registry_generation == self._registry.generation:
             return
         self._registry_generation = self._registry.generation
@@ -204,7 +205,7 @@ class _SchemaBuilder:
                 schema["x-kubernetes-list-map-keys"] = list(shape.keys)
             if shape.merge is not None:
                 schema["x-kubernetes-patch-strategy"] = "merge"
-                if shape.merge:
+                if shape.merge:  # An empty merge key means a list of scalars.
                     schema["x-kubernetes-patch-merge-key"] = shape.merge
             return schema
         if kind in _JSON_SCALAR_TYPES:

@@ -58,8 +58,8 @@ def encode_stored_list(resource: Resource, items: list[StoredObject], metadata: 
     if resource.custom:
         parts = [item.raw for item in items]
     else:
-        # A stored built-in object begins with `{"kind":...,"apiVersion":...,`, which is `resource.prefix`.
-        start = len(resource.prefix)
+        # A stored built-in object begins with `{"kind":...,"apiVersion":...,`, which is `resource.json_prefix`.
+        start = len(resource.json_prefix)
         parts = [b"{" + item.raw[start:] for item in items]
     # Drop the closing brace of `head` to append the items.
     return head[:-1] + b',"items":[' + b",".join(parts) + b"]}"

@@ -33,39 +33,39 @@ def crd_columns(version: JsonObject) -> tuple[Column, ...]:
 
 
 def _crd_column(entry: JsonObject) -> Column:
-    path, kind = entry["jsonPath"], entry["type"]
+    path, column_type = entry["jsonPath"], entry["type"]
 
     def cell(body: JsonObject, now: datetime) -> Any:
         values = find(body, path)
         if not values:
             return None
-        return convert_cell(values, kind, now)
+        return convert_cell(values, column_type, now)
 
     description = entry.get("description") or f"Custom resource definition column (in JSONPath format): {path}"
-    return Column(entry["name"], kind, cell, description, entry.get("priority", 0), entry.get("format", ""))
+    return Column(entry["name"], column_type, cell, description, entry.get("priority", 0), entry.get("format", ""))
 
 
-def convert_cell(values: list[Any], kind: str, now: datetime) -> Any:
-    """Convert JSONPath results to a cell of the column type `kind`.
+def convert_cell(values: list[Any], column_type: str, now: datetime) -> Any:
+    """Convert JSONPath results to a cell of the given column type.
 
     In an integer, number or boolean column, a value of another type gives None.
     """
     value = values[0]
-    if kind == "string":
+    if column_type == "string":
         if len(values) > 1 or isinstance(value, dict | list):
             return " ".join(item if isinstance(item, str) else orjson.dumps(item).decode() for item in values)
         if isinstance(value, bool):
             return str(value).lower()
         return value if isinstance(value, str) else str(value)
-    if kind == "date":
+    if column_type == "date":
         if isinstance(value, str) and value:
             return format_age(value, now)
         return "<unknown>" if value is None else "<invalid>"
-    if kind == "integer":
+    if column_type == "integer":
         return int(value) if isinstance(value, int | float) and not isinstance(value, bool) else None
-    if kind == "number":
+    if column_type == "number":
         return value if isinstance(value, int | float) and not isinstance(value, bool) else None
-    return value if kind != "boolean" or isinstance(value, bool) else None
+    return value if column_type != "boolean" or isinstance(value, bool) else None
 
 
 def column_definitions(resource: Resource) -> list[JsonObject]:

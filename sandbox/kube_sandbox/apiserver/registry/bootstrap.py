@@ -56,7 +56,7 @@ def bootstrap(state: ServerState) -> None:
     Objects restored from an earlier run are not changed. On a new store, the change log is emptied afterwards.
     A watch from one of the first revisions then fails as expired, as on a cluster that has been running for a while.
     """
-    now = state.now()
+    now = state.timestamp()
 
     def create_if_missing(
         collection: str, api_version: str, kind: str, name: str, content: dict[str, object], labels: dict[str, str]
@@ -90,6 +90,6 @@ def bootstrap(state: ServerState) -> None:
         create_if_missing(
             "scheduling.k8s.io/priorityclasses", "scheduling.k8s.io/v1", "PriorityClass", name, content, labels={}
         )
-    is_new_store = state.store.oldest == 1
+    is_new_store = state.store.oldest_revision == 1
     if is_new_store:
         state.store.forget_history()

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 CRD_COLLECTION = "apiextensions.k8s.io/customresourcedefinitions"
 _SUBRESOURCE_VERBS = ("get", "patch", "update")
-_STRATEGY = Strategy(generation=True, unconditional_update=False)
+_STRATEGY = Strategy(tracks_generation=True, unconditional_update=False)
 
 
 class CrdController:
@@ -72,7 +72,7 @@ class CrdController:
     def _establish(self, body: JsonObject) -> None:
         """Set the NamesAccepted and Established conditions. Commit only if the status changes."""
         spec, status = body["spec"], body.get("status") or {}
-        now = self._state.now()
+        now = self._state.timestamp()
         names = {key: value for key, value in spec["names"].items() if value not in (None, [], "")}
         desired = [
             ("NamesAccepted", "NoConflicts", "no conflicts found"),
@@ -127,7 +127,7 @@ class CrdController:
                 # This calls `on_change` again, which removes the CRD finalizer after the last object.
                 self._state.store.delete(collection_name, stored.key)
             elif "deletionTimestamp" not in item_meta:
-                item_meta["deletionTimestamp"] = self._state.now()
+                item_meta["deletionTimestamp"] = self._state.timestamp()
                 item_meta["deletionGracePeriodSeconds"] = 0
                 item_meta["generation"] = item_meta.get("generation", 0) + 1
                 self._state.store.put(collection_name, stored.key, item)

@@ -26,7 +26,7 @@ def generate_name(prefix: str) -> str:
 
 
 def validate_name(metadata: JsonObject, name_rule: str, *, new: bool) -> list[Cause]:
-    """Validate `name`, and also `generateName` if the object is new."""
+    """Validate `name`, and also `generateName` if the object is new. `name_rule` is a key of `names.NAME_RULES`."""
     problems: list[Cause] = []
     rule = names.NAME_RULES[name_rule]
     prefix = metadata.get("generateName", "")

@@ -74,10 +74,10 @@ class Strategy:
     The hooks receive parsed objects. The `validate*` hooks return errors. The others modify the new object in place.
 
     Attributes:
-        name_rule: The format of names: "subdomain", "label" or "path".
-        metadata_last: Report metadata errors only if there are no other errors.
+        name_rule: The format of names: "subdomain" (DNS subdomain), "label" (DNS label) or "path" (URL path segment).
+        kind_errors_hide_metadata_errors: Report metadata errors only if there are no other errors.
         qualified_finalizers: Non-standard finalizers must have a domain prefix.
-        generation: Increment metadata.generation when anything but metadata and status changes.
+        tracks_generation: Increment metadata.generation when anything but metadata and status changes.
         unconditional_update: Allow PUT without a resourceVersion.
         create_on_update: PUT creates a missing object.
         returns_deleted: DELETE returns the removed object instead of a Status.
@@ -94,9 +94,9 @@ class Strategy:
     """
 
     name_rule: str = "subdomain"
-    metadata_last: bool = False
+    kind_errors_hide_metadata_errors: bool = False
     qualified_finalizers: bool = True
-    generation: bool = False
+    tracks_generation: bool = False
     unconditional_update: bool = True
     create_on_update: bool = False
     returns_deleted: bool = False
@@ -158,13 +158,13 @@ class Resource:
     deprecation: str = ""
     scale: JsonObject | None = None
     # The kind and apiVersion at the start of each stored built-in object. List responses strip this prefix.
-    prefix: bytes = b""
+    json_prefix: bytes = b""
     _shape_without_defaults: Shape | None = None
 
     def __post_init__(self) -> None:
         """Compute the derived fields."""
         self.list_kind = self.list_kind or f"{self.kind}List"
-        self.prefix = f'{{"kind":"{self.kind}","apiVersion":"{self.api_version}",'.encode()
+        self.json_prefix = f'{{"kind":"{self.kind}","apiVersion":"{self.api_version}",'.encode()
 
     @property
     def api_version(self) -> str:

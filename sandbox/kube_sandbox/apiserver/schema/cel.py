@@ -118,6 +118,9 @@ class ValidationRule:
     Attributes:
         rule: The expression that must be true.
         message: The error message, used if `message_expression` does not produce one.
+        message_expression: An expression that computes the error message, or empty.
+        reason: The type of the reported cause, such as FieldValueForbidden.
+        field_path: Appended to the value's path in the error, for example `.replicas`.
         transition: Whether the rule uses `oldSelf` and therefore applies only to updates.
     """
 

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from kube_sandbox.apimachinery.types import JsonObject
 
 UNSET: Any = object()
-"""Marks a shape without a default, because None is a possible JSON value."""
+"""Stands for a missing value or default. None cannot be used, because null is a JSON value."""
 ZERO_SCALARS: dict[str, Any] = {"string": "", "integer": 0, "long": 0, "boolean": False, "quantity": "0"}
 """The Go zero values of scalar types, used for unset fields without `omitempty`."""
 
@@ -25,8 +25,8 @@ ShapeKind = Literal[
     "list",
     "any",
     "string",
-    "integer",
-    "long",
+    "integer",  # int32 in built-in types.
+    "long",  # int64.
     "number",
     "boolean",
     "time",

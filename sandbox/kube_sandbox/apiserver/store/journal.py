@@ -92,7 +92,7 @@ class Journal:
             (change.revision - 1 for change in sorted(_logged_changes(store), key=lambda item: item.revision)),
             store.revision,
         )
-        store.oldest = max(store.oldest, oldest)
+        store.oldest_revision = max(store.oldest_revision, oldest)
         self._store = store
         self._compact(store)
 

@@ -28,15 +28,14 @@ class ExpiredRevisionError(Exception):
     """The requested revision is no longer covered by the change log.
 
     Attributes:
-        wanted: The requested revision.
-        oldest: The revision that the 410 error reports as available. The store passes its current revision, not
-            `Store.oldest`.
+        requested: The requested revision.
+        current: The store's current revision, which the 410 error reports as available.
     """
 
-    def __init__(self, wanted: int, oldest: int) -> None:
-        super().__init__(f"revision {wanted} is older than {oldest}, the oldest in the log")
-        self.wanted = wanted
-        self.oldest = oldest
+    def __init__(self, requested: int, current: int) -> None:
+        super().__init__(f"revision {requested} is no longer in the change log (current revision: {current})")
+        self.requested = requested
+        self.current = current
 
 
 class Collection:
@@ -82,7 +81,10 @@ class Collection:
 
 
 class Store:
-    """All collections, with their shared revision counter and change log."""
+    """All collections, with their shared revision counter and change log.
+
+    The `name` argument of the methods is a collection name (`group/plural`), not an object name.
+    """
 
     def __init__(self, log_size: int = 10_000) -> None:
         self.revision = 1
@@ -91,7 +93,7 @@ class Store:
         # The changes of all collections in commit order. It determines which collection's log is trimmed next.
         self._log: deque[Change] = deque()
         # The oldest revision that watches and snapshots can start from.
-        self.oldest = 1
+        self.oldest_revision = 1
         self.listeners: list[Callable[[Change], None]] = []
 
     @property
@@ -149,7 +151,7 @@ class Store:
         Raises:
             ExpiredRevisionError: The change log no longer covers the revision.
         """
-        if revision < self.oldest:
+        if revision < self.oldest_revision:
             raise ExpiredRevisionError(revision, self.revision)
         log = self.collection(name).log
         changes = []
@@ -195,7 +197,7 @@ class Store:
         for collection in self._collections.values():
             collection.log.clear()
         self._log.clear()
-        self.oldest = self.revision
+        self.oldest_revision = self.revision
 
     def replay(self, change: Change) -> None:
         """Apply a change from the journal without notifying watchers or listeners."""
@@ -227,7 +229,7 @@ class Store:
         while len(self._log) > self._log_size:
             oldest = self._log.popleft()
             self.collection(oldest.collection).log.popleft()
-            self.oldest = oldest.revision
+            self.oldest_revision = oldest.revision
 
     def all_objects(self) -> Iterator[tuple[str, StoredObject]]:
         """Yield (collection name, object) for every stored object."""

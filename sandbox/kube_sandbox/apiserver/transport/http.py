@@ -93,14 +93,16 @@ class HttpServer:
             return await self._respond(request, _too_large_response())
         raw_path, _, raw_query = request.raw_path.partition("?")
         headers: dict[str, str] = {}
-        multi_headers: dict[str, list[str]] = {}
+        impersonation_headers: dict[str, list[str]] = {}
         for name, value in request.headers.items():
             lower = name.lower()
             headers.setdefault(lower, value)
             if lower.startswith("impersonate-"):
-                multi_headers.setdefault(lower, []).append(value)
+                impersonation_headers.setdefault(lower, []).append(value)
         query = parse_qs(raw_query, keep_blank_values=True) if raw_query else {}
-        api_response = await self._handle(ApiRequest(request.method, raw_path, query, headers, body, multi_headers))
+        api_response = await self._handle(
+            ApiRequest(request.method, raw_path, query, headers, body, impersonation_headers)
+        )
         return await self._respond(request, api_response)
 
     def _is_allowed_host(self, host: str) -> bool:

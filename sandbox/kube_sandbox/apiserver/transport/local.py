@@ -37,10 +37,11 @@ class LocalClient(ApiClient):
         data = b""
         if body is not None:
             data = body if isinstance(body, bytes) else orjson.dumps(body)
+        # The write log records the User-Agent. Use the last part of the user name, such as `admin` for `system:admin`.
         agent = self._user.name.rpartition(":")[2] or "local"
         headers = {"content-type": content_type, "accept": accept, "user-agent": f"{agent}/local"}
         quoted = quote(path, safe="/:%")
-        return ApiRequest(method, quoted, encode_query(query), headers, data, multi_headers={}, user=self._user)
+        return ApiRequest(method, quoted, encode_query(query), headers, data, impersonation_headers={}, user=self._user)
 
     async def request(
         self,

@@ -85,7 +85,7 @@ class AutoscalingScenario(Scenario):
             self._scale_up(client)
             self._scale_down(client)
             if self._options.kills:
-                self._finish_kills(client, killer, claims=self._autoscaling_options.pods)
+                self._finish_kills(client, killer, min_completed_claims=self._autoscaling_options.pods)
 
     def report(self, outcome: ScenarioResult) -> RenderableType:
         """Return the timeline, power commands, energy use and manager statistics."""
@@ -189,7 +189,7 @@ class AutoscalingScenario(Scenario):
         self._screen.step("The autoscaler withdrew: cordon, drain, shutdown Jobs")
         self._wait_for_snapshot(
             client,
-            lambda snapshot: is_scaled_to_zero(snapshot, claims=self._autoscaling_options.pods),
+            lambda snapshot: is_scaled_to_zero(snapshot, min_completed_claims=self._autoscaling_options.pods),
             "the machines did not go off, or claims did not end completed",
             shutdown_timeout + scale_down_timeout + TIMEOUT_MARGIN,
         )

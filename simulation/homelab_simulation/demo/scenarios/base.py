@@ -90,14 +90,14 @@ class ScenarioResult:
     """The result of a scenario, for the summary.
 
     Attributes:
-        leading_after: Seconds from the manager's start until it became the leader.
+        seconds_until_leader: Seconds from the manager's start until it became the leader.
         manager_peak_mib: The manager's peak resident memory.
         web_url: The URL of the manager's web UI.
     """
 
     endpoints: SandboxEndpoints
     snapshot: PoolSnapshot
-    leading_after: float
+    seconds_until_leader: float
     manager_peak_mib: float
     web_url: str
 
@@ -161,13 +161,13 @@ class Scenario(ABC):
         try:
             self._apply_crds(client)
             address = f"127.0.0.1:{free_port()}"
-            leading_after = self._start_manager(client, endpoints, address)
+            seconds_until_leader = self._start_manager(client, endpoints, address)
             web_url = f"http://{address}{DASHBOARD}"
             self._screen.info(f"in a browser: {web_url}")
             self.run_steps(client, endpoints)
             manager = self._children.named("manager")
             return ScenarioResult(
-                endpoints, self._refresh_snapshot(client), leading_after, peak_memory(manager.pid), web_url
+                endpoints, self._refresh_snapshot(client), seconds_until_leader, peak_memory_mib(manager.pid), web_url
             )
         finally:
             client.close()
@@ -176,10 +176,10 @@ class Scenario(ABC):
         return ManagerKiller(
             self._children,
             self._screen,
-            holder=lambda: client.get(Lease, LEASE_NAME, OPERATOR_NAMESPACE).spec.holder_identity or "",
-            busy=self._is_good_time_to_kill,
+            get_leader=lambda: client.get(Lease, LEASE_NAME, OPERATOR_NAMESPACE).spec.holder_identity or "",
+            is_busy=self._is_good_time_to_kill,
             kills=self._options.kills,
-            length=_POWER_OPERATION_SECONDS / self._options.time_factor,
+            spread_seconds=_POWER_OPERATION_SECONDS / self._options.time_factor,
             seed=self._options.seed,
         )
 
@@ -244,15 +244,14 @@ class Scenario(ABC):
             restart_on_exit=self._options.kills > 0,
         )
         lease = self._wait_for_object(client, Lease, LEASE_NAME, OPERATOR_NAMESPACE, "no manager took the lead")
-        leading_after = lease.spec.acquire_time.timestamp() - child.started_at if lease.spec.acquire_time else 0.0
-        self._screen.info(f"it leads {leading_after:.1f} s after its start")
-        return leading_after
+        seconds_until_leader = (
+            lease.spec.acquire_time.timestamp() - child.started_at if lease.spec.acquire_time else 0.0
+        )
+        self._screen.info(f"it leads {seconds_until_leader:.1f} s after its start")
+        return seconds_until_leader
 
-    def _finish_kills(self, client: Client, killer: ManagerKiller, claims: int) -> None:
-        """Wait for the remaining kills, and check that no machine powers on and no claim reappears.
-
-        `claims` is the minimum number of completed claims, as in `is_scaled_to_zero`.
-        """
+    def _finish_kills(self, client: Client, killer: ManagerKiller, min_completed_claims: int) -> None:
+        """Wait for the remaining kills, and check that no machine powers on and no claim reappears."""
         self._screen.step("Nothing is left to do; the rest of the kills must not change that")
         self._steps_done = True
         self._wait(lambda: killer.done, "not all kills were made", START_TIMEOUT)
@@ -260,7 +259,7 @@ class Scenario(ABC):
         self._display_for(client, 2 * self._settings.off_settle)
         self._wait_for_snapshot(
             client,
-            lambda snapshot: is_scaled_to_zero(snapshot, claims),
+            lambda snapshot: is_scaled_to_zero(snapshot, min_completed_claims),
             "a machine or a claim came back",
             START_TIMEOUT,
         )
@@ -289,6 +288,7 @@ class Scenario(ABC):
         return fetched[0]
 
     def _display_for(self, client: Client, seconds: float) -> None:
+        """Keep the screen up to date for `seconds`. Raise CommandError if a child process fails."""
         deadline = time.monotonic() + seconds
         while time.monotonic() < deadline:
             self._children.check()
@@ -296,6 +296,7 @@ class Scenario(ABC):
             time.sleep(_POLL_INTERVAL)
 
     def _wait(self, condition: Callable[[], bool], failure_message: str, seconds: float) -> None:
+        """Poll until `condition` is true. Raise CommandError on a timeout, an API error or a failed child process."""
         seconds += self._options.kills * _EXTRA_SECONDS_PER_KILL
         deadline = time.monotonic() + seconds
         while True:
@@ -310,15 +311,16 @@ class Scenario(ABC):
             time.sleep(_POLL_INTERVAL)
 
 
-def is_scaled_to_zero(snapshot: PoolSnapshot, claims: int) -> bool:
-    """Return whether all machines are off, their nodes are gone, and at least `claims` claims have completed.
+def is_scaled_to_zero(snapshot: PoolSnapshot, min_completed_claims: int) -> bool:
+    """Return whether all machines are off, their nodes are gone, and enough claims have completed.
 
     A released claim is deleted when it ends, so completed claims are counted from each slot's `lastClaim`.
     """
     if snapshot.claims:
         return False
     last_claims = [slot.status.last_claim for slot in snapshot.slots if slot.status.last_claim]
-    enough_claims = len(last_claims) >= claims  # On a busy computer the autoscaler may request an extra machine.
+    # There may be more, because on a busy computer the autoscaler may request an extra machine.
+    enough_claims = len(last_claims) >= min_completed_claims
     all_completed = all(last_claim.phase is ClaimPhase.COMPLETED for last_claim in last_claims)
     all_off = all(
         slot.status.phase is SlotPhase.OFF and slot.status.power_state is PowerState.OFF for slot in snapshot.slots
@@ -328,7 +330,7 @@ def is_scaled_to_zero(snapshot: PoolSnapshot, claims: int) -> bool:
     return enough_claims and all_completed and all_off and nodes_gone
 
 
-def peak_memory(pid: int) -> float:
+def peak_memory_mib(pid: int) -> float:
     """Return a process's peak resident memory in MiB, or 0 if /proc does not provide it."""
     try:
         status = Path(f"/proc/{pid}/status").read_text(encoding="ascii")

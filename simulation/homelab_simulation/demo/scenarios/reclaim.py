@@ -70,7 +70,7 @@ class ReclaimScenario(Scenario):
             children,
             screen,
             machines=[{**machine, "machineID": _MACHINE_ID} for machine in pool.machines([workstation.NAME])],
-            manager_flags=("--grpc-address=",),  # This scenario has no autoscaler.
+            manager_flags=("--grpc-address=",),  # Disables the provider, as there is no Cluster Autoscaler.
         )
         self._game_script = directory / GAME
         self._step_delays: dict[ReclaimStep, float] = {}
@@ -80,6 +80,7 @@ class ReclaimScenario(Scenario):
         """Run a workload, reclaim and return the machine, and check that no power command was sent."""
         self._start_workload(client, endpoints)
         self._start_agent(client, endpoints)
+        # The ledger is the simulated BMC's log of power commands.
         ledger_before = fetch(f"{endpoints.bmc}/ledger")
         self._reclaim(client)
         self._return_machine(client, endpoints)
@@ -152,12 +153,14 @@ class ReclaimScenario(Scenario):
         self._display_for(client, _WORK_SECONDS / self._options.time_factor)
 
     def _reclaim(self, client: Client) -> None:
+        """Start the game, which makes the agent request a reclaim, and wait until the reclaim is complete."""
         self._game_script.write_text("#!/bin/sh\n# All that counts is that a program of this name runs.\nsleep 86400\n")
+        # A list returns the server's current revision, whatever its kind. Only later writes belong to the reclaim.
         revision = client.list(Group, pool.NAMESPACE).resource_version
-        game = self._children.run("game", ["sh", str(self._game_script)])
+        game = self._children.start_command("game", ["sh", str(self._game_script)])
         self._screen.step(f"The owner is back, and starts {GAME}: process {game.pid} of this computer")
 
-        def is_cleared() -> bool:
+        def show_steps_and_check_pods_gone() -> bool:
             """Show each new step of the reclaim, and return whether all pods are gone."""
             reply = client.transport.request("GET", f"/sandbox/writes?since={revision}")
             for step, happened_at in reclaim_step_times(json.loads(reply.body)["writes"]).items():
@@ -166,14 +169,14 @@ class ReclaimScenario(Scenario):
                     self._screen.info(f"{self._step_delays[step] * 1000:6.0f} ms  {_STEP_DESCRIPTIONS[step]}")
             return ReclaimStep.PODS_GONE in self._step_delays
 
-        self._wait(is_cleared, "the workstation was not cleared", TIMEOUT_MARGIN)
+        self._wait(show_steps_and_check_pods_gone, "the workstation was not cleared", TIMEOUT_MARGIN)
         self._wait_for_snapshot(
             client,
             lambda snapshot: _slot_phase(snapshot) is SlotPhase.RECLAIMED,
             "its slot does not say so",
             TIMEOUT_MARGIN,
         )
-        self._wait(lambda: _is_reclaimed(client), "the workstation was not handed over", TIMEOUT_MARGIN)
+        self._wait(lambda: _is_reclaim_complete(client), "the workstation was not handed over", TIMEOUT_MARGIN)
         self._screen.step("The machine is its owner's: it stays on, nobody touches the game, and the work waits")
         self._display_for(client, _GAME_SECONDS / self._options.time_factor)
 
@@ -234,7 +237,8 @@ def _steps_table(delays: Mapping[ReclaimStep, float]) -> Table:
     return table
 
 
-def _is_reclaimed(client: Client) -> bool:
+def _is_reclaim_complete(client: Client) -> bool:
+    """Return whether the NodeReclaim reports that the machine is out of the cluster and available to its owner."""
     return client.get(NodeReclaim, workstation.NAME, pool.NAMESPACE).status.phase is ReclaimPhase.HELD
 
 

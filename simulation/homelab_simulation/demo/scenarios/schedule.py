@@ -77,7 +77,7 @@ class ScheduleScenario(Scenario):
             self._open_window(client, opens_at)
             self._close_window(client, opens_at + workstation.WINDOW_LENGTH)
             if self._options.kills:
-                self._finish_kills(client, killer, claims=1)
+                self._finish_kills(client, killer, min_completed_claims=1)
 
     def report(self, outcome: ScenarioResult) -> RenderableType:
         """Return the power commands that the machine received, and a chart of the weekly schedule."""
@@ -170,7 +170,8 @@ class ScheduleScenario(Scenario):
         )
         self._step_at(self._clock.now(), "The grace is over: cordon, drain, shutdown Job")
         settings = self._settings
-        timeout = (
+        # The sum of the operator's waits until it confirms that the machine is off.
+        shutdown_timeout = (
             settings.job_timeout
             + settings.off_settle
             + settings.lease_silence
@@ -179,9 +180,9 @@ class ScheduleScenario(Scenario):
         )
         self._wait_for_snapshot(
             client,
-            lambda snapshot: is_scaled_to_zero(snapshot, claims=1) and _is_workload_pending(snapshot),
+            lambda snapshot: is_scaled_to_zero(snapshot, min_completed_claims=1) and _is_workload_pending(snapshot),
             "the workstation did not go off",
-            timeout + TIMEOUT_MARGIN,
+            shutdown_timeout + TIMEOUT_MARGIN,
         )
         self._step_at(self._clock.now(), "The workstation is off, for its owner; the work waits for the evening")
 
@@ -190,7 +191,7 @@ class ScheduleScenario(Scenario):
         return [event.message for event in events if event.reason == MachineReason.WINDOW_CLOSES]
 
     def _set_cluster_clock(self, client: Client, when: datetime, message: str) -> None:
-        """Set the cluster's clock and display the new time."""
+        """Set the cluster's clock, and display `message` followed by the new time."""
         self._screen.step(f"{message} {when.astimezone(workstation.ZONE):%a %-d %b, %H:%M:%S}")
         body = json.dumps({"now": when.isoformat()}).encode()
         reply = client.transport.request("POST", "/sandbox/clock", body=body)

@@ -95,7 +95,9 @@ class ForeignMetadataPreserved(Monitor):
             previous = before["metadata"].get(field) or {}
             removed = previous.keys() - (after["metadata"].get(field) or {}).keys()
             scale_down_keys = (
-                {names.ANNOTATION_SCALE_DOWN_DISABLED} if names.ANNOTATION_SCALE_DOWN_OURS in previous else set()
+                {names.ANNOTATION_SCALE_DOWN_DISABLED}
+                if names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR in previous
+                else set()
             )
             removable = scale_down_keys | {*_RECLAIM_REQUEST, names.LABEL_RECLAIM_AGENT}
             foreign = [key for key in removed if not key.startswith(_OUR_PREFIXES) and key not in removable]

@@ -53,12 +53,14 @@ def schedule_and_hint_lines(snapshot, settings, **options):
 
 def test_explain_outside_schedule_window_shows_next_opening_and_override(make, settings):
     snapshot, text = make.snapshot(), 'it is outside the hours of schedule "office": it opens Thu 5 Mar 09:00 CET'
-    assert schedule_and_hint_lines(snapshot, settings, schedule_text=text, closure=ClosedSchedule(text, None)) == [
+    assert schedule_and_hint_lines(
+        snapshot, settings, schedule_text=text, closed_schedule=ClosedSchedule(text, None)
+    ) == [
         f"hours {text}",
         "you can homelab-autoscaler claim worker-01 --force",
     ]
-    killed = ClosedSchedule('the kill switch of schedule "office" is on', None, killed=True)
-    assert schedule_and_hint_lines(snapshot, settings, closure=killed) == [
+    killed = ClosedSchedule('the kill switch of schedule "office" is on', None, kill_switch=True)
+    assert schedule_and_hint_lines(snapshot, settings, closed_schedule=killed) == [
         "you can switch the schedule's killSwitch off"
     ]
     assert schedule_and_hint_lines(snapshot, settings) == ["you can homelab-autoscaler claim worker-01"]

@@ -19,7 +19,7 @@ def test_controllers_receive_manager_node_and_pod_names(monkeypatch):
     monkeypatch.setattr(run, "cluster_config", lambda *_: ClientConfig.for_url("http://nowhere.invalid"))
     for check in ("check_cluster", "check_free", "manager_user"):
         monkeypatch.setattr(run, check, lambda *_: "")
-    monkeypatch.setattr(run.SchemaGuard, "check", lambda _: None)
+    monkeypatch.setattr(run.CrdVersionChecker, "check", lambda _: None)
     monkeypatch.setattr(manager, "configure_logs", lambda *_: None)
     pod = {"POD_NAME": "manager-0", "POD_NAMESPACE": "own", "NODE_NAME": "desk"}
     result = CliRunner().invoke(manager.app, ["--health-address=", "--metrics-address="], env=pod)

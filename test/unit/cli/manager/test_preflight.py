@@ -15,7 +15,7 @@ from homelab_autoscaler.cli.connection import check_cluster
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.manager import preflight, run
 from homelab_autoscaler.runtime import ClientConfig
-from homelab_autoscaler.runtime.client.config import IN_POD
+from homelab_autoscaler.runtime.client.config import SOURCE_SERVICE_ACCOUNT
 
 
 @pytest.fixture
@@ -87,8 +87,8 @@ def test_in_cluster_manager_retries_unavailable_api_server_and_logs_each_attempt
         raise CommandError("far enough")
 
     monkeypatch.setattr(run.ServerClock, "sleep", pause)
-    monkeypatch.setattr(run, "SchemaGuard", next_step)
-    monkeypatch.setattr(run, "cluster_config", lambda *_: replace(server.config, source=IN_POD))
+    monkeypatch.setattr(run, "CrdVersionChecker", next_step)
+    monkeypatch.setattr(run, "cluster_config", lambda *_: replace(server.config, source=SOURCE_SERVICE_ACCOUNT))
     # Stub out the calls that would change the test process itself.
     monkeypatch.setattr(manager, "configure_logs", lambda *_: None)
     monkeypatch.setattr(run, "stop_on_signals", lambda *_: None)

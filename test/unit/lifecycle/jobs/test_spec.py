@@ -9,7 +9,7 @@ from homelab_autoscaler.lifecycle.jobs.client import (
     job_timeout_start,
     was_unsuspended_by_operator,
 )
-from homelab_autoscaler.lifecycle.jobs.command import PowerCommand, build_mac_lookup_command, build_status_command
+from homelab_autoscaler.lifecycle.jobs.command import PowerCommand, build_mac_lookup_command, build_power_probe_command
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command as power_command
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job, shutdown_job_name, startup_job_name
 from homelab_autoscaler.power.request import Action
@@ -48,7 +48,7 @@ def test_memory_request_equals_limit_unless_slot_sets_resources(make):
         return job["spec"]["template"]["spec"]["containers"][0]["resources"]
 
     driver_slot = make.slot(spec={"power": {"redfish": {"address": "https://bmc.example", "secretName": "bmc"}}})
-    for command, memory in ((PowerCommand(POD), "256Mi"), (build_status_command(driver_slot, "ours"), "128Mi")):
+    for command, memory in ((PowerCommand(POD), "256Mi"), (build_power_probe_command(driver_slot, "ours"), "128Mi")):
         assert resources(command) == {"requests": {"cpu": "10m", "memory": memory}, "limits": {"memory": memory}}
     own = {"requests": {"memory": "1Gi"}}
     assert resources(PowerCommand(POD.model_copy(update={"resources": own}))) == own
@@ -246,13 +246,13 @@ def test_each_driver_job_uses_the_placement_and_devices_of_its_direction(make):
     for found, zone, steps in (
         (power_command(slot, Action.ON, "i"), "a", [("wakeOnLan", 0)]),
         (power_command(slot, Action.OFF, "i"), "b", [("ssh", 30), ("redfish", 5)]),
-        (build_status_command(slot, "i"), "b", [("redfish", 0)]),
+        (build_power_probe_command(slot, "i"), "b", [("redfish", 0)]),
         (build_mac_lookup_command(slot, "i"), "a", [("wakeOnLan", 0)]),
     ):
         assert {"nodeSelector": found.pod.node_selector, "tolerations": found.pod.tolerations} == placement(zone)
         assert [(step.driver, step.then_wait) for step in found.request.steps] == steps
-    assert build_status_command(slot, "i").pod.timeout_seconds == 120
-    assert build_status_command(slot_with_drivers(make, startup=WAKE, shutdown=SSH), "i") is None
+    assert build_power_probe_command(slot, "i").pod.timeout_seconds == 120
+    assert build_power_probe_command(slot_with_drivers(make, startup=WAKE, shutdown=SSH), "i") is None
     assert build_mac_lookup_command(slot_with_drivers(make, **BMC), "i") is None
 
 

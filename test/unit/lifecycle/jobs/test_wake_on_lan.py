@@ -71,7 +71,7 @@ def test_wake_request_includes_last_known_node_address(make_wol_slot):
     addresses = [{"type": "Hostname", "address": "n"}, {"type": "InternalIP", "address": "10.0.0.31"}]
     node = CoreNode.from_json({"metadata": {"name": "n"}, "status": {"addresses": addresses}})
     recorded = _identity_changes(make_wol_slot(), node)
-    assert recorded == {names.ANNOTATION_ADDRESS: "10.0.0.31"}
+    assert recorded == {names.ANNOTATION_LAST_ADDRESS: "10.0.0.31"}
     assert _identity_changes(make_wol_slot(recorded), node) == {}
     request = build_power_command(make_wol_slot(recorded), Action.ON, "manager:1").request
     assert request.steps[0].settings == {"mac": MAC, "lastAddress": "10.0.0.31"}

@@ -31,7 +31,7 @@ def slot(make_slot):
     def make(name, uuid=None, machine=None):
         annotations = {}
         if uuid is not None:
-            annotations[names.ANNOTATION_MACHINE] = reported_identity(node("any", uuid, machine)).serialize()
+            annotations[names.ANNOTATION_MACHINE_IDENTITY] = reported_identity(node("any", uuid, machine)).serialize()
         return make_slot(name, kubernetesNodeName=f"node-{name}", annotations=annotations)
 
     return make
@@ -83,13 +83,16 @@ def test_placeholder_values_give_empty_identity(placeholder):
 
 @pytest.mark.parametrize("text", ["", "{", "[]", "7", "null", '{"systemUUID": 7}', '{"systemUUID": ["a"]}', "\x00"])
 def test_invalid_annotation_gives_empty_identity(make_slot, text):
-    assert recorded_identity(make_slot("a", annotations={names.ANNOTATION_MACHINE: text})) == MachineIdentity()
+    assert recorded_identity(make_slot("a", annotations={names.ANNOTATION_MACHINE_IDENTITY: text})) == MachineIdentity()
 
 
 def test_identity_round_trips_through_annotation(make_slot):
     reported = reported_identity(node("a"))
     assert json.loads(reported.serialize()).keys() == {"systemUUID", "machineID"}
-    assert recorded_identity(make_slot("a", annotations={names.ANNOTATION_MACHINE: reported.serialize()})) == reported
+    assert (
+        recorded_identity(make_slot("a", annotations={names.ANNOTATION_MACHINE_IDENTITY: reported.serialize()}))
+        == reported
+    )
 
 
 @pytest.mark.parametrize("other_node_ready", ["absent", "Unknown", None])
@@ -292,5 +295,5 @@ def test_uuid_is_stored_in_one_byte_order_and_machine_id_is_not_reordered():
 
 def test_manually_written_record_is_normalized(make_slot):
     text = json.dumps({"systemUUID": UUID, "machineID": MACHINE_ID.upper()})
-    found = recorded_identity(make_slot("a", annotations={names.ANNOTATION_MACHINE: text}))
+    found = recorded_identity(make_slot("a", annotations={names.ANNOTATION_MACHINE_IDENTITY: text}))
     assert found == MachineIdentity("44454c4c420010358052b4c04f5a3132", MACHINE_ID)

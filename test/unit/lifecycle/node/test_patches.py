@@ -7,8 +7,8 @@ from homelab_autoscaler.lifecycle.node.patches import (
     drain_patch,
     drain_patch_with_fallbacks,
     has_drain_changes,
-    identity_patch,
     is_unschedulable,
+    labels_and_provider_id_patch,
     ready_patch,
     reclaim_patch,
     returning_patch,
@@ -18,7 +18,7 @@ from homelab_autoscaler.lifecycle.node.patches import (
 )
 
 READY_LABELS = {names.LABEL_GROUP: "pool", names.LABEL_NODE: "worker-01", names.LABEL_NAMESPACE: "lab"}
-DISABLED, SET_BY_OPERATOR = names.ANNOTATION_SCALE_DOWN_DISABLED, names.ANNOTATION_SCALE_DOWN_OURS
+DISABLED, SET_BY_OPERATOR = names.ANNOTATION_SCALE_DOWN_DISABLED, names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR
 
 
 def test_drain_patch_cordons_taints_and_records_cordon_owner(make):
@@ -127,17 +127,19 @@ def test_ready_patch_keeps_foreign_cordon(make):
 
 
 def test_provider_id_is_set_only_if_missing(make):
-    bare = identity_patch(make.node(labels=READY_LABELS), make.slot(), make.group(), "homelab://lab/worker-01/u")
+    bare = labels_and_provider_id_patch(
+        make.node(labels=READY_LABELS), make.slot(), make.group(), "homelab://lab/worker-01/u"
+    )
     assert bare == {"spec": {"providerID": "homelab://lab/worker-01/u"}}
     node = make.node(labels=READY_LABELS)
     known = node.model_copy(update={"spec": node.spec.model_copy(update={"provider_id": "k3s://node-worker-01"})})
-    assert identity_patch(known, make.slot(), make.group(), "homelab://x") == {}
+    assert labels_and_provider_id_patch(known, make.slot(), make.group(), "homelab://x") == {}
 
 
 def test_provider_id_is_left_to_cloud_controller_for_uninitialized_node(make):
     uninitialized_taint = {"key": names.TAINT_UNINITIALIZED, "effect": "NoSchedule", "value": "true"}
     node = make.node(labels=READY_LABELS, taints=[uninitialized_taint])
-    assert identity_patch(node, make.slot(), make.group(), "homelab://x") == {}
+    assert labels_and_provider_id_patch(node, make.slot(), make.group(), "homelab://x") == {}
 
 
 def test_removing_uninitialized_taint_sets_provider_id_in_same_patch(make):

@@ -85,11 +85,11 @@ def test_unprivileged_user_finds_processes_by_events_or_polling():
 
 def test_agent_detects_isolated_pid_namespace(run_restricted):
     output = run_restricted("unshare", "--pid", "--fork", "--mount-proc")
-    assert output is None or "blind: it is alone in its pid namespace" in output
+    assert output is None or "blind: it runs in its own PID namespace" in output
 
 
 def test_agent_detects_hidepid_mount(run_restricted):
     drop_privileges = "setpriv --regid=65534 --clear-groups --bounding-set=-all"
     hide = f'mount -t proc -o hidepid=2 proc /proc && exec {drop_privileges} "$@"'
     output = run_restricted("unshare", "--mount", "sh", "-c", hide, "sh")
-    assert output is None or "blind: processes of others are hidden" in output
+    assert output is None or "blind: /proc is mounted with hidepid" in output

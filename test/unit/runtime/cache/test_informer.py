@@ -41,11 +41,11 @@ class Harness:
 
     def relist(self):
         """Force a relist and skip its backoff."""
-        before = len(self.source.lists)
+        before = len(self.source.list_versions)
         self.source.emit(WatchEvent("ERROR", {"code": 410, "reason": "Expired"}))
         self.clock.wait_for_waiters()
         self.clock.step(60)
-        eventually(lambda: len(self.source.lists) > before)
+        eventually(lambda: len(self.source.list_versions) > before)
         self.source.wait_for_watch()
 
     def end(self):
@@ -122,7 +122,7 @@ def test_relist_delivers_a_missed_deletion_before_new_objects(world):
     w.source.hold()
     w.source.remove(None, "gone")
     w.source.add(node("new"))
-    w.source.cut()
+    w.source.end_watches()
     w.source.release()
     w.source.compact()
     w.clock.step(2)
@@ -189,7 +189,7 @@ def test_store_version_follows_events_and_bookmarks(world):
     eventually(lambda: w.informer.store.version == "11")
     w.source.remove(None, "n1")
     eventually(lambda: w.informer.store.version == "12")
-    w.source.touch()
+    w.source.bump_version()
     w.source.bookmark()
     eventually(lambda: w.informer.store.version == "13")
 
@@ -220,7 +220,7 @@ def test_invalid_object_is_skipped_and_logged_by_name(world):
         w.source.add(node("good"))
         eventually(lambda: w.events)
     assert w.events[0].object.name == "good"
-    assert w.informer.unreadable == 1
+    assert w.informer.validation_failures == 1
     entry = next(log for log in logs if log.get("name") == "bad")
     assert "spec.unschedulable" in entry["fields"][0]
 
@@ -393,7 +393,7 @@ def test_stopped_informer_rejects_handlers_and_restart(world):
     w.end()
     with pytest.raises(RuntimeError, match="has stopped"):
         w.listen()
-    with pytest.raises(RuntimeError, match="started before"):
+    with pytest.raises(RuntimeError, match="already started"):
         w.informer.run(StopSignal())
 
 
@@ -423,7 +423,7 @@ def test_resync_reaches_only_subscribed_handlers_without_a_list():
     assert with_resync[1].unchanged
     assert with_resync[1].old is with_resync[1].new
     assert len(without_resync) == 1
-    assert len(source.lists) == 1
+    assert len(source.list_versions) == 1
     stop.set()
     thread.join(5)
 
@@ -524,14 +524,14 @@ def test_index_added_later_includes_existing_objects(world):
 @pytest.mark.requirement("RUNTIME-33")
 def test_duplicate_index_name_is_rejected(world):
     w = world(Pod, indexers={"node": by_node})
-    with pytest.raises(ValueError, match='"node" exists'):
+    with pytest.raises(ValueError, match='"node" already exists'):
         w.informer.add_indexers({"node": lambda obj: []})
 
 
 @pytest.mark.requirement("RUNTIME-33")
 def test_unknown_index_raises_and_unknown_value_matches_nothing(world):
     w = world(Pod, indexers={"node": by_node})
-    with pytest.raises(KeyError, match="there is: node"):
+    with pytest.raises(KeyError, match="available indexes: node"):
         w.start().informer.lister.by_index("nodes", "n1")
     assert w.informer.lister.by_index("node", "nowhere") == []
 
@@ -626,7 +626,7 @@ def test_any_caller_can_set_one_transform_before_the_start(cache):
 
     plain = cache.informer(Pod)
     assert cache.informer(Pod, transform=trim) is cache.informer(Pod, transform=trim) is plain
-    with pytest.raises(ValueError, match="another transform"):
+    with pytest.raises(ValueError, match="different transform"):
         cache.informer(Pod, transform=lambda obj: obj)
     plain.upsert({"metadata": {"name": "p", "namespace": "x", "resourceVersion": "1"}})
     assert plain.store.get("x/p").metadata.labels == {"trimmed": "yes"}
@@ -636,7 +636,7 @@ def test_transform_after_the_start_is_rejected(world):
     w = world()
     w.start()
     eventually(w.informer.has_synced)
-    with pytest.raises(ValueError, match="too late"):
+    with pytest.raises(ValueError, match="cannot set a transform"):
         w.informer.set_transform(lambda obj: obj)
 
 
@@ -646,8 +646,8 @@ def test_informers_are_selected_by_namespace(cache):
     assert cache.lister(Pod, namespace="one") is first.lister
     with pytest.raises(LookupError, match="several namespaces"):
         cache.lister(Pod)
-    assert cache.covering(Pod, "one") is first
-    assert cache.covering(Pod, "three") is None
+    assert cache.find_informer(Pod, "one") is first
+    assert cache.find_informer(Pod, "three") is None
 
 
 @pytest.mark.requirement("RUNTIME-25")

@@ -131,8 +131,8 @@ def test_first_list_accepts_any_version_and_the_watch_resumes_from_it(world):
     w = world()
     w.source.add(node("n1"))
     w.start().watching()
-    assert w.source.lists == ["0"]
-    assert w.source.watches == ["11"]
+    assert w.source.list_versions == ["0"]
+    assert w.source.watch_versions == ["11"]
     w.source.add(node("n2"))
     eventually(lambda: w.reflector.resource_version == "12")
     assert w.sink.calls == ["list@11", "put n2"]
@@ -159,15 +159,15 @@ def test_watch_timeout_is_random_between_five_and_ten_minutes():
     thread = threading.Thread(target=reflector.run, args=(stop,))
     thread.start()
     for number in range(30):
-        eventually(lambda number=number: len(source.timeouts) > number and source.open_watches)
+        eventually(lambda number=number: len(source.watch_timeouts) > number and source.open_watches)
         source.bookmark()
         clock.step(NORMAL_WATCH_SECONDS)
-        source.cut()
+        source.end_watches()
     stop.set()
     thread.join(10)
     assert not thread.is_alive()
-    assert all(300 <= seconds < 600 for seconds in source.timeouts)
-    assert len(set(source.timeouts)) > 20
+    assert all(300 <= seconds < 600 for seconds in source.watch_timeouts)
+    assert len(set(source.watch_timeouts)) > 20
 
 
 @pytest.mark.requirement("RUNTIME-3")
@@ -176,21 +176,21 @@ def test_ended_watch_resumes_from_the_last_event_without_a_relist(world):
     w.source.add(node("n1"))
     eventually(lambda: w.sink.calls == ["list@10", "put n1"])
     w.clock.step(NORMAL_WATCH_SECONDS)
-    w.source.cut()
-    eventually(lambda: w.source.watches == ["10", "11"])
-    assert len(w.source.lists) == 1
+    w.source.end_watches()
+    eventually(lambda: w.source.watch_versions == ["10", "11"])
+    assert len(w.source.list_versions) == 1
     assert w.errors == []
 
 
 @pytest.mark.requirement("RUNTIME-5")
 def test_bookmark_advances_the_version_without_adding_an_object(world):
     w = world().start().watching()
-    w.source.touch()
+    w.source.bump_version()
     version = w.source.bookmark()
     eventually(lambda: w.sink.calls == ["list@10", f"bookmark@{version}"])
     w.clock.step(NORMAL_WATCH_SECONDS)
-    w.source.cut()
-    eventually(lambda: w.source.watches == ["10", version])
+    w.source.end_watches()
+    eventually(lambda: w.source.watch_versions == ["10", version])
     assert w.sink.objects == {}
 
 
@@ -198,7 +198,7 @@ def test_bookmark_advances_the_version_without_adding_an_object(world):
 def test_410_on_opening_a_watch_relists_at_the_last_version(world):
     w = world()
     w.start().watching()
-    w.source.touch()
+    w.source.bump_version()
     w.source.compact()
     w.source.add(node("n1"))
     eventually(lambda: w.sink.calls[-1] == "put n1")
@@ -206,11 +206,11 @@ def test_410_on_opening_a_watch_relists_at_the_last_version(world):
     w.source.add(node("n2"))
     w.source.compact()
     w.clock.step(NORMAL_WATCH_SECONDS)
-    w.source.cut()
+    w.source.end_watches()
     w.source.release()
     assert w.backoff() == pytest.approx(0.8)
     eventually(lambda: w.sink.calls[-1] == "list@13")
-    assert w.source.lists == ["0", "12"]
+    assert w.source.list_versions == ["0", "12"]
     assert isinstance(w.errors[-1], GoneError)
     assert set(w.sink.objects) == {"n1", "n2"}
 
@@ -220,8 +220,8 @@ def test_410_event_relists_at_the_last_version(world):
     w = world().start().watching()
     w.source.emit(WatchEvent("ERROR", {"kind": "Status", "code": 410, "reason": "Gone", "message": "too old"}))
     w.backoff()
-    eventually(lambda: len(w.source.lists) == 2)
-    assert w.source.lists == ["0", "10"]
+    eventually(lambda: len(w.source.list_versions) == 2)
+    assert w.source.list_versions == ["0", "10"]
 
 
 @pytest.mark.requirement("RUNTIME-6")
@@ -230,22 +230,22 @@ def test_410_from_a_list_retries_with_a_consistent_read(world):
     w.source.list_errors.append(GoneError("too old", status=410))
     w.source.emit(WatchEvent("ERROR", {"code": 410, "reason": "Expired"}))
     w.backoff()
-    eventually(lambda: w.source.lists == ["0", "10", ""])
+    eventually(lambda: w.source.list_versions == ["0", "10", ""])
     w.source.wait_for_watch()
     w.source.emit(WatchEvent("ERROR", {"code": 410, "reason": "Expired"}))
     w.backoff()
-    eventually(lambda: w.source.lists == ["0", "10", "", "10"])
+    eventually(lambda: w.source.list_versions == ["0", "10", "", "10"])
 
 
 @pytest.mark.requirement("RUNTIME-7")
 def test_too_large_version_from_a_list_retries_with_a_consistent_read(world):
     w = world()
-    w.source.touch()
+    w.source.bump_version()
     w.start().watching()
     w.source.rewind(5)
     w.source.emit(WatchEvent("ERROR", {"code": 410, "reason": "Expired"}))
     w.backoff()
-    eventually(lambda: w.source.lists == ["0", "11", ""])
+    eventually(lambda: w.source.list_versions == ["0", "11", ""])
     eventually(lambda: w.reflector.resource_version == "5")
 
 
@@ -257,7 +257,7 @@ def test_too_large_version_from_a_watch_relists_with_a_consistent_read(world):
     w.start()
     w.backoff()
     w.watching()
-    assert w.source.lists == ["0", ""]
+    assert w.source.list_versions == ["0", ""]
 
 
 @pytest.mark.requirement("RUNTIME-5")
@@ -268,7 +268,7 @@ def test_older_bookmark_relists_with_a_consistent_read(world):
     w.source.rewind(4)
     w.source.bookmark()
     w.backoff()
-    eventually(lambda: w.source.lists == ["0", ""])
+    eventually(lambda: w.source.list_versions == ["0", ""])
     eventually(lambda: w.reflector.resource_version == "4")
 
 
@@ -281,8 +281,8 @@ def test_older_duplicate_event_does_not_lower_the_version(world):
     w.source.add(node("n3"))
     eventually(lambda: "n3" in w.sink.objects)
     w.clock.step(NORMAL_WATCH_SECONDS)
-    w.source.cut()
-    eventually(lambda: w.source.watches == ["10", "13"])
+    w.source.end_watches()
+    eventually(lambda: w.source.watch_versions == ["10", "13"])
 
 
 @pytest.mark.requirement("RUNTIME-8")
@@ -293,8 +293,8 @@ def test_429_or_connection_error_on_opening_backs_off_without_a_relist(world):
     assert w.backoff() == pytest.approx(0.8)
     assert w.backoff() == pytest.approx(1.6)
     w.watching()
-    assert len(w.source.lists) == 1
-    assert w.source.watches == ["10", "10", "10"]
+    assert len(w.source.list_versions) == 1
+    assert w.source.watch_versions == ["10", "10", "10"]
 
 
 @pytest.mark.requirement("RUNTIME-8")
@@ -302,8 +302,8 @@ def test_429_event_backs_off_without_a_relist(world):
     w = world().start().watching()
     w.source.emit(WatchEvent("ERROR", {"code": 429, "reason": "TooManyRequests"}))
     w.backoff()
-    eventually(lambda: len(w.source.watches) == 2)
-    assert len(w.source.lists) == 1
+    eventually(lambda: len(w.source.watch_versions) == 2)
+    assert len(w.source.list_versions) == 1
 
 
 @pytest.mark.requirement("FAULT-22", "RUNTIME-9")
@@ -311,7 +311,7 @@ def test_500_event_relists(world):
     w = world().start().watching()
     w.source.emit(WatchEvent("ERROR", {"code": 500, "reason": "InternalError"}))
     w.backoff()
-    eventually(lambda: len(w.source.lists) == 2)
+    eventually(lambda: len(w.source.list_versions) == 2)
     assert isinstance(w.errors[0], InternalServerError)
 
 
@@ -320,8 +320,8 @@ def test_500_event_is_retried_without_a_relist_if_configured(world):
     w = world(internal_error_retry=5.0).start().watching()
     w.source.emit(WatchEvent("ERROR", {"code": 500, "reason": "InternalError"}))
     w.backoff()
-    eventually(lambda: len(w.source.watches) == 2)
-    assert len(w.source.lists) == 1
+    eventually(lambda: len(w.source.watch_versions) == 2)
+    assert len(w.source.list_versions) == 1
 
 
 @pytest.mark.requirement("FIELD-66", "RUNTIME-10")
@@ -330,9 +330,9 @@ def test_broken_connection_resumes_the_watch_without_a_relist(world):
     w.source.add(node("n1"))
     eventually(lambda: w.sink.objects)
     w.clock.step(NORMAL_WATCH_SECONDS)
-    w.source.cut(TransportError("reset"))
-    eventually(lambda: w.source.watches == ["10", "11"])
-    assert len(w.source.lists) == 1
+    w.source.end_watches(TransportError("reset"))
+    eventually(lambda: w.source.watch_versions == ["10", "11"])
+    assert len(w.source.list_versions) == 1
     assert len(w.errors) == 1
 
 
@@ -340,21 +340,21 @@ def test_broken_connection_resumes_the_watch_without_a_relist(world):
 def test_inactive_watch_resumes_from_the_last_version(world):
     w = world().start().watching()
     w.clock.step(INACTIVITY_TIMEOUT)
-    w.source.cut(StallError("silent"))
-    eventually(lambda: w.source.watches == ["10", "10"])
-    assert len(w.source.lists) == 1
+    w.source.end_watches(StallError("silent"))
+    eventually(lambda: w.source.watch_versions == ["10", "10"])
+    assert len(w.source.list_versions) == 1
 
 
 @pytest.mark.requirement("RUNTIME-11")
 def test_immediately_ended_empty_watch_backs_off_and_relists(world):
     w = world().start().watching()
-    w.source.cut()
+    w.source.end_watches()
     assert w.backoff() == pytest.approx(0.8)
     w.watching()
-    w.source.cut()
+    w.source.end_watches()
     assert w.backoff() == pytest.approx(1.6)
     w.watching()
-    assert len(w.source.lists) == 3
+    assert len(w.source.list_versions) == 3
 
 
 @pytest.mark.requirement("FIELD-71", "RUNTIME-12")
@@ -371,29 +371,29 @@ def test_short_watch_without_changes_backs_off(world, received, end):
             if received != "a bookmark":
                 w.source.emit(WatchEvent("ADDED", {"kind": "Table"}))
             w.source.bookmark()
-        w.source.cut(end)
+        w.source.end_watches(end)
         assert w.backoff() == pytest.approx(seconds)
         w.watching()
-    assert len(w.source.lists) == 1, "a short watch with events needs no relist"
-    assert len(w.source.watches) == 9
+    assert len(w.source.list_versions) == 1, "a short watch with events needs no relist"
+    assert len(w.source.watch_versions) == 9
 
 
 @pytest.mark.requirement("RUNTIME-12")
 def test_short_watch_with_a_change_pauses_briefly(world):
     w = world().start().watching()
     w.source.bookmark()
-    w.source.cut()
+    w.source.end_watches()
     assert w.backoff() == pytest.approx(0.8)
     for number in range(20):
         w.watching()
         w.source.add(node(f"new-{number}"))
-        w.source.cut()
+        w.source.end_watches()
         assert w.backoff() == pytest.approx(0.2)
     w.watching()
     w.source.bookmark()
-    w.source.cut()
+    w.source.end_watches()
     assert w.backoff() == pytest.approx(0.8), "a real change resets the backoff"
-    assert len(w.source.lists) == 1
+    assert len(w.source.list_versions) == 1
     assert len(w.sink.objects) == 20
 
 
@@ -411,10 +411,10 @@ def test_watch_rate_is_bounded_when_every_watch_ends_immediately():
     clock = FastForwardClock(2 * 3600)
     reflector = Reflector(source, RecordingSink(), CoreNode.resource, clock, rng=NoJitter())
     source.end_at_once = True
-    source.repeat = WatchEvent("BOOKMARK", {"kind": "Node", "metadata": {"resourceVersion": "10"}})
+    source.final_event = WatchEvent("BOOKMARK", {"kind": "Node", "metadata": {"resourceVersion": "10"}})
     reflector.run(clock.stop)
-    assert 200 < len(source.watches) < 300
-    assert len(source.lists) == 1
+    assert 200 < len(source.watch_versions) < 300
+    assert len(source.list_versions) == 1
 
 
 class FastForwardClock(FakeClock):
@@ -489,7 +489,7 @@ def test_stop_during_a_list_opens_no_watch(world):
     w.stop.set()
     unblock.set()
     w.end()
-    assert w.source.watches == []
+    assert w.source.watch_versions == []
 
 
 @pytest.mark.requirement("RUNTIME-2")
@@ -499,8 +499,8 @@ def test_long_list_is_paginated(world):
         w.source.add(node(f"n{number}"))
     w.start().watching()
     assert len(w.sink.objects) == 101
-    assert w.source.pages == [100, 100]
-    assert w.source.lists[1].startswith("continue:")
+    assert w.source.list_limits == [100, 100]
+    assert w.source.list_versions[1].startswith("continue:")
 
 
 @pytest.mark.requirement("RUNTIME-2")
@@ -519,8 +519,8 @@ def test_expired_continue_token_retries_without_pagination(world):
     w.source.list = expiring
     w.start().watching()
     assert len(w.sink.objects) == 5
-    assert w.source.lists == ["0", "0"]
-    assert w.source.pages == [2, 0]
+    assert w.source.list_versions == ["0", "0"]
+    assert w.source.list_limits == [2, 0]
 
 
 @pytest.mark.requirement("RUNTIME-2")
@@ -530,8 +530,8 @@ def test_relist_at_a_specific_version_is_not_paginated(world):
     w.start().watching()
     w.source.emit(WatchEvent("ERROR", {"code": 410, "reason": "Expired"}))
     w.backoff()
-    eventually(lambda: len(w.source.pages) == 2)
-    assert w.source.pages == [2, 0]
+    eventually(lambda: len(w.source.list_limits) == 2)
+    assert w.source.list_limits == [2, 0]
 
 
 @pytest.mark.requirement("FAULT-22", "FIELD-69", "RUNTIME-15")
@@ -553,7 +553,7 @@ def test_malformed_event_is_skipped_and_the_watch_continues(world, event):
         eventually(lambda: "n1" in w.sink.objects)
     assert w.reflector.skipped == 1
     assert w.reflector.resource_version == "11"
-    assert len(w.source.watches) == 1
+    assert len(w.source.watch_versions) == 1
 
 
 @pytest.mark.requirement("RUNTIME-4")
@@ -583,8 +583,8 @@ def test_streaming_list_continues_as_the_watch(world):
     eventually(lambda: w.sink.calls == ["list@12"])
     w.source.add(node("n3"))
     eventually(lambda: w.sink.calls == ["list@12", "put n3"])
-    assert w.source.lists == []
-    assert len(w.source.watches) == 1
+    assert w.source.list_versions == []
+    assert len(w.source.watch_versions) == 1
 
 
 @pytest.mark.requirement("RUNTIME-16")
@@ -593,7 +593,7 @@ def test_failed_streaming_list_falls_back_to_a_normal_list(world):
     w.source.add(node("n1"))
     w.source.watch_errors.append(TransportError("reset"))
     w.start().watching()
-    eventually(lambda: w.source.lists == ["0"])
+    eventually(lambda: w.source.list_versions == ["0"])
     assert set(w.sink.objects) == {"n1"}
 
 
@@ -601,21 +601,21 @@ def test_failed_streaming_list_falls_back_to_a_normal_list(world):
 def test_unsupported_streaming_list_is_tried_only_once(world):
     w = world(client_tries_streaming=True)
     w.start().watching()
-    assert w.source.lists == ["0"]
+    assert w.source.list_versions == ["0"]
     w.source.emit(WatchEvent("ERROR", {"code": 410, "reason": "Expired"}))
     w.backoff()
-    eventually(lambda: w.source.lists == ["0", "10"])
+    eventually(lambda: w.source.list_versions == ["0", "10"])
     w.source.wait_for_watch()
-    assert len(w.source.watches) == 3
+    assert len(w.source.watch_versions) == 3
 
 
 @pytest.mark.requirement("RUNTIME-17")
 def test_silence_is_the_time_since_the_last_event(world):
     w = world().start().watching()
     w.clock.step(40)
-    assert w.reflector.silence == 40
+    assert w.reflector.seconds_since_contact == 40
     w.source.bookmark()
-    eventually(lambda: w.reflector.silence == 0)
+    eventually(lambda: w.reflector.seconds_since_contact == 0)
 
 
 def test_exception_in_the_sink_is_reported_and_retried(world):
@@ -648,7 +648,7 @@ def test_inactivity_and_expiry_are_not_warnings_but_a_connection_error_is(world,
         eventually(lambda name=name: name in w.sink.objects)
         w.clock.step(INACTIVITY_TIMEOUT)
         w.source.watch_errors.append(answer)
-        w.source.cut(StallError("silent"))
+        w.source.end_watches(StallError("silent"))
         w.backoff()
     (warned,) = [call for call in log.calls if call.method_name != "debug"]
     assert "no route" in warned.kwargs["error"]

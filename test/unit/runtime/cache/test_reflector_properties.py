@@ -114,11 +114,11 @@ class FaultyServer(RuleBasedStateMachine):
 
     @rule()
     def touch(self):
-        self.source.touch()
+        self.source.bump_version()
 
     @rule(error=st.sampled_from([None, TransportError("reset"), StallError("silent")]))
     def cut(self, error):
-        self.source.cut(error)
+        self.source.end_watches(error)
 
     @rule()
     def compact(self):
@@ -174,7 +174,7 @@ class FaultyServer(RuleBasedStateMachine):
             self.source.release()
             self.source.list_errors.clear()
             self.source.watch_errors.clear()
-            self.source.cut()
+            self.source.end_watches()
             self.source.compact()
             eventually(self._has_converged, what="store equals server")
             eventually(lambda: self.informer.pending == 0)

@@ -351,14 +351,14 @@ def test_no_retry_waits_past_the_reconcile_deadline(script, client, clock):
     assert clock.slept == []
 
 
-def test_guard_blocks_writes_but_not_reads(script, clock):
+def test_write_check_blocks_writes_but_not_reads(script, clock):
     class NoMoreError(Exception):
         pass
 
-    def guard():
+    def reject_write():
         raise NoMoreError
 
-    client = Client(script.config, clock, guard=guard)
+    client = Client(script.config, clock, write_check=reject_write)
     script.reply(200, NODE)
     client.get(CoreNode, "n1")
     with pytest.raises(NoMoreError):
@@ -587,7 +587,7 @@ def test_write_observers_receive_writes_but_not_reads(script, client):
 @pytest.mark.requirement("RUNTIME-89")
 def test_requests_are_counted_by_status_code_and_method(script, clock):
     metrics = Metrics()
-    transport = Transport(script.config, clock, observer=metrics.observe_request("api"))
+    transport = Transport(script.config, clock, observer=metrics.make_request_observer("api"))
     client = Client(script.config, clock, transport=transport)
     script.status(500, "")
     script.reply(200, NODE)

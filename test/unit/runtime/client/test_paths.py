@@ -26,7 +26,7 @@ def test_special_characters_in_a_name_are_percent_encoded(name, path):
 
 @pytest.mark.parametrize("name", ["", ".", ".."])
 def test_empty_and_dot_names_are_rejected(name):
-    with pytest.raises(ValueError, match=r"needs a name|another place"):
+    with pytest.raises(ValueError, match=r"needs a name|not a valid object name"):
         object_path(CoreNode.resource, name, None)
 
 

@@ -8,7 +8,7 @@ from homelab_api.core import CoreNode, Job, Pod
 from homelab_autoscaler.runtime import Cache, Request, Result, StopSignal
 from homelab_autoscaler.runtime.cache import ReflectorOptions, WatchEvent
 from homelab_autoscaler.runtime.client import Write
-from homelab_autoscaler.runtime.controller import ConsistencyGate, ControllerRunner, record_writes
+from homelab_autoscaler.runtime.controller import ConsistencyGate, ControllerRunner, report_writes_to_gates
 from homelab_autoscaler.runtime.errors import GoneError
 from homelab_autoscaler.runtime.metrics import Metrics
 from homelab_autoscaler.runtime.testing import FakeClock, FakeSource, eventually
@@ -76,7 +76,7 @@ def test_gate_is_closed_until_the_cache_has_the_write(world):
 
 @pytest.mark.requirement("RUNTIME-69")
 def test_bookmark_opens_the_gate(world):
-    version = int(world.jobs.touch())
+    version = int(world.jobs.bump_version())
     world.wrote_job(version)
     assert not world.gate.is_open_for(OWNER)
     world.jobs.bookmark()
@@ -106,25 +106,25 @@ def test_non_numeric_version_does_not_close_the_gate(world):
 
 def test_write_already_in_the_cache_is_not_recorded(world):
     version = int(world.jobs.add(job())["metadata"]["resourceVersion"])
-    eventually(lambda: world.cache.registered(Job).store.version == str(version))
+    eventually(lambda: world.cache.require_informer(Job).store.version == str(version))
     world.wrote_job(version)
-    assert world.gate.records == 0
+    assert world.gate.pending_count == 0
     assert world.gate.is_open_for(OWNER)
 
 
 def test_writes_for_deleted_objects_are_not_recorded(world):
     for number in range(1000):
         world.gate.record_write(Request("", f"gone-{number}"), Write(Job, "ns", "j", "ju", "99"))
-    assert world.gate.records == 0
+    assert world.gate.pending_count == 0
 
 
 def test_write_after_the_objects_deletion_drops_its_record(world):
     world.wrote_job(99)
-    assert world.gate.records == 1
+    assert world.gate.pending_count == 1
     world.nodes.remove(None, "n1")
-    eventually(lambda: world.cache.registered(CoreNode).store.get("n1") is None)
+    eventually(lambda: world.cache.require_informer(CoreNode).store.get("n1") is None)
     world.wrote_job(100)
-    assert world.gate.records == 0
+    assert world.gate.pending_count == 0
 
 
 def test_write_to_an_uncached_kind_does_not_close_the_gate(world):
@@ -169,7 +169,7 @@ def test_gate_opens_after_the_server_is_restored_from_a_backup(world):
 
 
 def test_gate_waits_for_the_newest_of_several_writes(world):
-    version = int(world.jobs.touch())
+    version = int(world.jobs.bump_version())
     world.wrote_job(version)
     world.wrote_job(version - 5)
     assert not world.gate.is_open_for(OWNER)
@@ -186,7 +186,7 @@ def test_reconcile_on_a_stale_cache_is_delayed_and_counted(world):
         def on_write(self, observer):
             observers.append(observer)
 
-    record_writes(Api())
+    report_writes_to_gates(Api())
     created = []
 
     class CreateOne:

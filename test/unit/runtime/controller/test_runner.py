@@ -284,7 +284,7 @@ def test_watch_added_after_start_takes_effect_immediately(world):
     informer = w.cache.informer(CoreNode)
     w.sources[CoreNode].add({"metadata": {"name": "n1"}})
     w.start()
-    eventually(lambda: w.engine._warm)
+    eventually(lambda: w.engine._handlers_registered)
     w.engine.watch(informer, enqueue_self)
     eventually(lambda: r.seen == [REQUEST])
 
@@ -294,7 +294,7 @@ def test_starting_twice_is_an_error(world):
     w = world(ScriptedReconciler())
     w.start()
     eventually(lambda: w.engine._started)
-    with pytest.raises(RuntimeError, match="started before"):
+    with pytest.raises(RuntimeError, match="already started"):
         w.engine.run(w.stop)
 
 
@@ -317,7 +317,7 @@ def test_real_change_overtakes_the_initial_list(world):
     eventually(lambda: order == ["n0"])
     w.sources[CoreNode].add({"metadata": {"name": "n19", "labels": {"a": "b"}}})
     eventually(lambda: w.cache.lister(CoreNode).get("n19").metadata.labels)
-    eventually(lambda: w.cache.registered(CoreNode).pending == 0)
+    eventually(lambda: w.cache.require_informer(CoreNode).pending == 0)
     gate.set()
     eventually(lambda: len(order) >= 20)
     assert order[1] == "n19"
@@ -396,7 +396,7 @@ def test_missed_deletion_enqueues_the_object(world):
     source.remove(None, "n1")
     source.compact()
     source.release()
-    source.cut()
+    source.end_watches()
     source.held = False
     for _ in range(100):
         if len(r.seen) > 1:

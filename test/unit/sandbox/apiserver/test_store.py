@@ -53,7 +53,7 @@ def test_snapshot_returns_state_at_its_revision(script):
 def test_bounded_log_rejects_expired_revisions_and_serves_newer_ones(script, size):
     store = Store(log_size=size)
     for revision, state in run_commands(store, script).items():
-        if revision < store.oldest:
+        if revision < store.oldest_revision:
             with pytest.raises(ExpiredRevisionError):
                 store.snapshot("things", revision)
         else:
@@ -86,7 +86,7 @@ def test_restart_preserves_objects_revisions_and_history(tmp_path_factory, befor
         journal.load(store)
         assert (values_by_name(store.collection("things").items()), store.revision) == (state, revision)
         for old, old_state in history.items():
-            if old >= store.oldest:
+            if old >= store.oldest_revision:
                 assert values_by_name(store.snapshot("things", old)) == old_state
         history = run_commands_from(store, script, state)
         state, revision = history[store.revision], store.revision

@@ -52,15 +52,15 @@ def test_removing_dependent_enqueues_owner_in_foreground_deletion():
     graph = OwnerGraph()
     graph.put(obj("owner", deleting=True, finalizers=["foregroundDeletion"]))
     graph.put(obj("kid", "owner", blocking=True))
-    assert uids(graph.blocking("owner")) == {"kid"}
+    assert uids(graph.blocking_dependents("owner")) == {"kid"}
     assert graph.remove("kid") == {"owner"}
-    assert graph.blocking("owner") == []
+    assert graph.blocking_dependents("owner") == []
 
 
 def test_dependent_without_block_owner_deletion_does_not_block():
     graph = OwnerGraph()
     graph.put(obj("kid", "owner"))
-    assert graph.blocking("owner") == []
+    assert graph.blocking_dependents("owner") == []
 
 
 def test_removing_unknown_object_enqueues_nothing():

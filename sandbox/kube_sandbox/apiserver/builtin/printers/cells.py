@@ -1,6 +1,7 @@
 """Helpers for defining the columns that `kubectl get` shows.
 
-A `Cell` is a function that computes a column's value from an object and the current time.
+A `Cell` is a function that computes a column's value from an object and the current time. A column with a
+`priority` above 0 is shown only with `-o wide`.
 """
 
 from __future__ import annotations

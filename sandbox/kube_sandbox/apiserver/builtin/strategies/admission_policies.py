@@ -206,14 +206,14 @@ def _validate_actions(actions: list[str], path: str) -> list[Cause]:
 POLICY = Strategy(
     unconditional_update=False,
     qualified_finalizers=False,
-    generation=True,
+    tracks_generation=True,
     default=_default_policy,
     validate=_validate_policy,
 )
 BINDING = Strategy(
     unconditional_update=False,
     qualified_finalizers=False,
-    generation=True,
+    tracks_generation=True,
     default=_default_binding,
     validate=_validate_binding,
 )

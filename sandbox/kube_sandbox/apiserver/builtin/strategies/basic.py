@@ -130,12 +130,12 @@ def _default_priority_class(body: JsonObject) -> None:
     body.setdefault("preemptionPolicy", "PreemptLowerPriority")
 
 
-PRIORITY_CLASS = Strategy(generation=True, default=_default_priority_class)
+PRIORITY_CLASS = Strategy(tracks_generation=True, default=_default_priority_class)
 
 
 CUSTOM_RESOURCE_DEFINITION = Strategy(
     qualified_finalizers=False,
-    generation=True,
+    tracks_generation=True,
     unconditional_update=False,
     default=default_crd,
     validate=validate_crd,

@@ -62,9 +62,9 @@ def _validate_status(body: JsonObject, _old: JsonObject) -> list[Cause]:
 
 
 POD_DISRUPTION_BUDGET = Strategy(
-    name_rule="path",
-    metadata_last=True,
-    generation=True,
+    name_rule="path",  # Any name that is valid as a URL path segment.
+    kind_errors_hide_metadata_errors=True,
+    tracks_generation=True,
     unconditional_update=False,
     validate=_validate,
     validate_status=_validate_status,

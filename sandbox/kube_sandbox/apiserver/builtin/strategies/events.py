@@ -88,7 +88,11 @@ def _validate_core(body: JsonObject) -> list[Cause]:
 
 
 CORE_V1 = Strategy(
-    metadata_last=True, garbage_collected=False, name_rule="path", create_on_update=True, validate=_validate_core
+    kind_errors_hide_metadata_errors=True,
+    garbage_collected=False,
+    name_rule="path",
+    create_on_update=True,
+    validate=_validate_core,
 )
 
 

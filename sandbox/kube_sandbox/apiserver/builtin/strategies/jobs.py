@@ -234,7 +234,7 @@ def _check_times(body: JsonObject, status: JsonObject, old_status: JsonObject, p
 
 
 JOB = Strategy(
-    generation=True,
+    tracks_generation=True,
     orphans_by_default=True,
     default=_default_job,
     prepare_create=_prepare_create,
@@ -259,4 +259,4 @@ def _validate_cron_job(body: JsonObject) -> list[Cause]:
     return [] if body["spec"].get("schedule") else [required("spec.schedule")]
 
 
-CRON_JOB = Strategy(generation=True, default=_default_cron_job, validate=_validate_cron_job)
+CRON_JOB = Strategy(tracks_generation=True, default=_default_cron_job, validate=_validate_cron_job)

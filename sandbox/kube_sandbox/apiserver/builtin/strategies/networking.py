@@ -62,7 +62,7 @@ def _default_network_policy(body: JsonObject) -> None:
 
 
 ENDPOINTS = Strategy(default=_default_endpoints)
-ENDPOINT_SLICE = Strategy(generation=True, default=_default_endpoint_slice, validate=_validate_endpoint_slice)
-INGRESS = Strategy(generation=True, validate=_validate_ingress)
-INGRESS_CLASS = Strategy(generation=True, default=_default_ingress_class)
-NETWORK_POLICY = Strategy(generation=True, default=_default_network_policy)
+ENDPOINT_SLICE = Strategy(tracks_generation=True, default=_default_endpoint_slice, validate=_validate_endpoint_slice)
+INGRESS = Strategy(tracks_generation=True, validate=_validate_ingress)
+INGRESS_CLASS = Strategy(tracks_generation=True, default=_default_ingress_class)
+NETWORK_POLICY = Strategy(tracks_generation=True, default=_default_network_policy)

@@ -166,7 +166,7 @@ def _prepare_pod_update(body: JsonObject, old: JsonObject) -> None:
 
 
 POD = Strategy(
-    generation=True,
+    tracks_generation=True,
     returns_deleted=True,
     default=_default_pod,
     prepare_create=_prepare_pod,

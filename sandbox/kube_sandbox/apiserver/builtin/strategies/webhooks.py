@@ -127,5 +127,5 @@ def _validate_client_config(client_config: JsonObject, path: str) -> list[Cause]
 
 
 CONFIGURATION = Strategy(
-    unconditional_update=False, qualified_finalizers=False, generation=True, default=_default, validate=_validate
+    unconditional_update=False, qualified_finalizers=False, tracks_generation=True, default=_default, validate=_validate
 )

@@ -114,7 +114,7 @@ def _validate_workload_update(body: JsonObject, old: JsonObject) -> list[Cause]:
 
 def _workload_strategy(default: Callable[[JsonObject], None]) -> Strategy:
     return Strategy(
-        generation=True, default=default, validate=_validate_workload, validate_update=_validate_workload_update
+        tracks_generation=True, default=default, validate=_validate_workload, validate_update=_validate_workload_update
     )
 
 
@@ -122,5 +122,7 @@ DEPLOYMENT = _workload_strategy(_default_deployment)
 REPLICA_SET = _workload_strategy(_default_replicated_workload)
 DAEMON_SET = _workload_strategy(_default_daemon_set)
 STATEFUL_SET = _workload_strategy(_default_stateful_set)
-REPLICATION_CONTROLLER = Strategy(generation=True, orphans_by_default=True, default=_default_replication_controller)
-POD_TEMPLATE = Strategy(generation=True, default=_default_pod_template)
+REPLICATION_CONTROLLER = Strategy(
+    tracks_generation=True, orphans_by_default=True, default=_default_replication_controller
+)
+POD_TEMPLATE = Strategy(tracks_generation=True, default=_default_pod_template)

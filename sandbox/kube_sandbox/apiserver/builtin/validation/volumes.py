@@ -83,6 +83,10 @@ def _validate_projection(source: JsonObject, path: str, index: int) -> list[Caus
 
 
 def _validate_token_projection(token: JsonObject, projected_path: str, token_path: str) -> list[Cause]:
+    """Validate a serviceAccountToken source.
+
+    As in kube-apiserver, errors in its `path` are reported under `projected_path` instead of `token_path`.
+    """
     problems: list[Cause] = []
     seconds, path = token.get("expirationSeconds", 0), token.get("path", "")
     if seconds < _MIN_TOKEN_SECONDS:
