@@ -6,7 +6,13 @@ from typing import TYPE_CHECKING, Any
 
 from chart.template import Block, ExtraEntries, InAction, Inline
 from homelab_api.names import DEFAULT_NAMESPACE, LABEL_MANAGER
-from homelab_autoscaler.install.roles import AGENT, AUTOSCALER, FIRST_MINOR_VERSION, MANAGER, POOLS_NAMESPACE
+from homelab_autoscaler.install.roles import (
+    AGENT,
+    AUTOSCALER,
+    MANAGER,
+    MIN_AUTOSCALER_MINOR_BY_RESOURCE,
+    POOLS_NAMESPACE,
+)
 
 if TYPE_CHECKING:
     from chart.sources import Manifest
@@ -203,7 +209,7 @@ def _conditional_on_version(rule: dict[str, Any]) -> Any:
     def from_minor(minor: int, value: Any) -> InAction:
         return InAction(f"if ge ({_include('clusterAutoscaler.minor')} | int) {minor}", value)
 
-    minors = {name: FIRST_MINOR_VERSION.get(name, 0) for name in rule["resources"]}
+    minors = {name: MIN_AUTOSCALER_MINOR_BY_RESOURCE.get(name, 0) for name in rule["resources"]}
     first = min(minors.values())
     rule = rule | {"resources": [from_minor(minor, name) if minor > first else name for name, minor in minors.items()]}
     return from_minor(first, rule) if first else rule

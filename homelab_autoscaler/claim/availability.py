@@ -121,5 +121,5 @@ def has_pending_shutdown(claim: NodeClaim, inputs: AvailabilityInput) -> bool:
     ready = inputs.node.condition("Ready") if inputs.node else None
     heartbeat_lost = ready is not None and ready.status == "Unknown" and ready.reason == "NodeStatusUnknown"
     return pending_shutdown.needs_shutdown(
-        claim, inputs.jobs, heartbeat_lost=heartbeat_lost, record=PendingShutdown.read(inputs.slot)
+        claim, inputs.jobs, appears_off=heartbeat_lost, record=PendingShutdown.read(inputs.slot)
     )

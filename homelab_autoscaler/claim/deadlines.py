@@ -36,7 +36,7 @@ def boot_window(claim: NodeClaim, slot: Node | None, settings: Settings) -> time
 def is_past_deadline(claim: NodeClaim, now: datetime) -> bool:
     """Return whether the startup missed its deadline. False for ready claims and those without a deadline."""
     deadline = claim.spec.deadline_at
-    return claim.in_boot_window and deadline is not None and now >= deadline
+    return claim.is_starting_up and deadline is not None and now >= deadline
 
 
 def is_expired(claim: NodeClaim, now: datetime) -> bool:

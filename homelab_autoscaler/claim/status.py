@@ -19,7 +19,7 @@ from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.transitions import check_transition
-from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError
+from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ConflictError, MergePatch, NotFoundError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -358,5 +358,5 @@ def publish_condition_warnings(recorder: EventRecorder, obj: Node | NodeClaim, c
         if change.type not in WARNING_CONDITIONS or change.status != "True":
             continue
         if not any(existing.type == change.type and existing.status == "True" for existing in obj.status.conditions):
-            # With `dedupe=()`, a repeat after a failed write is dropped even if its message differs.
-            recorder.event(obj, "Warning", change.type, change.message, dedupe=())
+            # A repeat after a failed write is dropped even if its message differs.
+            recorder.event(obj, "Warning", change.type, change.message, dedupe=DEDUPE_BY_REASON)

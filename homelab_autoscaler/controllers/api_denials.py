@@ -21,7 +21,7 @@ from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import ClaimCondition, SlotCondition
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, is_persistent_error
-from homelab_autoscaler.lifecycle.snapshot import responsible_claim
+from homelab_autoscaler.lifecycle.snapshot import claim_if_responsible
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SLOT
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError, Result
@@ -73,7 +73,7 @@ class DenialReporter:
         denials = self._denials.visible_denials(key)
         slot = self._slots.get(key.name, key.namespace)
         owning_claim = find_owning_claim(self._claims.by_index(INDEX_SLOT, f"{key.namespace}/{key.name}"))
-        claim = responsible_claim(owning_claim)  # None if the owning claim is finished with the machine.
+        claim = claim_if_responsible(owning_claim)  # None if the owning claim is finished with the machine.
         if denials or key in self._published:  # With no denials left, the call only resets `_published`.
             self._publish_new_denials(key, denials, slot, claim)
         oldest = denials[0] if denials else None

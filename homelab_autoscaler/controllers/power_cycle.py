@@ -1,8 +1,10 @@
 """The controller that ends a power cycle test and restores the machine's previous claim.
 
-The `rehearse` command writes the test's end time and the source of the previous claim to the slot's `rehearsal`
-annotation. This controller does the cleanup, so that it also happens if the command is interrupted. A machine that was
-off before the test needs no action, because the claim that the test creates expires.
+The `rehearse` command tests a running machine by releasing its claim, which powers the machine off. Before that, it
+writes the test's end time and the source of that claim to the slot's `rehearsal` annotation. When the test ends, this
+controller creates a new claim with the same source, even if the command was interrupted.
+
+A machine that was off before the test needs no new claim. The claim that the test creates for it expires.
 """
 
 from __future__ import annotations
@@ -49,7 +51,7 @@ class PowerCycleTestReconciler:
         if test is not None and not snapshot.is_reclaimed and not slot.deleting:
             if test.is_active(snapshot.now):
                 return Result(requeue_after=(test.until - snapshot.now).total_seconds())
-            source = SOURCES[test.previous_call] if test.previous_call is not None else None
+            source = SOURCES[test.previous_claim_source] if test.previous_claim_source is not None else None
             if source is not None and source.restored_after_power_cycle_test:
                 restored = self._restore_claim(snapshot, slot, source, read_at)
                 if not restored:
@@ -70,7 +72,7 @@ class PowerCycleTestReconciler:
             return any(claim.wants_machine for claim in active)
         provision_time = snapshot.group.spec.max_node_provision_time if snapshot.group else None
         # The annotation stops `rehearse` from testing another machine of the pool until this claim is ready.
-        request = ClaimRequest(source, provision_time, annotations={names.ANNOTATION_POWER_CYCLE_TEST: "true"})
+        request = ClaimRequest(source, provision_time, annotations={names.ANNOTATION_RESTORED_AFTER_TEST: "true"})
         try:
             self._deps.claim_factory.create(slot, request, read_at=read_at)
         except SlotUnavailableError:

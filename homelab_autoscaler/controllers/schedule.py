@@ -29,7 +29,16 @@ from homelab_autoscaler.controllers.api_denials import schedule_denial_key
 from homelab_autoscaler.controllers.slot.conditions import find_config_error, find_older_slot
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
-from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, MergePatch, Request, Result, ServerClock
+from homelab_autoscaler.runtime import (
+    DEDUPE_BY_REASON,
+    ApiError,
+    ControllerBuilder,
+    Manager,
+    MergePatch,
+    Request,
+    Result,
+    ServerClock,
+)
 from homelab_autoscaler.schedule.backend.base import BackendResult
 from homelab_autoscaler.schedule.backend.capi.backend import CapiBackend
 from homelab_autoscaler.schedule.backend.not_installed import NotInstalledBackend
@@ -99,13 +108,13 @@ class ScheduledMachineReconciler:
         conflict_message = self._five_spot.describe_active_controller(now)
         if conflict_message is not None and scheduled_machine.spec.slot_ref is None:
             # The 5-spot controller acts on the object's status, so writing to it would mislead that controller.
-            # Publish only an event. With `dedupe=()`, repeats are dropped whatever their message.
+            # Publish only an event.
             self._deps.recorder.event(
                 scheduled_machine,
                 "Warning",
                 MachineReason.ANOTHER_CONTROLLER,
                 conflict_message,
-                dedupe=(),
+                dedupe=DEDUPE_BY_REASON,
                 dedupe_window=_WARNING_DEDUPE_SECONDS,
             )
             return Result(requeue_after=self._five_spot.recheck_interval.total_seconds())

@@ -72,12 +72,11 @@ def _slots_under_test(client: Client, slot: Node) -> Iterator[str]:
         if other.group == slot.group and names.ANNOTATION_POWER_CYCLE_TEST in other.metadata.annotations:
             yield other.name
     for claim in client.list(NodeClaim, slot.namespace).items:
-        # The operator puts the annotation on a claim that it re-creates after a test.
         is_starting = claim.active and claim.phase is not ClaimPhase.READY
         if (
             is_starting
             and claim.spec.group == slot.group
-            and names.ANNOTATION_POWER_CYCLE_TEST in claim.metadata.annotations
+            and names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
         ):
             yield claim.slot_name
 

@@ -138,7 +138,7 @@ def _energy_state(snapshot: SlotSnapshot) -> EnergyState:
         return EnergyState.ON  # The new claim is still pending, but the machine is or may be on from earlier.
     if power_unknown_since(snapshot.slot):
         return EnergyState.UNKNOWN
-    if _last_end_reason(snapshot) is Reason.ABANDONED and not snapshot.is_proven_off:
+    if _last_end_reason(snapshot) is Reason.ABANDONED and not snapshot.shutdown_succeeded_since_boot:
         return EnergyState.UNKNOWN  # A user gave up on the shutdown, so the machine may still be on.
     return EnergyState.OFF
 

@@ -38,8 +38,13 @@ AGENT_LABELS: Final = {"app.kubernetes.io/name": MANAGER, "app.kubernetes.io/com
 
 AUTOSCALER: Final = "homelab-cluster-autoscaler"
 """The name of the bundled Cluster Autoscaler's Deployment, ServiceAccount, roles and Lease. Not the upstream name."""
-FIRST_MINOR_VERSION: Final = {"volumeattachments": 32, "deviceclasses": 35, "resourceclaims": 35, "resourceslices": 35}
-"""Resources that only newer Cluster Autoscaler releases read, with the first minor version that does."""
+MIN_AUTOSCALER_MINOR_BY_RESOURCE: Final = {
+    "volumeattachments": 32,
+    "deviceclasses": 35,
+    "resourceclaims": 35,
+    "resourceslices": 35,
+}
+"""Resources that only newer Cluster Autoscaler releases read, with the first release that does. 32 means 1.32."""
 
 _AUTOSCALER_WATCHED_RESOURCES: Final = {
     "": ("namespaces", "persistentvolumeclaims", "persistentvolumes", "pods", "replicationcontrollers", "services"),

@@ -133,11 +133,11 @@ class Dependencies:
         self.startup_throttle = StartupThrottle(cache, client, options.namespace, settings)
         self.startup_canceller = StartupCanceller(self.jobs, self.locks, self.pods, self.unlaunched)
 
-    def soon(self, now: datetime) -> datetime:
+    def after_requeue_delay(self, now: datetime) -> datetime:
         """Return the requeue time for a change that is expected shortly. Its watch event normally comes first."""
         return now + timedelta(seconds=self.settings.requeue_delay)
 
-    def later(self, now: datetime) -> datetime:
+    def after_retry_interval(self, now: datetime) -> datetime:
         """Return the requeue time for a change that may cause no watch event."""
         return now + timedelta(seconds=self.settings.retry_interval)
 

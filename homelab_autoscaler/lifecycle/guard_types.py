@@ -65,7 +65,7 @@ class Blocked:
         return cls(condition.reason, condition.message, until, effect, condition.type)
 
     @classmethod
-    def unreported(cls, reason: str, message: str, effect: Effect, until: datetime | None = None) -> Blocked:
+    def without_condition(cls, reason: str, message: str, effect: Effect, until: datetime | None = None) -> Blocked:
         """Return a block that sets no condition. The `explain` command and dry run still show it."""
         return cls(reason, message, until, effect, condition_type=None)
 

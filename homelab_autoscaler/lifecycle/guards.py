@@ -3,7 +3,7 @@
 Each operation has one ordered list of guards, at the end of this file. The first guard that blocks decides. The slot
 controller, the uncached check before a Job is unsuspended, dry run, `explain` and the web UI all evaluate that list.
 
-`Blocked.unreported` is a block that sets no condition on the slot. `explain` and dry run still show it.
+`Blocked.without_condition` is a block that sets no condition on the slot. `explain` and dry run still show it.
 A block's effect decides what happens to an operation that has begun but has not sent its power command:
 
 - `Effect.DELAY` deletes the suspended Job, which is created again later. A drained Node stays cordoned.
@@ -54,13 +54,13 @@ def reclaimed(inputs: GuardInput) -> Blocked | None:
     """No power command may reach a machine that its owner has reclaimed."""
     if not inputs.snapshot.is_reclaimed:
         return None
-    return Blocked.unreported("Reclaimed", "the machine is in its owner's hands", Effect.CANCEL)
+    return Blocked.without_condition("Reclaimed", "the machine is in its owner's hands", Effect.CANCEL)
 
 
 def invalid_slot(inputs: GuardInput) -> Blocked | None:
     """Do nothing if a spec is from a newer version, or if a slot in another namespace has the Node."""
     message = inputs.snapshot.unsupported_spec or inputs.snapshot.namespace_conflict
-    return Blocked.unreported("InvalidSlot", message, Effect.CANCEL) if message else None
+    return Blocked.without_condition("InvalidSlot", message, Effect.CANCEL) if message else None
 
 
 def no_longer_requested(inputs: GuardInput) -> Blocked | None:
@@ -78,7 +78,7 @@ def no_longer_requested(inputs: GuardInput) -> Blocked | None:
         message = f"the law does not ask for {inputs.operation} any more"
     else:
         return None
-    return Blocked.unreported("NotRequested", message, Effect.CANCEL)
+    return Blocked.without_condition("NotRequested", message, Effect.CANCEL)
 
 
 def frozen(inputs: GuardInput) -> Blocked | None:
@@ -92,7 +92,7 @@ def api_denied(inputs: GuardInput) -> Blocked | None:
     until = inputs.operator.denied_until(inputs.snapshot) if inputs.suspended_job is None else None
     if until is None:
         return None
-    return Blocked.unreported("Denied", "the API server denied the previous Job", Effect.DELAY, until)
+    return Blocked.without_condition("Denied", "the API server denied the previous Job", Effect.DELAY, until)
 
 
 def locked(inputs: GuardInput) -> Blocked | None:
@@ -107,7 +107,7 @@ def device_cooling_down(inputs: GuardInput) -> Blocked | None:
     until = inputs.operator.cooldown_until(job, inputs.snapshot.now) if job else None
     if until is None:
         return None
-    return Blocked.unreported(DEVICE_COOLDOWN, "the power device was used a moment ago", Effect.PAUSE, until)
+    return Blocked.without_condition(DEVICE_COOLDOWN, "the power device was used a moment ago", Effect.PAUSE, until)
 
 
 def claim_expired(inputs: GuardInput) -> Blocked | None:
@@ -115,7 +115,7 @@ def claim_expired(inputs: GuardInput) -> Blocked | None:
     claim = inputs.snapshot.owning_claim
     if claim is None or not is_expired(claim, inputs.snapshot.now):
         return None
-    return Blocked.unreported("Expired", "the time of its claim is over", Effect.CANCEL)
+    return Blocked.without_condition("Expired", "the time of its claim is over", Effect.CANCEL)
 
 
 def claim_not_admitted(inputs: GuardInput) -> Blocked | None:
@@ -127,7 +127,7 @@ def claim_not_admitted(inputs: GuardInput) -> Blocked | None:
     if claim is None or (0 < claim.status.attempt <= limit and not is_past_deadline(claim, inputs.snapshot.now)):
         return None
     message = f"claim {claim.name} waits for the check of its attempt limit and deadline"
-    return Blocked.unreported("ClaimNotAdmitted", message, Effect.PAUSE)
+    return Blocked.without_condition("ClaimNotAdmitted", message, Effect.PAUSE)
 
 
 def schedule_closed(inputs: GuardInput) -> Blocked | None:
@@ -138,7 +138,7 @@ def schedule_closed(inputs: GuardInput) -> Blocked | None:
     if not inputs.operator.is_schedule_closed(inputs.snapshot.slot):
         return None
     until = inputs.after(inputs.settings.retry_interval)
-    return Blocked.unreported("WindowClosed", "the schedule's window has closed", Effect.DELAY, until)
+    return Blocked.without_condition("WindowClosed", "the schedule's window has closed", Effect.DELAY, until)
 
 
 def node_renamed(inputs: GuardInput) -> Blocked | None:
@@ -148,11 +148,11 @@ def node_renamed(inputs: GuardInput) -> Blocked | None:
     the pods on the renamed Node, which was never drained.
     """
     snapshot, other_name = inputs.snapshot, inputs.snapshot.identity.other_node_name
-    may_run_under_other_name = other_name and snapshot.node is not None and not snapshot.is_proven_off
+    may_run_under_other_name = other_name and snapshot.node is not None and not snapshot.shutdown_succeeded_since_boot
     if not may_run_under_other_name or inputs.operator.has_slot_for(other_name):
         return None
     until = inputs.after(inputs.settings.monitor_poll)
-    return Blocked.unreported("NodeRenamed", f'the machine runs as node "{other_name}"', Effect.DELAY, until)
+    return Blocked.without_condition("NodeRenamed", f'the machine runs as node "{other_name}"', Effect.DELAY, until)
 
 
 def startup_throttled(inputs: GuardInput) -> Blocked | None:
@@ -175,7 +175,7 @@ def adoptable(inputs: GuardInput) -> Blocked | None:
         or not (snapshot.group and snapshot.group.spec.adopt_running_machines)
     ):
         return None
-    return Blocked.unreported(ADOPTING, f"pool {slot.group} adopts running machines", Effect.DELAY)
+    return Blocked.without_condition(ADOPTING, f"pool {slot.group} adopts running machines", Effect.DELAY)
 
 
 def never_used(inputs: GuardInput) -> Blocked | None:
@@ -200,7 +200,7 @@ def powered_on_by_owner(inputs: GuardInput) -> Blocked | None:
     if not inputs.snapshot.powered_on_by_owner:
         return None
     until = inputs.after(inputs.settings.retry_interval)
-    return Blocked.unreported(POWERED_ON_BY_OWNER, "the machine's owner powered it on", Effect.DELAY, until)
+    return Blocked.without_condition(POWERED_ON_BY_OWNER, "the machine's owner powered it on", Effect.DELAY, until)
 
 
 def mass_failure(inputs: GuardInput) -> Blocked | None:
@@ -229,7 +229,9 @@ def never_booted(inputs: GuardInput) -> Blocked | None:
     if claim is None or not inputs.snapshot.never_booted_and_unreachable(claim):
         return None
     until = inputs.after(inputs.settings.retry_interval)
-    return Blocked.unreported("Unreachable", "the machine never booted and cannot be reached", Effect.DELAY, until)
+    return Blocked.without_condition(
+        "Unreachable", "the machine never booted and cannot be reached", Effect.DELAY, until
+    )
 
 
 def wrong_machine(inputs: GuardInput) -> Blocked | None:

@@ -35,7 +35,7 @@ def monitor_operation(deps: Dependencies, namespace: str, name: str) -> datetime
     # With several active claims, wait until the claim controller has failed the older ones as superseded.
     if state is not MachineState.STARTINGUP or has_duplicate_claims(snapshot.claims):
         return None
-    if claim is None or not claim.in_boot_window:
+    if claim is None or not claim.is_starting_up:
         return None  # No claim is waiting for this startup any more. The slot controller records the end of its Job.
     return end_if_finished(deps, snapshot, startup_monitor.check(deps, snapshot, claim))
 

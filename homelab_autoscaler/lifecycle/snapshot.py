@@ -97,9 +97,9 @@ class SlotSnapshot:
     def owning_claim(self) -> NodeClaim | None:
         """The active claim, or else a terminal claim that may have left the machine on.
 
-        A terminal claim without the finalizer is no longer responsible for the machine.
+        A terminal claim does not count if it has no finalizer or a reclaim ended it. See `claim_if_responsible`.
         """
-        return responsible_claim(find_owning_claim(self.claims))
+        return claim_if_responsible(find_owning_claim(self.claims))
 
     @cached_property
     def extra_claims(self) -> list[NodeClaim]:
@@ -264,8 +264,9 @@ class SlotSnapshot:
         else:
             return False
         last_reclaim = last_handled_request(self.slot)
-        taken_by_schedule = last_reclaim is not None and last_reclaim.taken_by_schedule
-        grace_end = None if taken_by_schedule else return_grace_end(self.slot)
+        # `taken_by_schedule`: a window put the machine back in the cluster, although its owner had not returned it.
+        schedule_ended_reclaim = last_reclaim is not None and last_reclaim.taken_by_schedule
+        grace_end = None if schedule_ended_reclaim else return_grace_end(self.slot)
         cutoff = _latest(self.shutdown_ended_at(), grace_end)
         return cutoff is None or (up_since is not None and up_since > cutoff)
 
@@ -274,14 +275,14 @@ class SlotSnapshot:
         last_reclaim = last_handled_request(self.slot)
         return last_reclaim is not None and last_reclaim.reclaim_uid == reclaim.uid
 
-    def is_reclaim_complete(self, reclaim: NodeReclaim) -> bool:
-        """Return whether this reclaim was carried out and the owner has made no new request since."""
-        return self.was_ejected(reclaim) and self.reclaim_request is None
+    def needs_ejection(self, reclaim: NodeReclaim) -> bool:
+        """Return whether the Node has not been emptied for this reclaim yet, or the owner has made a new request."""
+        return not self.was_ejected(reclaim) or self.reclaim_request is not None
 
     @property
     def is_returning(self) -> bool:
         """Whether the owner is returning the machine. It still counts as reclaimed, but new claims are allowed."""
-        return self.reclaim is not None and self.reclaim.deleting and self.is_reclaim_complete(self.reclaim)
+        return self.reclaim is not None and self.reclaim.deleting and not self.needs_ejection(self.reclaim)
 
     @property
     def return_grace_until(self) -> datetime | None:
@@ -326,7 +327,7 @@ class SlotSnapshot:
         heartbeat_stopped = self.power is PowerState.OFF and self.heartbeat is Heartbeat.STOPPED
         stopped_counts_as_off = heartbeat_stopped and (not claim.deleting or self._shutdown_was_attempted(claim))
         return needs_shutdown(
-            claim, self.jobs, heartbeat_lost=stopped_counts_as_off, record=PendingShutdown.read(self.slot)
+            claim, self.jobs, appears_off=stopped_counts_as_off, record=PendingShutdown.read(self.slot)
         )
 
     def _shutdown_was_attempted(self, claim: NodeClaim) -> bool:
@@ -337,12 +338,13 @@ class SlotSnapshot:
         """
         record = self.shutdown_record
         is_for_this_or_no_claim = record.claim_uid in {claim.uid, ""}
-        if record.never_ran and not record.unreachable and is_for_this_or_no_claim:
+        if record.sent_no_command and not record.unreachable and is_for_this_or_no_claim:
             return False  # The latest Job did not even try to reach the machine.
         if any(is_requested_by(job, claim.uid) for job in self._shutdown_jobs):
             return not self.unfinished_jobs(names.JOB_TYPE_SHUTDOWN)
-        # `lost_reason` is set during a shutdown only if the namespace is terminating, where no Job can be created.
-        cannot_create_job = record.in_progress and bool(record.lost_reason)
+        # `job_lost_reason` normally explains a Job that disappeared. While the shutdown is still in progress, it is set
+        # only if the namespace is terminating, where no Job can be created.
+        cannot_create_job = record.in_progress and bool(record.job_lost_reason)
         if cannot_create_job and record.claim_uid == claim.uid and record.start_times:
             return self.now >= record.start_times[-1] + timedelta(seconds=self.off_settle)
         last_attempt_at = claim.status.last_shutdown_attempt_at
@@ -383,7 +385,7 @@ class SlotSnapshot:
         )
 
     @property
-    def is_proven_off(self) -> bool:
+    def shutdown_succeeded_since_boot(self) -> bool:
         """Whether a shutdown Job succeeded after the Node was created and after the last power-on.
 
         This is independent of "confirmed off" (`Input.off_confirmed`), which is based on the kubelet's heartbeat. The
@@ -461,6 +463,7 @@ class SlotSnapshot:
         jobs = [job for job in self._shutdown_jobs if not job.suspended]
         job = next((entry for entry in jobs if entry.name == record.job_name), None)
         if job is None:
+            # A Job can run although the record does not name it, for example if a user removed the annotation.
             job = max(jobs, key=lambda entry: entry.metadata.creation_timestamp or self.now, default=None)
         if job is None or not job.finished:
             return job
@@ -483,7 +486,7 @@ class SlotSnapshot:
         jobs = (job for job in self.jobs if job.finished and job_type(job) == names.JOB_TYPE_STARTUP)
         job = next((entry for entry in jobs if is_requested_by(entry, claim.uid)), None)
         if claim.wants_machine:
-            return job if job is not None and job.failed and claim.in_boot_window else None
+            return job if job is not None and job.failed and claim.is_starting_up else None
         return job if self._is_locked_for(LockKind.SCALE_UP) else None
 
     def unrecorded_operation(self, ignore_job_uid: str = "") -> Operation | None:
@@ -536,7 +539,7 @@ class SlotSnapshot:
             usable=self.unusable_reason is None,
             off_confirmed=off and self.is_kubelet_stopped,
             shutdown_pending=self.has_pending_shutdown,
-            kubelet_alive=off and kubelet_alive,
+            not_ready_but_alive=off and kubelet_alive,
             shutdown_in_flight=shutdown_in_flight,
             unrecorded_operation=self.unrecorded_operation(ignore_job_uid),
             has_duplicate_claims=has_duplicate_claims(self.claims),
@@ -554,13 +557,14 @@ def _is_deleted_automatically(claim: NodeClaim) -> bool:
     return claim.deleting and end_reason(claim) is not Reason.DELETED_BY_HAND
 
 
-def responsible_claim(claim: NodeClaim | None) -> NodeClaim | None:
+def claim_if_responsible(claim: NodeClaim | None) -> NodeClaim | None:
     """Return the claim if it is responsible for the machine (it is active or committed), otherwise None.
 
     A committed claim still has the operator's finalizer, because its machine may have been powered on.
 
-    A claim that a reclaim ended is never responsible. When the owner returns the machine, it is then unclaimed and
-    gets the return grace period. With a terminal claim it would be powered off immediately, in front of its owner.
+    This differs from `NodeClaim.holds_machine` in one case: a claim that a reclaim ended is never responsible. When the
+    owner returns the machine, it is then unclaimed and gets the return grace period. With a terminal claim it would be
+    powered off immediately, in front of its owner.
     """
     if claim is None or claim.active:
         return claim

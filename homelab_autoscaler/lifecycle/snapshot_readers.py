@@ -15,7 +15,7 @@ from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.lifecycle.jobs.client import list_slot_jobs, recorded_job_names
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
-from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, recorded_node_name, responsible_claim
+from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, claim_if_responsible, recorded_node_name
 from homelab_autoscaler.phase import find_owning_claim, observed_power
 from homelab_autoscaler.runtime import KindNotServedError, NotFoundError
 from homelab_autoscaler.slot.job_identity import job_slot_name
@@ -87,7 +87,7 @@ def read_heartbeat(heartbeats: HeartbeatTracker, claim: NodeClaim | None, node: 
     is accepted without reading the kubelet's Lease, so that machines that are off cause no API requests.
 
     `claim` is the slot's owning claim if it is still responsible for the machine, which means that it is active or has
-    yet to be cleaned up (see `responsible_claim`). Otherwise it is None.
+    yet to be cleaned up (see `claim_if_responsible`). Otherwise it is None.
     """
     if observed_power(node) is PowerState.ON:
         return Heartbeat.UNKNOWN
@@ -132,7 +132,7 @@ class CachedSnapshotReader:
         if slot is None:
             return None
         claims = tuple(self._claims.by_index(INDEX_SLOT, f"{namespace}/{name}"))
-        claim = responsible_claim(find_owning_claim(claims))
+        claim = claim_if_responsible(find_owning_claim(claims))
         node = self._nodes.get(recorded_node_name(claim, slot))
         return SlotSnapshot(
             slot=slot,
@@ -192,7 +192,7 @@ class UncachedSnapshotReader:
         if slot is None:
             return None
         claims = tuple(list_claims_for_slots(self._client, namespace, {name}))
-        claim = responsible_claim(find_owning_claim(claims))
+        claim = claim_if_responsible(find_owning_claim(claims))
         node = self._get_or_none(CoreNode, recorded_node_name(claim, slot), namespace=None)
         jobs = list_slot_jobs(self._client, slot, recorded_job_names(slot, claims))
         # A reclaim request on the Node counts only if the slot or one of its schedules sets `killIfCommands`.

@@ -42,7 +42,7 @@ class OperationEnd:
         message: What went wrong, for users.
         claim: The claim as the monitor last read or wrote it.
         node: The Node that passed the readiness gate.
-        never_ran: It is certain that no container of the Job ran, so no power command was sent.
+        never_ran: No power command was sent: no container ran, or the power driver reported that it sent nothing.
         unreachable: The power driver could not reach the machine.
         last_error: The error that the power driver or the pod reported.
     """

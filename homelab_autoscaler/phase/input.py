@@ -81,7 +81,7 @@ class Input:
         usable: The node can accept pods.
         off_confirmed: The node is not Ready and its kubelet heartbeat has stopped. Ignored while `power` is ON.
         shutdown_pending: The operator may have powered the machine on, and nothing has proven that it is off again.
-        kubelet_alive: The node is not Ready, but its kubelet is still running. For example, it still renews its Lease.
+        not_ready_but_alive: The node is not Ready, but its kubelet is still running, for example renewing its Lease.
         shutdown_in_flight: A shutdown Job is unfinished, or it ended so recently (within the settle time) that the
             machine may still be powering off.
         has_duplicate_claims: The slot has more than one active claim. No operation starts until the extra claims are
@@ -98,7 +98,7 @@ class Input:
     usable: bool = False
     off_confirmed: bool = False
     shutdown_pending: bool = False
-    kubelet_alive: bool = False
+    not_ready_but_alive: bool = False
     shutdown_in_flight: bool = False
     has_duplicate_claims: bool = False
     other_job_unfinished: bool = False
@@ -117,7 +117,7 @@ class Input:
         a pending shutdown, even if the claim that caused it is gone. The rules for a claim that still wants its
         machine use the observed power state instead.
         """
-        if self.power is PowerState.ON or self.kubelet_alive:
+        if self.power is PowerState.ON or self.not_ready_but_alive:
             return True
         return self.shutdown_pending and self.claim_kind in (ClaimKind.NONE, ClaimKind.DELETING, ClaimKind.TERMINAL)
 

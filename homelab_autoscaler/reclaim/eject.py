@@ -130,7 +130,7 @@ class Ejector:
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN):
             self._deps.jobs.delete(job)
 
-    def keep_empty(self, snapshot: SlotSnapshot, *, include_own_pod: bool) -> None:
+    def enforce_empty_node(self, snapshot: SlotSnapshot, *, include_own_pod: bool) -> None:
         """Keep a reclaimed node cordoned and empty, even if it was recreated or manually uncordoned.
 
         Args:
@@ -156,7 +156,7 @@ class Ejector:
         if snapshot.node is None:
             return []
         self._agent_config.sync(snapshot.node, patterns=())
-        # NoExecute would also evict the manager's own pod. `keep_empty` sets it at the end of the ejection.
+        # NoExecute would also evict the manager's own pod. `enforce_empty_node` sets it at the end of the ejection.
         node, _ = self._deps.node_patcher.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoSchedule"))
         return self._deps.evictor.eject(node, keep=self._protection.is_own_pod, force_after=self._force_after)
 

@@ -60,11 +60,12 @@ from homelab_autoscaler.runtime.errors import (
 )
 from homelab_autoscaler.runtime.leaderelection import LeaderElectionOptions, Leadership, LeadershipLost
 from homelab_autoscaler.runtime.manager import Manager, ManagerOptions, Runnable, run_process
-from homelab_autoscaler.runtime.recorder import EventRecorder
+from homelab_autoscaler.runtime.recorder import DEDUPE_BY_REASON, EventRecorder
 from homelab_autoscaler.runtime.server_clock import ServerClock
 from homelab_autoscaler.runtime.stop import StopSignal
 
 __all__ = [
+    "DEDUPE_BY_REASON",
     "AlreadyExistsError",
     "ApiError",
     "ApplyPatch",

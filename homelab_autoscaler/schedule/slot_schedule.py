@@ -56,8 +56,8 @@ class SlotSchedules:
     def __init__(self, states: ScheduleStateCache) -> None:
         self._states = states
 
-    def closed_reason(self, schedules: Iterable[ScheduledMachine], now: datetime) -> ClosedSchedule | None:
-        """Return why the schedule does not allow claiming the slot now, or None if it does."""
+    def find_closed(self, schedules: Iterable[ScheduledMachine], now: datetime) -> ClosedSchedule | None:
+        """Return why and until when the schedule forbids claiming the slot, or None if claims are allowed now."""
         schedule = effective_schedule(schedules)
         if schedule is None:
             return None
@@ -134,7 +134,7 @@ class CachedScheduleLookup:
     def is_closed(self, slot: Node) -> bool:
         """Return whether the slot follows an enabled, valid schedule whose window is closed.
 
-        Unlike `SlotSchedules.closed_reason`, this ignores the kill switch and is False for a disabled or invalid
+        Unlike `SlotSchedules.find_closed`, this ignores the kill switch and is False for a disabled or invalid
         schedule.
         """
         schedule = effective_schedule(schedules_for_slot(self._lister, slot))

@@ -217,7 +217,7 @@ def _new_pause(claim: NodeClaim, previous: ClaimPause | None, *, began: datetime
         paused_at = max(paused_at, previous.until)  # Do not count the previous pause twice.
     if paused_at >= until:
         return None
-    deadline = claim.spec.deadline_at if claim.in_boot_window else None
+    deadline = claim.spec.deadline_at if claim.is_starting_up else None
     if deadline is None:
         return ClaimPause(until)
     if deadline <= paused_at:

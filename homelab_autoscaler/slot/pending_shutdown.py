@@ -163,15 +163,15 @@ def completes_claim_shutdown(job: Job, claim: NodeClaim) -> bool:
 
 
 def needs_shutdown(
-    claim: NodeClaim, jobs: Iterable[Job], *, heartbeat_lost: bool, record: PendingShutdown | None = None
+    claim: NodeClaim, jobs: Iterable[Job], *, appears_off: bool, record: PendingShutdown | None = None
 ) -> bool:
     """Return whether the claim has a pending shutdown.
 
     Args:
         claim: Any claim of the slot.
         jobs: The slot's lifecycle Jobs.
-        heartbeat_lost: The node exists, is not Ready and has no kubelet heartbeat. For a machine that was ready, this
-            counts as powering off.
+        appears_off: The node exists, is not Ready and has no kubelet heartbeat, and the caller accepts that as
+            evidence of a power-off. It ends the pending shutdown only if the machine was ready before.
         record: The slot's annotation. It can show that this claim's shutdown completed even after the Job was deleted.
     """
     # A completed claim was confirmed off or abandoned, even if its finalizer has not been removed yet.
@@ -184,7 +184,7 @@ def needs_shutdown(
         return False
     # Only a ready claim can fail with MACHINE_GONE.
     was_ready = claim.phase is ClaimPhase.READY or claim.status.reason is Reason.MACHINE_GONE
-    return not (heartbeat_lost and was_ready)
+    return not (appears_off and was_ready)
 
 
 def pending_annotation(slot: Node, claim_uid: str, now: datetime) -> dict[str, str | None]:

@@ -29,13 +29,13 @@ class PowerCycleTestAnnotation:
 
     Attributes:
         until: When the test ends.
-        previous_call: The claim source (`Call` in the API) of the claim to recreate afterwards. None if there is no
+        previous_claim_source: The source (`Call` in the API) of the claim to recreate afterwards. None if there is no
             such claim, for example because the machine was off.
         started_by: Who started the test, for messages.
     """
 
     until: datetime
-    previous_call: Call | None
+    previous_claim_source: Call | None
     started_by: str
 
     @classmethod
@@ -51,13 +51,13 @@ class PowerCycleTestAnnotation:
         if until is None:
             return None
         # `serialize` stores None as "off", which matches no claim source.
-        previous_call = next((call for call in Call if call == stored_call), None)
-        return cls(until, previous_call, started_by)
+        previous_claim_source = next((call for call in Call if call == stored_call), None)
+        return cls(until, previous_claim_source, started_by)
 
     def serialize(self) -> str:
         """Return the annotation value."""
         return json.dumps(
-            {"until": format_time(self.until), "found": self.previous_call or "off", "by": self.started_by}
+            {"until": format_time(self.until), "found": self.previous_claim_source or "off", "by": self.started_by}
         )
 
     def is_active(self, now: datetime) -> bool:

@@ -13,7 +13,7 @@ from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.lifecycle.jobs.pods import redact_command_line
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
 from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
-from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, recorded_node_name, responsible_claim
+from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, claim_if_responsible, recorded_node_name
 from homelab_autoscaler.lifecycle.snapshot_readers import read_heartbeat
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.runtime import ApiError, Client, Clock
@@ -75,7 +75,7 @@ class MachineDetailReader:
         now = machine.at
         slot_schedules = SlotSchedules(self._schedule_cache)
         schedule_text = slot_schedules.describe(machine.schedules, now)
-        closed_schedule = slot_schedules.closed_reason(machine.schedules, now)
+        closed_schedule = slot_schedules.find_closed(machine.schedules, now)
         jobs_newest_first = sorted(machine.jobs, key=lambda job: job.metadata.creation_timestamp or now, reverse=True)
         has_decision_input = machine.has_read(*DECISION_KINDS)  # The kinds that the decision table needs.
         with time_limit(self._clock, _REQUEST_TIME_LIMIT):
@@ -102,7 +102,7 @@ class MachineDetailReader:
     def _slot_snapshot(self, machine: MachineObjects, pool_snapshot: PoolSnapshot) -> SlotSnapshot:
         """Build the slot's state as the controllers see it, which `explain_slot` needs."""
         # None if there is no owning claim, or if it is terminal and no longer has to shut the machine down.
-        claim = responsible_claim(find_owning_claim(machine.claims))
+        claim = claim_if_responsible(find_owning_claim(machine.claims))
         identities = IdentityChecker.from_lists(pool_snapshot.slots, pool_snapshot.nodes)
         node = identities.get_node(recorded_node_name(claim, machine.slot))
         heartbeat = Heartbeat.UNKNOWN

@@ -220,7 +220,7 @@ def _deadline_lines(snapshot: SlotSnapshot, settings: Settings) -> list[Line]:
         until = lock.expires_at(snapshot.now, settings.lock_timeout, settings.lock_hold_limit)
         lines.append(Line("until", f"lock for {lock.describe()}", until))
     claim = snapshot.owning_claim
-    if claim is not None and claim.in_boot_window and claim.spec.deadline_at:
+    if claim is not None and claim.is_starting_up and claim.spec.deadline_at:
         lines.append(Line("until", "the boot has to be done", claim.spec.deadline_at))
     if claim is not None and claim.wants_machine and claim.spec.expires_at:
         lines.append(Line("until", "its claim ends, and the machine is switched off", claim.spec.expires_at))

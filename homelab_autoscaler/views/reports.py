@@ -97,7 +97,7 @@ def _is_available(machine: MachineObjects, slot_schedules: SlotSchedules, settin
     return (
         machine.group is not None
         and not any(find_obstacles(availability, now, settings))
-        and slot_schedules.closed_reason(machine.schedules, now) is None
+        and slot_schedules.find_closed(machine.schedules, now) is None
         and find_active_freeze(machine.group, now, dry_run=is_pool_in_dry_run(machine.group)) is None
     )
 
@@ -111,7 +111,7 @@ def claim_report(claim: NodeClaim, machine: MachineObjects) -> ClaimReport:
         reason=claim.status.reason,
         withdrawn=claim.deleting,
         requested_at=claim.spec.requested_at,
-        deadline_at=claim.spec.deadline_at if claim.in_boot_window else None,
+        deadline_at=claim.spec.deadline_at if claim.is_starting_up else None,
         expires_at=claim.spec.expires_at,
         energy=claim_figures(claim, machine.slot, machine.group, machine.at),
     )

@@ -125,7 +125,7 @@ def _off_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> str:
     slot = machine.slot
     if slot.spec.paused:
         return "paused: no claims are offered"
-    closed_schedule = slot_schedules.closed_reason(machine.schedules, machine.at)
+    closed_schedule = slot_schedules.find_closed(machine.schedules, machine.at)
     if closed_schedule is not None:
         return f"not offered: {closed_schedule.message}"
     lock = read_lock(slot)

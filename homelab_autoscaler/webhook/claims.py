@@ -32,7 +32,7 @@ class ClaimValidator:
     Args:
         get_slot: Returns a slot by namespace and name, or None.
         claims_of_slot: Returns the claims of a slot, given its namespace and name.
-        closed_reason: Returns why a slot's schedule does not allow claims now, or None if it does.
+        closed_schedule_of_slot: Returns a `ClosedSchedule` if a slot's schedule forbids claims now, otherwise None.
         manager_user: The manager's user name. Only this user may create claims with the source Adopt or Schedule.
         now: Returns the API server's time.
     """
@@ -41,13 +41,13 @@ class ClaimValidator:
         self,
         get_slot: Callable[[str, str], Node | None],
         claims_of_slot: Callable[[str, str], Iterable[NodeClaim]],
-        closed_reason: Callable[[str, str], ClosedSchedule | None],
+        closed_schedule_of_slot: Callable[[str, str], ClosedSchedule | None],
         manager_user: str,
         now: Callable[[], datetime],
     ) -> None:
         self._get_slot = get_slot
         self._claims_of_slot = claims_of_slot
-        self._closed_reason = closed_reason
+        self._closed_schedule_of_slot = closed_schedule_of_slot
         self._manager_user = manager_user
         self._now = now
 
@@ -91,7 +91,7 @@ class ClaimValidator:
 
     def _validate_schedule(self, claim: NodeClaim) -> Iterable[FieldCause]:
         """Reject a claim outside the schedule's windows, unless it has the outside-window annotation."""
-        closed_schedule = self._closed_reason(claim.namespace, claim.slot_name)
+        closed_schedule = self._closed_schedule_of_slot(claim.namespace, claim.slot_name)
         if closed_schedule is None:
             return
         hint = ""

@@ -136,8 +136,8 @@ class NodeClaim(TolerantObject):
     def _replace_unknown_values(cls, spec: JsonObject, status: JsonObject) -> dict[str, object]:
         """Replace an unknown `call` or phase with a safe value, in place. Return the original values by path.
 
-        An unknown call becomes Manual, so that no controller ends the claim. An unknown phase counts as active until
-        `finishedAt` is set.
+        An unknown call becomes Manual, so that no controller ends the claim. An unknown phase becomes `failed` if
+        `finishedAt` is set. Otherwise it becomes `ready`, so the claim counts as active.
         """
         replaced: dict[str, object] = {}
         if "call" in spec and spec["call"] not in tuple(Call):
@@ -169,7 +169,7 @@ class NodeClaim(TolerantObject):
         return self.active and not self.deleting
 
     @property
-    def in_boot_window(self) -> bool:
+    def is_starting_up(self) -> bool:
         """Whether the claim is pending or booting and not being deleted, so its deadline and attempt limit apply."""
         return self.phase in {ClaimPhase.PENDING, ClaimPhase.BOOTING} and not self.deleting
 
@@ -180,7 +180,7 @@ class NodeClaim(TolerantObject):
 
     @property
     def holds_machine(self) -> bool:
-        """Whether the claim is responsible for its machine: it is active, or its machine may still be on."""
+        """Whether the claim is active, or is terminal but still committed because its machine may be on."""
         return self.active or self.committed
 
     def condition(self, condition_type: str) -> Condition | None:

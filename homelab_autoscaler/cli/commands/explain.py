@@ -69,7 +69,7 @@ def explain(
         slot_schedules = SlotSchedules(ScheduleStateCache())
         now = clock.now()
         schedule_text = slot_schedules.describe(schedules, now)
-        closed_schedule = slot_schedules.closed_reason(schedules, now)
+        closed_schedule = slot_schedules.find_closed(schedules, now)
     if warning_text:
         typer.echo(f"warning: {warning_text}", err=True)
     if snapshot is not None:  # None if the slot was deleted after the lookup above.

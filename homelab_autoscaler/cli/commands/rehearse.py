@@ -116,7 +116,7 @@ class PowerCycleRunner:
         original_claim = restorable_claim(slot_state)
         annotation = PowerCycleTestAnnotation(
             until=self._deadline,
-            previous_call=original_claim.spec.call if original_claim else None,
+            previous_claim_source=original_claim.spec.call if original_claim else None,
             started_by=socket.gethostname(),
         )
         self._annotate_slot(annotation)

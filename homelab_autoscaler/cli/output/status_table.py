@@ -147,7 +147,7 @@ def _reason_may_be_on(slot: Node, node: CoreNode | None, claims: list[NodeClaim]
     """Return why a machine without a kubelet heartbeat may still be on, or "" if nothing suggests that."""
     jobs = [job for job in snapshot.jobs if (job.namespace, job_slot_name(job)) == (slot.namespace, slot.name)]
     # The snapshot has no Leases, so it cannot confirm that the heartbeat has stopped.
-    if any(needs_shutdown(claim, jobs, heartbeat_lost=False, record=PendingShutdown.read(slot)) for claim in claims):
+    if any(needs_shutdown(claim, jobs, appears_off=False, record=PendingShutdown.read(slot)) for claim in claims):
         return "a claim had it switched on, and no shutdown has proven since that it is off"
     if find_orphaned_shutdown(slot, claims, jobs) is not None:
         return "a claim that is gone had it switched on, and no shutdown has proven since that it is off"

@@ -141,7 +141,7 @@ def _pause_during_freeze(deps: ControllerDependencies, snapshot: SlotSnapshot, c
         "annotations": {names.ANNOTATION_PAUSED_TIMERS: pause.serialize()},
     }
     body: JsonObject = {"metadata": metadata}
-    if pause.deadline is not None and claim.in_boot_window:
+    if pause.deadline is not None and claim.is_starting_up:
         body["spec"] = {"deadlineAt": format_time(pause.deadline)}
     return deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch(body))
 

@@ -108,7 +108,7 @@ def _reconcile_without_slot(deps: ControllerDependencies, claim: NodeClaim, now:
             "create the slot first, or name another one"
         )
         # A claim that became ready, or has an owner reference to a slot (kind `Node`), must have had a slot.
-        slot_never_existed = claim.in_boot_window and all(
+        slot_never_existed = claim.is_starting_up and all(
             reference.kind != "Node" for reference in claim.metadata.owner_references
         )
         reason = Reason.INVALID_SLOT if slot_never_existed else Reason.SLOT_DELETED

@@ -99,7 +99,7 @@ def _update_observed_off_condition(deps: ControllerDependencies, snapshot: SlotS
 
 def update_kubelet_alive_condition(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
     """Update KubeletAlive, which reports a running kubelet on a node that is not Ready."""
-    alive = snapshot.decision_input().kubelet_alive  # Always False while the Node is Ready.
+    alive = snapshot.decision_input().not_ready_but_alive
     existing = claim.condition(ClaimCondition.KUBELET_ALIVE)
     if not alive and not is_condition_true(claim, ClaimCondition.KUBELET_ALIVE):
         return claim  # False is only written to replace True.

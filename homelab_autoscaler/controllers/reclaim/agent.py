@@ -15,7 +15,7 @@ from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
-from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result
+from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Manager, Result
 from homelab_autoscaler.runtime.controller.predicate import annotations_changed, any_of, labels_changed
 from homelab_autoscaler.schedule.validation import validate_patterns
 from homelab_autoscaler.slot.reclaim_request import read_reclaim_request
@@ -61,13 +61,12 @@ class AgentReconciler:
         message = (
             "killIfCommands has no effect: the agent is not installed. `homelab-autoscaler manifests agent` prints it"
         )
-        # `dedupe=()` allows one event per object and reason within `window`.
         self._deps.recorder.event(
             configured_by,
             "Warning",
             events.AGENT_NOT_INSTALLED,
             message,
-            dedupe=(),
+            dedupe=DEDUPE_BY_REASON,
             dedupe_window=_NOT_INSTALLED_RETRY_INTERVAL,
         )
         return Result(requeue_after=_NOT_INSTALLED_RETRY_INTERVAL)

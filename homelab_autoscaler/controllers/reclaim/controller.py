@@ -2,11 +2,14 @@
 
 To *eject* is to cordon the node and delete its pods at once, without a regular drain. A *reclaim request* is a set of
 node annotations that the owner or the agent writes. It is *handled* once the pods are gone and the slot's
-`last-reclaim` annotation names the request. A user can also create a NodeReclaim directly, without a request.
+`last-reclaim` annotation names the request. The *request controller* in `request.py` creates the NodeReclaim for it.
 
-The current stage depends on that annotation and on whether the NodeReclaim is being deleted. `status.phase` only
-reports the stage: EJECTING, then HELD while the machine stays reclaimed, then RETURNING. This controller sends no power
-commands. The only Job that it runs is the *leave Job*, from the slot's `reclaimPodSpec`.
+A NodeReclaim can also exist without a request. A user can create one directly, and the operator creates a
+*power-button reclaim* when the owner powers on a machine that has no claim.
+
+The current stage depends on the `last-reclaim` annotation and on whether the NodeReclaim is being deleted.
+`status.phase` only reports the stage: EJECTING, then HELD while the machine stays reclaimed, then RETURNING. This
+controller sends no power commands. The only Job that it runs is the *leave Job*, from the slot's `reclaimPodSpec`.
 
 See docs/design/reclaim.md.
 """
@@ -15,7 +18,7 @@ from __future__ import annotations
 
 import contextlib
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final, TypeVar
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
 from homelab_api import names
 from homelab_api.conditions import merge_conditions
@@ -28,7 +31,15 @@ from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.reclaim.eject import Ejector
 from homelab_autoscaler.reclaim.leave_job import LeaveJobRunner
 from homelab_autoscaler.reclaim.request import clear_request
-from homelab_autoscaler.runtime import ConflictError, ControllerBuilder, Manager, MergePatch, NotFoundError, Result
+from homelab_autoscaler.runtime import (
+    DEDUPE_BY_REASON,
+    ConflictError,
+    ControllerBuilder,
+    Manager,
+    MergePatch,
+    NotFoundError,
+    Result,
+)
 from homelab_autoscaler.slot.reclaim_request import HandledReclaimRequest, is_already_handled, read_reclaim_request
 
 if TYPE_CHECKING:
@@ -49,6 +60,18 @@ _CLAIM_WAIT: Final = timedelta(seconds=5)
 """How long the NodeReclaim of a returned machine is kept, so that a schedule can claim the machine without a gap."""
 _REMINDER_INTERVAL: Final = timedelta(days=1)
 """How often an event reminds users that a machine is still reclaimed."""
+
+
+class _RequestKey(NamedTuple):
+    """The node UID and timestamp that identify a reclaim request. Either can be "" if there was no request."""
+
+    node_uid: str
+    requested_at: str
+
+    @property
+    def identity(self) -> str:
+        """The key in the format of `ReclaimRequest.identity`."""
+        return f"{self.node_uid}/{self.requested_at}"
 
 
 class ReclaimReconciler:
@@ -72,7 +95,7 @@ class ReclaimReconciler:
             if reclaim.deleting:
                 return Result()
             # Record the node's name, so that `_finalize_without_slot` can find the node if the slot is deleted.
-            new_annotations = {names.ANNOTATION_CORDONED_NODE: snapshot.node_name}
+            new_annotations = {names.ANNOTATION_RECLAIMED_NODE_NAME: snapshot.node_name}
             reclaim = self._patch_finalizers(
                 reclaim, [*reclaim.metadata.finalizers, names.FINALIZER_RECLAIM], new_annotations
             )
@@ -83,7 +106,7 @@ class ReclaimReconciler:
         if not reclaim.deleting or names.FINALIZER_RECLAIM not in reclaim.metadata.finalizers:
             return
         # An earlier reconcile may have cordoned the node after the slot's own cleanup, so clean up again.
-        node = self._deps.nodes.get(reclaim.metadata.annotations.get(names.ANNOTATION_CORDONED_NODE, ""))
+        node = self._deps.nodes.get(reclaim.metadata.annotations.get(names.ANNOTATION_RECLAIMED_NODE_NAME, ""))
         if node is not None:
             self._deps.returned_machine_restorer.clean_up_node(node)
         self._remove_finalizer(reclaim)
@@ -96,7 +119,7 @@ class ReclaimReconciler:
             )
             if protection_reason:
                 return self._handle_protected_node(snapshot, reclaim, protection_reason)
-        if not snapshot.is_reclaim_complete(reclaim):
+        if snapshot.needs_ejection(reclaim):
             return self._eject(snapshot, reclaim)
         if reclaim.deleting:
             return self._return_machine(snapshot, reclaim)
@@ -113,29 +136,34 @@ class ReclaimReconciler:
         if by_power_button and snapshot.reclaim_request is not None and not reclaim.deleting:
             # The request controller is about to convert this into a regular NodeReclaim for the new request.
             return Result(requeue_after=_POLL_INTERVAL)
-        node_uid, requested_at = _request_to_handle(snapshot, reclaim)
-        request_identity = f"{node_uid}/{requested_at}"
+        request_key = _request_to_handle(snapshot, reclaim)
         # A NodeReclaim that was created without a request is identified by its own UID.
-        progress = self._ejector.eject(snapshot, reclaim, request_identity if requested_at else reclaim.uid)
+        request_id = request_key.identity if request_key.requested_at else reclaim.uid
+        progress = self._ejector.eject(snapshot, reclaim, request_id)
         # Write the conditions before recording the request as handled. No reconcile computes them after that, so a
         # crash would lose them.
         self._update_status(reclaim, ReclaimPhase.EJECTING, snapshot, progress.conditions)
         if not progress.done:
             return Result(requeue_after=_POLL_INTERVAL)
-        # The operator's own pod may run on this node. Spare it until the slot records the ejection.
-        self._ejector.keep_empty(snapshot, include_own_pod=False)
-        recorded_time = requested_at or format_time(reclaim.metadata.creation_timestamp or snapshot.now)
-        handled = HandledReclaimRequest(node_uid, recorded_time, reclaim.uid).serialize()
-        patch_slot_metadata(self._deps.client, snapshot.slot, {"annotations": {names.ANNOTATION_LAST_RECLAIM: handled}})
-        # Remove the request's annotations, unless they already belong to a newer request.
-        reclaim_request = read_reclaim_request(snapshot.node)
-        if snapshot.node is not None and reclaim_request is not None and reclaim_request.identity == request_identity:
-            clear_request(self._deps.client, snapshot.node)
+        # Add the NoExecute taint. Do not delete the operator's own pod until the slot records the ejection.
+        self._ejector.enforce_empty_node(snapshot, include_own_pod=False)
+        self._record_as_handled(snapshot, reclaim, request_key)
         self._ejector.forget(reclaim)
         self._update_status(reclaim, ReclaimPhase.HELD, snapshot, progress.conditions)
         message = f"the machine is its owner's: {reclaim.spec.reason or 'no reason given'}"
         self._deps.recorder.event(snapshot.slot, "Warning", events.MACHINE_RECLAIMED, message)
         return Result(requeue_after=_POLL_INTERVAL)
+
+    def _record_as_handled(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, request_key: _RequestKey) -> None:
+        """Write the slot's `last-reclaim` annotation, then remove the request's annotations from the node."""
+        # Without a request, the NodeReclaim's creation time is used as the request time.
+        requested_at = request_key.requested_at or format_time(reclaim.metadata.creation_timestamp or snapshot.now)
+        handled = HandledReclaimRequest(request_key.node_uid, requested_at, reclaim.uid).serialize()
+        patch_slot_metadata(self._deps.client, snapshot.slot, {"annotations": {names.ANNOTATION_LAST_RECLAIM: handled}})
+        # The node's annotations may already belong to a newer request, which must be kept.
+        on_node = read_reclaim_request(snapshot.node)
+        if snapshot.node is not None and on_node is not None and on_node.identity == request_key.identity:
+            clear_request(self._deps.client, snapshot.node)
 
     def _keep_reclaimed(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> Result:
         """Keep pods and Jobs off the machine until its owner returns it.
@@ -148,7 +176,7 @@ class ReclaimReconciler:
             return Result()
         self._clear_handled_request(snapshot)
         self._ejector.delete_power_jobs(snapshot)
-        self._ejector.keep_empty(snapshot, include_own_pod=True)
+        self._ejector.enforce_empty_node(snapshot, include_own_pod=True)
         progress = self._leave_jobs.reconcile(snapshot, reclaim)
         self._update_status(reclaim, ReclaimPhase.HELD, snapshot, progress.conditions)
         reclaimed_at = reclaim.metadata.creation_timestamp or snapshot.now
@@ -159,7 +187,7 @@ class ReclaimReconciler:
                 "Normal",
                 events.STILL_HELD,
                 message,
-                dedupe=(),  # At most one event with this reason per window, whatever its message.
+                dedupe=DEDUPE_BY_REASON,
                 dedupe_window=_REMINDER_INTERVAL.total_seconds(),
             )
         delays = [_REMINDER_INTERVAL.total_seconds()]
@@ -189,7 +217,7 @@ class ReclaimReconciler:
             self._remove_finalizer(reclaim)
             return Result()
         message = f"{protection_reason}: nothing is ejected from it; no power command is sent"
-        self._deps.recorder.event(snapshot.slot, "Warning", events.NODE_PROTECTED, message, dedupe=())
+        self._deps.recorder.event(snapshot.slot, "Warning", events.NODE_PROTECTED, message, dedupe=DEDUPE_BY_REASON)
         self._update_status(reclaim, ReclaimPhase.HELD, snapshot, ())
         return Result(requeue_after=self._deps.reclaim_protection.recheck_after(snapshot.node_name))
 
@@ -237,16 +265,17 @@ def return_hint(slot_name: str) -> str:
     return f"`homelab-autoscaler return {slot_name}` gives it back"
 
 
-def _request_to_handle(snapshot: SlotSnapshot, reclaim: NodeReclaim) -> tuple[str, str]:
-    """Return the node UID and timestamp of the request to handle. Either can be "" for a manual reclaim.
+def _request_to_handle(snapshot: SlotSnapshot, reclaim: NodeReclaim) -> _RequestKey:
+    """Return the key of the request that this ejection handles.
 
     This is normally the latest request on the node. A NodeReclaim that is being deleted only handles its original
     request, so that a newer one is not dropped along with it.
     """
     latest = snapshot.reclaim_request
     if latest is None or not latest.has_timestamp or reclaim.deleting:
-        return reclaim.spec.node_uid, reclaim.metadata.annotations.get(names.ANNOTATION_RECLAIM_REQUESTED_AT, "")
-    return latest.node_uid, latest.requested_at
+        requested_at = reclaim.metadata.annotations.get(names.ANNOTATION_RECLAIM_REQUESTED_AT, "")
+        return _RequestKey(reclaim.spec.node_uid, requested_at)
+    return _RequestKey(latest.node_uid, latest.requested_at)
 
 
 def setup(manager: Manager, deps: ControllerDependencies) -> None:

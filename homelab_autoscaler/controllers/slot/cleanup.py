@@ -1,7 +1,7 @@
 """The slot controller's steps that repair a slot's stored state, clean up after operations and probe its power device.
 
-`controller.py` sets their order. A step that returns `restart(...)` has changed something, so the reconcile stops and
-runs again with a new snapshot.
+`controller.py` sets their order. A step that has changed something returns `stop_and_requeue(...)`, so that the next
+reconcile continues with a new snapshot.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.controllers.slot import pending_shutdown
-from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, restart
+from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import annotation_repair, conditions, events
 from homelab_autoscaler.lifecycle.jobs import tampering
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
@@ -32,14 +32,15 @@ if TYPE_CHECKING:
 
 def finish_missed_return(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Finish returning a machine to the cluster if its NodeReclaim was force-deleted."""
-    return restart(deps, snapshot) if deps.returned_machine_restorer.finish_missed_return(snapshot) else CONTINUE
+    changed = deps.returned_machine_restorer.finish_missed_return(snapshot)
+    return stop_and_requeue(deps, snapshot) if changed else CONTINUE
 
 
 def delete_tampered_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Delete Jobs that someone else has suspended or unsuspended."""
     if snapshot.is_reclaimed:
         return CONTINUE  # The reclaim controller deletes all Jobs of the slot.
-    return restart(deps, snapshot) if tampering.delete_tampered_jobs(deps, snapshot) else CONTINUE
+    return stop_and_requeue(deps, snapshot) if tampering.delete_tampered_jobs(deps, snapshot) else CONTINUE
 
 
 def repair_annotations(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -50,7 +51,7 @@ def repair_annotations(deps: ControllerDependencies, snapshot: SlotSnapshot) -> 
     patch_slot_metadata(deps.client, snapshot.slot, {"annotations": {repair.key: repair.value for repair in repairs}})
     for repair in repairs:
         deps.recorder.event(snapshot.slot, "Warning", events.ANNOTATION_UNREADABLE, repair.message)
-    return restart(deps, snapshot)
+    return stop_and_requeue(deps, snapshot)
 
 
 def record_foreign_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -65,14 +66,14 @@ def record_foreign_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
     if lock is not None and lock.unreadable:
         message = f"the lock for {lock.describe()}: it holds one lock window; correct its annotations, or remove them"
         deps.recorder.event(slot, "Warning", events.LOCK_UNREADABLE, message)
-    return restart(deps, snapshot)
+    return stop_and_requeue(deps, snapshot)
 
 
 def unlock_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Release the lock of an operation that a reclaim interrupted. Nothing else would release it."""
-    if snapshot.reclaim is None or not snapshot.is_reclaim_complete(snapshot.reclaim) or snapshot.unfinished_jobs():
+    if snapshot.reclaim is None or snapshot.needs_ejection(snapshot.reclaim) or snapshot.unfinished_jobs():
         return CONTINUE
-    return restart(deps, snapshot) if deps.locks.clear_stale(snapshot.slot) else CONTINUE
+    return stop_and_requeue(deps, snapshot) if deps.locks.clear_stale(snapshot.slot) else CONTINUE
 
 
 def abort_obsolete_drain(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -85,7 +86,7 @@ def abort_obsolete_drain(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     rollback.abort(deps, snapshot)
     deps.locks.clear_stale(snapshot.slot)
     # If the claim needs the Job monitor, continue to the next step, which hands the slot over.
-    return StepResult(requeue_at=deps.soon(snapshot.now), stop=not needs_monitor(snapshot))
+    return StepResult(requeue_at=deps.after_requeue_delay(snapshot.now), stop=not needs_monitor(snapshot))
 
 
 def clear_stale_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -138,8 +139,8 @@ def clean_up_powered_off(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     if snapshot.heartbeat in {Heartbeat.UNKNOWN, Heartbeat.ALIVE} and snapshot.node is not None:
         # The heartbeat counts as stopped only after the kubelet's Lease has stayed unchanged for this long.
         result = StepResult(requeue_at=snapshot.now + timedelta(seconds=deps.settings.lease_silence))
-    # `off_confirmed` means that the heartbeat has stopped. `is_proven_off` means that a shutdown Job has succeeded.
-    if inputs.off_confirmed and snapshot.owning_claim is None and snapshot.is_proven_off:
+    # A stopped heartbeat (`off_confirmed`) is not enough to delete the node. A shutdown Job must also have succeeded.
+    if inputs.off_confirmed and snapshot.owning_claim is None and snapshot.shutdown_succeeded_since_boot:
         requeue_at = deps.node_deleter.delete_or_wait(snapshot, off_since=snapshot.shutdown_ended_at())
         if requeue_at is not None:
             return result | StepResult(requeue_at=requeue_at)  # For example, volumes have not detached yet.

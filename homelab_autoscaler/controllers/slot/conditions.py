@@ -228,9 +228,9 @@ def kubelet_alive_condition(snapshot: SlotSnapshot) -> Condition | None:
     This is normal during a startup and is not reported then.
     """
     claim = snapshot.owning_claim
-    if claim is not None and claim.in_boot_window and claim.wants_machine:
+    if claim is not None and claim.is_starting_up and claim.wants_machine:
         return None
-    if not snapshot.decision_input().kubelet_alive:
+    if not snapshot.decision_input().not_ready_but_alive:
         return None
     message = wording.describe_power(snapshot)
     return _with_stable_message(
@@ -269,9 +269,9 @@ def pending_shutdown_conditions(snapshot: SlotSnapshot) -> list[Condition]:
         )
     decision_input = snapshot.decision_input()
     not_requested = snapshot.owning_claim is None or not snapshot.owning_claim.wants_machine
-    if record.lost_reason and not record.in_progress and not_requested and decision_input.counts_as_on:
+    if record.job_lost_reason and not record.in_progress and not_requested and decision_input.counts_as_on:
         message = f"how Job {record.job_name} ended is not known: another one is sent if the machine stays on"
-        changes.append(new_condition(SlotCondition.JOB_LOST, True, record.lost_reason, message))
+        changes.append(new_condition(SlotCondition.JOB_LOST, True, record.job_lost_reason, message))
     return changes
 
 

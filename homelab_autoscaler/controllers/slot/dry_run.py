@@ -53,7 +53,7 @@ def _describe_action(deps: ControllerDependencies, snapshot: SlotSnapshot) -> tu
     claim, name, inputs = snapshot.owning_claim, snapshot.slot.name, snapshot.decision_input()
     if snapshot.is_reclaimed:
         # `reclaim` is None if the owner's request is on the node and has no NodeReclaim yet.
-        needs_ejection = snapshot.reclaim is None or not snapshot.is_reclaim_complete(snapshot.reclaim)
+        needs_ejection = snapshot.reclaim is None or snapshot.needs_ejection(snapshot.reclaim)
         return (f"clear machine {name} for its owner, who asks for it" if needs_ejection else ""), None
     operation = next_event(inputs)
     if operation is not None:

@@ -1,8 +1,8 @@
 """The steps that start, resume and end a startup or a shutdown, by triggering the state machine in `lifecycle/fsm.py`.
 
-Each step returns a `StepResult`. `CONTINUE` goes on to the next step, `STOP` skips the remaining steps, and `restart`
-skips them and reconciles the slot again shortly. `monitor=True` hands the slot to the Job monitor. `a | b` merges two
-results: the earlier requeue time wins, the conditions add up, and the result stops if either does.
+Each step returns a `StepResult`. `CONTINUE` goes on to the next step, `STOP` skips the remaining steps, and
+`stop_and_requeue` also reconciles the slot again shortly. `monitor=True` hands the slot to the Job monitor. `a | b`
+merges two results: the earlier requeue time wins, the conditions add up, and the result stops if either does.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.sources import ADOPTION
-from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult, restart
+from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import conditions, events
 from homelab_autoscaler.lifecycle.fsm import NodeFSM
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
@@ -69,14 +69,14 @@ def resume_suspended_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) 
             result |= _trigger(deps, TransitionContext(deps, snapshot, job=job), operation) | STOP
         else:
             _delete_obsolete_job(deps, snapshot, job)
-            result |= restart(deps, snapshot)
+            result |= stop_and_requeue(deps, snapshot)
     return result
 
 
 def cancel_unwanted_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Delete the running startup Job of a claim that no longer wants its machine."""
     if deps.startup_canceller.step(snapshot):
-        return restart(deps, snapshot)
+        return stop_and_requeue(deps, snapshot)
     return StepResult(deps.startup_canceller.next_check_at(snapshot))
 
 
@@ -97,7 +97,7 @@ def _record_finished_shutdown(deps: ControllerDependencies, snapshot: SlotSnapsh
     if not snapshot.shutdown_record.in_progress or not was_unsuspended_by_operator(job):
         return CONTINUE  # There is no shutdown to end, or `lifecycle/jobs/tampering.py` handles the Job.
     end_if_finished(deps, snapshot, shutdown_monitor.check_finished_job(deps, snapshot, job))
-    return restart(deps, snapshot)
+    return stop_and_requeue(deps, snapshot)
 
 
 def _record_finished_startup(
@@ -113,12 +113,13 @@ def _record_finished_startup(
         # Recording the result releases the lock, which only its holder can do. Take the lock now, and record the
         # result in the next reconcile.
         deps.locks.acquire(snapshot.slot, LockKind.SCALE_UP)
-        return restart(deps, snapshot)
+        return stop_and_requeue(deps, snapshot)
     uncached_slot = shutdown_monitor.latest_slot(deps, snapshot)
     if read_lock(uncached_slot) != read_lock(snapshot.slot):
-        return restart(deps, snapshot)  # The cache is stale. The lock could already belong to the next shutdown.
+        # The cache is stale. The lock could already belong to the next shutdown.
+        return stop_and_requeue(deps, snapshot)
     end_if_finished(deps, snapshot, startup_monitor.check_finished_job(deps, snapshot, claim, job))
-    return restart(deps, snapshot)
+    return stop_and_requeue(deps, snapshot)
 
 
 def record_missing_shutdown_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -126,7 +127,7 @@ def record_missing_shutdown_job(deps: ControllerDependencies, snapshot: SlotSnap
     if not snapshot.missing_shutdown_job:
         return CONTINUE
     end_if_finished(deps, snapshot, shutdown_monitor.check_missing_job(deps, snapshot))
-    return restart(deps, snapshot)
+    return stop_and_requeue(deps, snapshot)
 
 
 def _trigger(deps: ControllerDependencies, ctx: TransitionContext, operation: Operation) -> StepResult:
@@ -168,7 +169,7 @@ def _handle_blocked(
         # An earlier reconcile has left a suspended Job.
         if not _may_discard(deps, snapshot, ctx.job):
             # The cached Job or lock is outdated, and the Job may be running.
-            return StepResult(deps.soon(snapshot.now), monitor=True)
+            return StepResult(deps.after_requeue_delay(snapshot.now), monitor=True)
         discard_job = startup.discard_job if operation is Operation.START_NODE else rollback.discard_job
         discard_job(ctx, blocked)
 
@@ -230,7 +231,7 @@ def _adopt(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
         log.info("adopted running machine", slot=snapshot.slot.name, claim=claim.name)
     except SlotUnavailableError as error:
         log.info("could not adopt running machine", slot=snapshot.slot.name, because=str(error))
-    return StepResult(deps.soon(snapshot.now))
+    return StepResult(deps.after_requeue_delay(snapshot.now))
 
 
 def _report_lock(deps: ControllerDependencies, snapshot: SlotSnapshot, error: LockHeldError) -> StepResult:

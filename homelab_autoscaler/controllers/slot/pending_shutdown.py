@@ -15,7 +15,7 @@ from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Node, PowerState, SlotCondition
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.conditions import SlotConditionWriter
-from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, restart
+from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes
@@ -52,7 +52,7 @@ def sync(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     if finalizers is None or not _needs_finalizer(snapshot, pending):
         return CONTINUE
     patch_slot_metadata(deps.client, slot, {"finalizers": finalizers})
-    return restart(deps, snapshot)
+    return stop_and_requeue(deps, snapshot)
 
 
 def give_up_if_unconfirmed(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -127,4 +127,4 @@ def _drop_pending_shutdown(deps: Dependencies, snapshot: SlotSnapshot, warning: 
     }
     body = {"metadata": {"annotations": annotations}}
     deps.client.patch(Node, snapshot.slot.name, snapshot.slot.namespace, MergePatch(body))
-    return restart(deps, snapshot)
+    return stop_and_requeue(deps, snapshot)

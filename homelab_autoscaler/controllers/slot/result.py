@@ -47,6 +47,6 @@ CONTINUE: Final = StepResult()
 STOP: Final = StepResult(stop=True)
 
 
-def restart(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
+def stop_and_requeue(deps: Dependencies, snapshot: SlotSnapshot) -> StepResult:
     """Skip the remaining steps and reconcile again shortly. Use this after a write has made the snapshot outdated."""
-    return StepResult(requeue_at=deps.soon(snapshot.now), stop=True)
+    return StepResult(requeue_at=deps.after_requeue_delay(snapshot.now), stop=True)

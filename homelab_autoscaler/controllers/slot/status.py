@@ -68,13 +68,13 @@ def copy_waits_to_claim(deps: ControllerDependencies, snapshot: SlotSnapshot, re
     try:
         deps.claim_status.set_conditions(claim, *copied, *cleared)
     except (ConflictError, NotFoundError):
-        return StepResult(requeue_at=deps.soon(snapshot.now))
+        return StepResult(requeue_at=deps.after_requeue_delay(snapshot.now))
     return CONTINUE
 
 
 def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResult) -> StepResult:
     """Write the slot's phase and conditions: those that the steps put in `result`, and those computed here."""
-    slot, soon = snapshot.slot, deps.soon(snapshot.now)
+    slot, soon = snapshot.slot, deps.after_requeue_delay(snapshot.now)
     identity_conditions = conditions.machine_identity_conditions(snapshot)
     if snapshot.identity.wrong_machine_message:
         wrong_machine = identity_conditions[0]  # WrongMachine is always first in the list.

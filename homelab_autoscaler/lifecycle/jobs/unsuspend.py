@@ -51,13 +51,13 @@ def stop_orphaned_pods(ctx: TransitionContext) -> None:
         RequeueError: Such pods were found.
     """
     if ctx.job is None and ctx.deps.jobs.stop_orphaned_pods(ctx.slot):
-        raise RequeueError(ctx.deps.soon(ctx.snapshot.now))
+        raise RequeueError(ctx.deps.after_requeue_delay(ctx.snapshot.now))
 
 
 def check_guards(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot | None) -> Blocked | None:
     """Evaluate the operation's guards on an uncached snapshot, which is None if the slot is gone."""
     if uncached is None:
-        return Blocked.unreported("SlotDeleted", "the slot is gone", Effect.CANCEL)
+        return Blocked.without_condition("SlotDeleted", "the slot is gone", Effect.CANCEL)
     state = RunningOperatorState(ctx.deps, uncached=True)
     return first_blocker(GuardInput(operation, uncached, ctx.deps.settings, state, ctx.claim_uid, ctx.job))
 
@@ -66,8 +66,13 @@ def try_unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | Non
     """Run the uncached check, unsuspend `ctx.job` and check again.
 
     Returns:
-        None if the Job is unsuspended and still needed. Otherwise a `Blocked`, whose `effect` the caller must carry
-        out. `ctx.job` is then either still suspended, or it was unsuspended and has been deleted here.
+        None if the Job was unsuspended, by this call or earlier, and has been left in place. It may have finished.
+
+        Otherwise a `Blocked`, whose `effect` the caller must carry out. One of these is then true:
+
+        - This call did not unsuspend the Job, because the check failed or the Job has changed or disappeared. If it
+          has disappeared, `ctx.job` is the last known copy.
+        - The Job was unsuspended but is obsolete, so this call has deleted it.
     """
     if not ctx.require_job().suspended:
         return None
@@ -82,7 +87,7 @@ def try_unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | Non
 
 
 def _unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | None:
-    """Do the work of `try_unsuspend`, without reporting a block. Updates `ctx.job`."""
+    """Do the work of `try_unsuspend`, without publishing an event. Updates `ctx.job`."""
     deps = ctx.deps
     job_uid = ctx.require_job().uid
     uncached = deps.uncached_snapshots.read(*ctx.snapshot.key)
@@ -99,7 +104,7 @@ def _unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | None:
         return blocked
     requester_uid = ctx.claim_uid or uncached.slot.uid  # A shutdown can run without a claim.
     if job is None or not deps.jobs.unsuspend(job, deps.locks.unsuspend_token(requester_uid)):
-        return Blocked.unreported("JobChanged", "the Job changed while it was being released", Effect.PAUSE)
+        return Blocked.without_condition("JobChanged", "the Job changed while it was being released", Effect.PAUSE)
     log.info("unsuspended power Job", slot=ctx.slot.name, job=job.name, operation=operation, claim=ctx.claim_uid)
     ctx.job = job.model_copy(update={"spec": job.spec.model_copy(update={"suspend": False})})
     return _delete_job_if_obsolete(ctx, operation, deps.uncached_snapshots.read(*ctx.snapshot.key))
@@ -116,7 +121,7 @@ def _check_preconditions(ctx: TransitionContext, operation: Operation, uncached:
         return blocked
     if not ctx.deps.locks.holds(uncached.slot, _LOCK_KINDS[operation]):
         # This process was paused and lost the lock. The new holder finds the Job and decides.
-        return Blocked.unreported("LockLost", "another manager has taken the slot's lock over", Effect.PAUSE)
+        return Blocked.without_condition("LockLost", "another manager has taken the slot's lock over", Effect.PAUSE)
     if blocked is not None:
         return blocked
     return _check_drain_and_job(ctx, operation, uncached)
@@ -126,13 +131,15 @@ def _check_drain_and_job(ctx: TransitionContext, operation: Operation, uncached:
     """Check that the Node is still drained, for a shutdown, and that the Job's command matches the current slot."""
     remaining = ctx.deps.drainer.remaining_work(uncached) if operation is Operation.SHUTDOWN_NODE else ""
     if remaining:
-        return Blocked.unreported("DrainIncomplete", remaining, Effect.DELAY)
+        return Blocked.without_condition("DrainIncomplete", remaining, Effect.DELAY)
     digest = template_annotations(ctx.require_job()).get(names.ANNOTATION_COMMAND_DIGEST)
     if not digest:
         return None  # An older version of the operator created the Job.
     command = build_power_command(uncached.slot, _POWER_ACTIONS[operation], ctx.deps.job_options.driver_image())
     if digest != command.digest():
-        return Blocked.unreported("JobOutdated", "its slot or this manager changed: it is made anew", Effect.DELAY)
+        return Blocked.without_condition(
+            "JobOutdated", "its slot or this manager changed: it is made anew", Effect.DELAY
+        )
     return None
 
 
@@ -148,13 +155,13 @@ def _delete_job_if_obsolete(
     log.warning(
         "operation became obsolete, deleted its unsuspended Job", slot=ctx.slot.name, job=job.name, because=reason
     )
-    return Blocked.unreported("NotRequested", reason, Effect.CANCEL)
+    return Blocked.without_condition("NotRequested", reason, Effect.CANCEL)
 
 
 def job_name_conflict(ctx: TransitionContext, error: JobNameConflictError) -> RequeueError:
     """Report that another Job has the name of the operation's Job. Return the error to raise."""
     ctx.deps.recorder.event(ctx.slot, "Warning", events.JOB_NAME_TAKEN, str(error))
-    return RequeueError(ctx.deps.later(ctx.snapshot.now), conditions.job_name_taken(str(error)))
+    return RequeueError(ctx.deps.after_retry_interval(ctx.snapshot.now), conditions.job_name_taken(str(error)))
 
 
 def _obsolete_reason(snapshot: SlotSnapshot | None, operation: Operation, claim_uid: str) -> str:

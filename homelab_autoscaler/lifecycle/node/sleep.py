@@ -67,4 +67,4 @@ def _is_asleep(snapshot: SlotSnapshot, *, was_suspended: bool) -> bool:
         return not snapshot.is_kubelet_running
     inputs = snapshot.decision_input()
     off_and_idle = matching_rule(inputs).name in _OFF_AND_IDLE_RULES and inputs.off_confirmed
-    return off_and_idle and snapshot.slot.keeps_node(snapshot.group) and snapshot.is_proven_off
+    return off_and_idle and snapshot.slot.keeps_node(snapshot.group) and snapshot.shutdown_succeeded_since_boot

@@ -188,7 +188,7 @@ def _last_power_change(snapshot: SlotSnapshot) -> datetime | None:
     claim = snapshot.owning_claim
     if claim is not None and claim.phase is ClaimPhase.READY and claim.status.ready_at is not None:
         return claim.status.ready_at
-    return snapshot.shutdown_ended_at() if snapshot.is_proven_off else None
+    return snapshot.shutdown_ended_at() if snapshot.shutdown_succeeded_since_boot else None
 
 
 def _start_probe(deps: Dependencies, slot: Node, command: PowerCommand | None, record: ProbeRecord) -> None:
@@ -249,4 +249,4 @@ def _contradicts_cluster(snapshot: SlotSnapshot, reported: Action | None) -> boo
     power = snapshot.slot.spec.power
     # A pool or slot that keeps the Node object while the machine is off may be putting the machine to sleep.
     may_sleep = snapshot.slot.keeps_node(snapshot.group) or (power is not None and power.sleep is not None)
-    return snapshot.is_proven_off and not snapshot.is_kubelet_running and not may_sleep
+    return snapshot.shutdown_succeeded_since_boot and not snapshot.is_kubelet_running and not may_sleep

@@ -164,7 +164,7 @@ def last_claim_powered_off(slot: Node) -> bool:
 
 def _is_known_off(snapshot: SlotSnapshot) -> bool:
     """Return whether a successful shutdown Job or, on an unclaimed slot, the last claim shows the machine is off."""
-    if snapshot.is_proven_off:
+    if snapshot.shutdown_succeeded_since_boot:
         return True
     return snapshot.owning_claim is None and last_claim_powered_off(snapshot.slot)
 

@@ -63,7 +63,7 @@ def check_guards_uncached(ctx: TransitionContext) -> None:
     if blocked is not None:
         message = f"the drain of node {node.name} did not begin: {blocked.message}"
         deps.recorder.event(ctx.slot, "Normal", events.SCALE_DOWN_DEFERRED, message)
-        raise RequeueError(deps.soon(snapshot.now))
+        raise RequeueError(deps.after_requeue_delay(snapshot.now))
 
 
 def check_job_is_allowed(ctx: TransitionContext) -> None:
@@ -71,9 +71,9 @@ def check_job_is_allowed(ctx: TransitionContext) -> None:
     sequence = shutdown_sequence(ctx.slot)
     if not can_reuse_sequence(ctx.snapshot):
         sequence += 1
-    elif not ctx.snapshot.shutdown_record.lost_reason:
+    elif not ctx.snapshot.shutdown_record.job_lost_reason:
         # The slot is normally locked only after a successful dry run, so there is no need to repeat it.
-        # `_report_namespace_terminating` also locks the slot after a failed one, but it sets `lost_reason`.
+        # `_report_namespace_terminating` also locks the slot after a failed one, but it sets `job_lost_reason`.
         return
     name = shutdown_job_name(ctx.slot, sequence)
     try:
@@ -210,7 +210,7 @@ def unsuspend_job(ctx: TransitionContext) -> None:
         blocked = try_unsuspend(ctx, Operation.SHUTDOWN_NODE)
     if blocked is not None:
         rollback.discard_job(ctx, blocked)
-        raise RequeueError(blocked.until or ctx.deps.soon(ctx.snapshot.now))
+        raise RequeueError(blocked.until or ctx.deps.after_requeue_delay(ctx.snapshot.now))
     if job.suspended:  # `job` was read before `try_unsuspend`, so the Job has only just been unsuspended.
         message = f"Job {job.name} asked the machine to stop"
         ctx.deps.recorder.event(ctx.slot, "Normal", events.SHUTDOWN_STARTED, message)
@@ -264,14 +264,14 @@ def _report_namespace_terminating(ctx: TransitionContext) -> RequeueError:
     else:
         lock_slot(ctx)
         record = ShutdownRecord.read(ctx.slot)
-    if not record.lost_reason:
+    if not record.job_lost_reason:
         # Treat the shutdown like one whose Job was lost. A stopped heartbeat is then enough to show that a person
         # powered the machine off.
-        _write_record(ctx, replace(record, lost_reason=_NAMESPACE_TERMINATING))
+        _write_record(ctx, replace(record, job_lost_reason=_NAMESPACE_TERMINATING))
     needs_human = new_condition(SlotCondition.NEEDS_HUMAN, True, _NAMESPACE_TERMINATING, message)
     if ctx.claim is not None:
         deps.claim_status.set_conditions(ctx.claim, needs_human)
-    return RequeueError(deps.later(ctx.snapshot.now), needs_human)
+    return RequeueError(deps.after_retry_interval(ctx.snapshot.now), needs_human)
 
 
 def _requester_uid(ctx: TransitionContext) -> str:

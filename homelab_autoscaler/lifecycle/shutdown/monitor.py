@@ -59,7 +59,7 @@ def check_finished_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> 
         return OperationEnd(EndEvent.JOB_COMPLETED, job.name)
     run_status = deps.pods.run_status(job, job_ended_at(job) or snapshot.now, snapshot.now)
     if run_status is RunStatus.UNDETERMINED:
-        return deps.soon(snapshot.now)
+        return deps.after_requeue_delay(snapshot.now)
     deps.power_status.record_once(snapshot, job)
     failure = job.condition("Failed")
     timed_out = failure is not None and failure.reason == "DeadlineExceeded"
@@ -86,7 +86,7 @@ def check_missing_job(deps: Dependencies, snapshot: SlotSnapshot) -> OperationEn
     except NotFoundError:
         exists = False
     if exists or deps.jobs.stop_orphaned_pods(snapshot.slot):
-        return deps.soon(snapshot.now)
+        return deps.after_requeue_delay(snapshot.now)
     message = f"Job {name} is gone, and nobody saw how it ended"
     return OperationEnd(EndEvent.FORCE_CLEANUP, name, events.JOB_VANISHED, message)
 
@@ -133,7 +133,7 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
     annotations: dict[str, str | None] = {}
     if record.in_progress:
         ended_record = record.ended(
-            ended_at, never_ran=end.never_ran, unreachable=end.unreachable, last_error=end.last_error
+            ended_at, sent_no_command=end.never_ran, unreachable=end.unreachable, last_error=end.last_error
         )
         annotations[names.ANNOTATION_SHUTDOWN_RECORD] = ended_record.serialize()
     if end.event is EndEvent.JOB_COMPLETED and (record.in_progress or pending_shutdown.is_completed_by(slot, job)):
@@ -153,7 +153,7 @@ def unlock_and_record_lost_job(ctx: TransitionContext) -> None:
     record = ShutdownRecord.read(slot)
     if not record.in_progress or record.job_name != end.job_name:
         return
-    ended_record = record.ended(ctx.snapshot.now, lost_reason=end.reason)
+    ended_record = record.ended(ctx.snapshot.now, job_lost_reason=end.reason)
     deps.locks.release_and_annotate(slot, {names.ANNOTATION_SHUTDOWN_RECORD: ended_record.serialize()})
     settle = format_duration(timedelta(seconds=deps.settings.off_settle))
     message = f"{end.message}: after {settle} it is judged by whether its machine is on"

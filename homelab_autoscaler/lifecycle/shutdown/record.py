@@ -50,11 +50,11 @@ class ShutdownOutcome(Enum):
     """The power driver got no response in every observed pod, but a command cannot be ruled out."""
 
     @classmethod
-    def of(cls, *, never_ran: bool, unreachable: bool) -> ShutdownOutcome:
+    def of(cls, *, sent_no_command: bool, unreachable: bool) -> ShutdownOutcome:
         """Return the outcome for what was observed about a Job."""
         if unreachable:
-            return cls.UNREACHABLE if never_ran else cls.UNREACHABLE_MAY_HAVE_RUN
-        return cls.NEVER_RAN if never_ran else cls.MAY_HAVE_RUN
+            return cls.UNREACHABLE if sent_no_command else cls.UNREACHABLE_MAY_HAVE_RUN
+        return cls.NEVER_RAN if sent_no_command else cls.MAY_HAVE_RUN
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,7 +72,7 @@ class ShutdownRecord:
         phase: Whether that shutdown is still running. A record from an older operator version, which lacks this field,
             reads as IDLE.
         ended_at: When the Job ended or was found missing. None while in progress and after an abort.
-        lost_reason: Why the Job's result is unknown, or "" if it is known.
+        job_lost_reason: Why the Job's result is unknown, or "" if it is known.
         outcome: The outcome of the requester's last finished Job.
         last_error: Why the last Job failed, from the power driver or else from the pod's status.
         counted_job: The Job that the latest of `attempts` was counted for. Attempts are counted after the Job is
@@ -90,7 +90,7 @@ class ShutdownRecord:
     claim_uid: str = ""
     phase: ShutdownPhase = ShutdownPhase.IDLE
     ended_at: datetime | None = None
-    lost_reason: str = ""
+    job_lost_reason: str = ""
     outcome: ShutdownOutcome = ShutdownOutcome.MAY_HAVE_RUN
     last_error: str = ""
     counted_job: str = ""
@@ -104,7 +104,7 @@ class ShutdownRecord:
         return self.phase is ShutdownPhase.IN_PROGRESS
 
     @property
-    def never_ran(self) -> bool:
+    def sent_no_command(self) -> bool:
         """Whether the requester's last finished Job certainly sent no power command."""
         return self.outcome in {ShutdownOutcome.NEVER_RAN, ShutdownOutcome.UNREACHABLE}
 
@@ -147,8 +147,10 @@ class ShutdownRecord:
             claim_uid=strings["asker"],
             phase=ShutdownPhase.IN_PROGRESS if body.get("open") is True else ShutdownPhase.IDLE,
             ended_at=times["endedAt"],
-            lost_reason=strings["lost"],
-            outcome=ShutdownOutcome.of(never_ran=body.get("idle") is True, unreachable=body.get("nobody") is True),
+            job_lost_reason=strings["lost"],
+            outcome=ShutdownOutcome.of(
+                sent_no_command=body.get("idle") is True, unreachable=body.get("nobody") is True
+            ),
             last_error=strings["said"],
             counted_job=strings["countedJob"],
             drain_started_at=times["drainSince"],
@@ -163,8 +165,8 @@ class ShutdownRecord:
             "asker": self.claim_uid,
             "open": self.in_progress,
             "endedAt": _format_optional_time(self.ended_at),
-            "lost": self.lost_reason,
-            "idle": self.never_ran,
+            "lost": self.job_lost_reason,
+            "idle": self.sent_no_command,
             "nobody": self.unreachable,
             "said": self.last_error,
             "attempts": self.attempts,
@@ -191,7 +193,7 @@ class ShutdownRecord:
             claim_uid=claim_uid,
             phase=ShutdownPhase.IN_PROGRESS,
             ended_at=None,
-            lost_reason="",
+            job_lost_reason="",
             drain_started_at=None,
             drain_timeout=None,
             detach_started_at=None,
@@ -211,9 +213,9 @@ class ShutdownRecord:
     def ended(
         self,
         at: datetime,
-        lost_reason: str = "",
+        job_lost_reason: str = "",
         *,
-        never_ran: bool = False,
+        sent_no_command: bool = False,
         unreachable: bool = False,
         last_error: str = "",
     ) -> ShutdownRecord:
@@ -221,15 +223,17 @@ class ShutdownRecord:
 
         Args:
             at: When the Job ended or was found missing.
-            lost_reason: Why the Job's result is unknown, or "" if it is known.
-            never_ran: The Job certainly sent no power command.
+            job_lost_reason: Why the Job's result is unknown, or "" if it is known.
+            sent_no_command: The Job certainly sent no power command.
             unreachable: The power driver got no response. The shutdown then does not count towards the flapping limit,
-                regardless of `never_ran`.
+                regardless of `sent_no_command`.
             last_error: Why the Job failed, or "".
         """
         start_times = self.start_times[:-1] if unreachable else self.start_times
-        record = replace(self, phase=ShutdownPhase.IDLE, ended_at=at, lost_reason=lost_reason, start_times=start_times)
-        outcome = ShutdownOutcome.of(never_ran=never_ran, unreachable=unreachable)
+        record = replace(
+            self, phase=ShutdownPhase.IDLE, ended_at=at, job_lost_reason=job_lost_reason, start_times=start_times
+        )
+        outcome = ShutdownOutcome.of(sent_no_command=sent_no_command, unreachable=unreachable)
         return replace(record, outcome=outcome, last_error=last_error)
 
     def aborted(self) -> ShutdownRecord:

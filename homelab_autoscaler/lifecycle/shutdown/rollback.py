@@ -133,7 +133,7 @@ def roll_back_if_pod_denied(deps: Dependencies, snapshot: SlotSnapshot) -> datet
     if denial_message:
         deps.denials.record_pod_denied(denial_key, job.name, denial_message)
         roll_back(deps, snapshot, job.name, denial_message)
-        return deps.soon(snapshot.now)
+        return deps.after_requeue_delay(snapshot.now)
     pod_check_at = deps.pods.missing_pod_check_at(job, snapshot.now)
     if pod_check_at is not None and pod_check_at <= snapshot.now:
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)  # The pod is overdue, so keep polling.

@@ -51,7 +51,7 @@ def check(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Opera
     if until is not None:
         return _sample_heartbeat_before(deps, snapshot, until)
     _commit(deps, snapshot, claim)
-    return deps.soon(snapshot.now)  # Only a fallback: the claim's watch event normally comes first.
+    return deps.after_requeue_delay(snapshot.now)  # Only a fallback: the claim's watch event normally comes first.
 
 
 def shutdown_possible_until(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:

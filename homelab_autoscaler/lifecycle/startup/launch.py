@@ -51,7 +51,7 @@ def can_take_over(ctx: TransitionContext) -> bool:
         return False
     uncached = deps.uncached_snapshots.read(*snapshot.key)
     if uncached is None or takeover.running_predecessor_job(uncached) is not None:
-        raise RequeueError(deps.soon(snapshot.now))
+        raise RequeueError(deps.after_requeue_delay(snapshot.now))
     ctx.inherited = takeover.find_inherited_startup(uncached, deps.settings)
     return ctx.inherited is not None
 
@@ -85,7 +85,7 @@ def wait_for_node_deletion(ctx: TransitionContext) -> None:
     if node.metadata.finalizers and _is_stale_node(deps, snapshot, node) and _try_delete_node(deps, snapshot, node):
         message = f"node {node.name} of an earlier boot was asked to go: {describe_finalizers(node)}"
         deps.recorder.event(snapshot.slot, "Normal", events.NODE_DELETION_WAITS, message)
-        raise RequeueError(deps.soon(snapshot.now))
+        raise RequeueError(deps.after_requeue_delay(snapshot.now))
 
 
 def check_job_name(ctx: TransitionContext) -> None:
@@ -168,7 +168,7 @@ def unsuspend_job(ctx: TransitionContext) -> None:
     blocked = try_unsuspend(ctx, Operation.START_NODE)
     if blocked is not None:
         discard_job(ctx, blocked)
-        raise RequeueError(blocked.until or ctx.deps.soon(ctx.snapshot.now))
+        raise RequeueError(blocked.until or ctx.deps.after_requeue_delay(ctx.snapshot.now))
 
 
 def record_power_request(ctx: TransitionContext) -> None:

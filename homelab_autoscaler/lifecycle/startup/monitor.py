@@ -84,7 +84,7 @@ def check_finished_job(
         return OperationEnd(EndEvent.JOB_COMPLETED, claim=claim)
     run_status = deps.pods.run_status(job, job_ended_at(job) or snapshot.now, snapshot.now)
     if run_status is RunStatus.UNDETERMINED:
-        return deps.soon(snapshot.now)
+        return deps.after_requeue_delay(snapshot.now)
     deps.power_status.record_once(snapshot, job)
     failure = job.condition("Failed")
     message = deps.pods.failure_message(job, failure.message if failure else "", run_status)
@@ -163,7 +163,7 @@ def _wait_for_predecessor(deps: Dependencies, snapshot: SlotSnapshot, job: Job) 
     deadline = job_timeout_start(job, snapshot.now) + timedelta(seconds=timeout + deps.settings.monitor_poll)
     if snapshot.now >= deadline:
         deps.jobs.delete(job)
-    return max(deadline, deps.soon(snapshot.now))
+    return max(deadline, deps.after_requeue_delay(snapshot.now))
 
 
 def _wait_for_job(
@@ -262,10 +262,10 @@ def _belongs_to_claim(job: Job, claim: NodeClaim) -> bool:
 def fail_claim(ctx: TransitionContext) -> None:
     """Fail the claim for its failed Job, unless it has been released or has ended in the meantime."""
     claim = ctx.require_claim()
-    if not claim.in_boot_window:
+    if not claim.is_starting_up:
         return
     fresh_claim = ctx.deps.client.get(NodeClaim, claim.name, claim.namespace)
-    if fresh_claim.uid == claim.uid and fresh_claim.in_boot_window:
+    if fresh_claim.uid == claim.uid and fresh_claim.is_starting_up:
         ctx.deps.claim_status.fail(fresh_claim, Reason(ctx.end.reason), ctx.end.message)
 
 

@@ -119,7 +119,7 @@ def check(
     if not can_retry:
         return _timeout(claim, f"{problem}, {format_duration(timeout)} after it registered")
     if patch_error:  # No watch event reports the end of a denial, so poll.
-        return min(deadline, deps.later(snapshot.now))
+        return min(deadline, deps.after_retry_interval(snapshot.now))
     return requeue_at
 
 
@@ -176,10 +176,10 @@ def _open_gate(
         node = deps.client.get(CoreNode, snapshot.node_name)
         fresh_claim = deps.client.get(NodeClaim, claim.name, claim.namespace)
     except NotFoundError:
-        return deps.soon(snapshot.now), ""
-    if fresh_claim.uid != claim.uid or not fresh_claim.in_boot_window:
+        return deps.after_requeue_delay(snapshot.now), ""
+    if fresh_claim.uid != claim.uid or not fresh_claim.is_starting_up:
         # The claim is already deleting, terminal or ready.
-        return deps.soon(snapshot.now), ""
+        return deps.after_requeue_delay(snapshot.now), ""
     if foreign_namespace(node, snapshot.slot) or deps.identity_checker.check(snapshot.slot, node).wrong_machine_message:
         return retry_at, ""
     is_usable = _unusable_after_ready_patch(node, snapshot.slot, group) is None

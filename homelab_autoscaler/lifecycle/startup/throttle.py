@@ -107,7 +107,7 @@ class StartupThrottle:
 
     def slots_to_requeue(self, claim: NodeClaim) -> list[Request]:
         """Return the longest-waiting slots on the claim's circuit, which this claim's change may unblock."""
-        is_still_starting = claim.in_boot_window and not awaits_startup_retry(claim)
+        is_still_starting = claim.is_starting_up and not awaits_startup_retry(claim)
         if not self._queue or is_still_starting:
             return []  # No startup is waiting, or this claim has not made room for one.
         slot = self._cached.slots.get(claim.slot_name, claim.namespace)
@@ -173,7 +173,7 @@ class StartupThrottle:
         claim = next((entry for entry in claims if entry.uid == request.claim_uid), None)
         if claim is None or now >= queued.expires_at:
             return False
-        return claim.in_boot_window and not claim.status.job_name
+        return claim.is_starting_up and not claim.status.job_name
 
 
 def _throttled_request(snapshot: SlotSnapshot) -> StartupRequest | None:

@@ -249,7 +249,7 @@ def _unavailable_reason(
     """Return the first reason why the slot cannot be claimed, or None if it is free."""
     for obstacle in find_obstacles(availability, now, settings):
         return obstacle.message
-    closed = schedule_evaluator.closed_reason(schedules, now)
+    closed = schedule_evaluator.find_closed(schedules, now)
     return closed.message if closed is not None else None
 
 

@@ -43,8 +43,8 @@ class Backoff:
         """Start again with the shortest delay."""
         self._next_delay = self._options.base
 
-    def delay(self) -> float:
-        """Count a failure and return the next delay in seconds."""
+    def take_next_delay(self) -> float:
+        """Count a failure and return the seconds to wait. Each call doubles the following delay, up to `cap`."""
         now = self._clock.monotonic()
         if self._last_failure_at is not None and now - self._last_failure_at > self._options.reset_after:
             self._next_delay = self._options.base
@@ -54,6 +54,6 @@ class Backoff:
         return delay_without_jitter * (1 + self._options.jitter * self._rng.random())
 
     def wait(self, stop: StopSignal) -> None:
-        """Sleep for the next delay, or until `stop` is set."""
-        seconds = self.delay()
+        """Count a failure and sleep for the next delay, or until `stop` is set."""
+        seconds = self.take_next_delay()
         self._clock.sleep(seconds, stop)

@@ -34,6 +34,8 @@ RETRY_INTERVAL = 10.0
 """Seconds between attempts to write an event."""
 MESSAGE_LIMIT = 1024
 DEDUPE_WINDOW = 120.0
+DEDUPE_BY_REASON: tuple[str, ...] = ()
+"""Pass this as `dedupe` to record one event per object, type and reason in each window, whatever its message."""
 _DEDUPE_TABLE_SIZE = 4096
 _RETRIABLE_ERRORS = (TransportError, TooManyRequestsError, InternalServerError, UnavailableError, ServerTimeoutError)
 _log = structlog.get_logger("homelab_autoscaler.runtime.recorder")
@@ -111,7 +113,8 @@ class EventRecorder:
             reason: A machine-readable reason in CamelCase.
             message: A human-readable message. It is truncated to 1,024 characters.
             dedupe: Extra values for the deduplication key, besides the object, type and reason. The event is dropped
-                if one with the same key was recorded within `dedupe_window`. None disables deduplication.
+                if one with the same key was recorded within `dedupe_window`. `DEDUPE_BY_REASON` adds no values. None
+                disables deduplication.
             dedupe_window: The deduplication window in seconds.
         """
         reference = ObjectReference(

@@ -2,6 +2,9 @@
 
 The size of a review is checked before its JSON is decoded. JSON tokens are limited as well as bytes, because a two-byte
 value can take a hundred bytes once it is decoded.
+
+A body is *large* if it has many bytes, which limits how many are read at a time. A review is *expensive* to decode if
+its body is large or has many tokens. Expensive reviews are decoded one at a time.
 """
 
 from __future__ import annotations
@@ -37,13 +40,13 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.stop import StopSignal
 
 BODY_LIMIT: Final = 7 * 1024 * 1024
-"""Enough for the old and the new version of the largest object that the API server accepts."""
-SMALL_BODY: Final = 128 * 1024
+"""Bytes. Enough for the old and the new version of the largest object that the API server accepts."""
+SMALL_BODY_BYTES: Final = 128 * 1024
 """A body of up to this many bytes is read immediately. Only `_MAX_LARGE_BODIES` larger ones are handled at a time."""
 TOKEN_LIMIT: Final = 100_000
 """A review with more JSON tokens is denied without being decoded."""
-SMALL_TOKEN_COUNT: Final = 5_000
-"""A review with more brackets and commas counts as large, even if it has few bytes."""
+CHEAP_TOKEN_COUNT: Final = 5_000
+"""A review with more brackets and commas is expensive to decode, even if it has few bytes."""
 
 _JSON_TOKEN: Final = re.compile(rb'"(?:[^"\\]++|\\.)*+"?|[\[{,]')
 """Matches a string, an opening bracket or a comma. The possessive quantifiers (`++`, `*+`) prevent backtracking."""
@@ -88,7 +91,7 @@ class WebhookServer:
         self._paths: set[str] = set()
         self._serving = False
         self._large_body_semaphore = asyncio.Semaphore(_MAX_LARGE_BODIES)
-        self._large_worker = ThreadPoolExecutor(max_workers=1, thread_name_prefix=f"{self.name}/large")
+        self._expensive_worker = ThreadPoolExecutor(max_workers=1, thread_name_prefix=f"{self.name}/large")
         self._app = web.Application()
         tls = None if certificates is None else certificates.context
         self._server = HttpServer(self.name, address, self._app, tls=tls, workers=8)
@@ -126,7 +129,7 @@ class WebhookServer:
         """Serve until stopped."""
         self._serving = True
         try:
-            with self._large_worker:
+            with self._expensive_worker:
                 self._server.run(stop)
         finally:
             self._serving = False
@@ -140,7 +143,7 @@ class WebhookServer:
         # Read from the stream. `request.read()` would keep the body in memory while the connection stays idle.
         try:
             async with asyncio.timeout(CLIENT_TIMEOUT):
-                if size <= SMALL_BODY:
+                if size <= SMALL_BODY_BYTES:
                     return await self._respond(path, handler, await request.content.readexactly(size))
                 # Until it is read, a waiting body stays in the client's buffers and takes little of our memory.
                 async with self._large_body_semaphore:
@@ -155,10 +158,10 @@ class WebhookServer:
         in_flight.inc()
         status = 500  # Recorded in the metrics if an exception is raised.
         try:
-            if _is_small(body):
+            if _is_cheap_to_decode(body):
                 status, reply = await asyncio.to_thread(self._decide, path, handler, body)
-            else:  # Large reviews have their own thread, so that ordinary reviews do not wait for them.
-                future = self._large_worker.submit(self._decide_large, path, handler, body)
+            else:  # Expensive reviews have their own thread, so that ordinary reviews do not wait for them.
+                future = self._expensive_worker.submit(self._decide_expensive, path, handler, body)
                 status, reply = await asyncio.wrap_future(future)
         finally:
             in_flight.dec()
@@ -167,7 +170,7 @@ class WebhookServer:
         content_type = "application/json" if reply.startswith(b"{") else "text/plain"
         return web.Response(status=status, body=reply, content_type=content_type)
 
-    def _decide_large(self, path: str, handler: AdmissionHandler, body: bytes) -> tuple[int, bytes]:
+    def _decide_expensive(self, path: str, handler: AdmissionHandler, body: bytes) -> tuple[int, bytes]:
         if _count_tokens(body) <= TOKEN_LIMIT:
             return self._decide(path, handler, body)
         # Deny instead of returning an error. With failurePolicy Ignore, an error admits the object, so a user could
@@ -205,9 +208,12 @@ class WebhookServer:
         return 200, write_review(request.uid, decision)
 
 
-def _is_small(body: bytes) -> bool:
+def _is_cheap_to_decode(body: bytes) -> bool:
     """Return whether a review is cheap to decode. Counting brackets and commas estimates its tokens quickly."""
-    return len(body) <= SMALL_BODY and sum(map(body.count, b"[{,")) <= SMALL_TOKEN_COUNT
+    if len(body) > SMALL_BODY_BYTES:
+        return False
+    estimated_tokens = body.count(b"[") + body.count(b"{") + body.count(b",")
+    return estimated_tokens <= CHEAP_TOKEN_COUNT
 
 
 def _count_tokens(body: bytes) -> int:

@@ -186,7 +186,7 @@ class SlotBackend:
             return BackendResult()
         reclaim = snapshot.reclaim
         handled_request = last_handled_request(snapshot.slot)
-        is_complete = reclaim is not None and snapshot.is_reclaim_complete(reclaim) and not reclaim.deleting
+        is_complete = reclaim is not None and not snapshot.needs_ejection(reclaim) and not reclaim.deleting
         if reclaim is None or handled_request is None or not is_complete:
             return BackendResult()  # There is no reclaim, or it is still in progress or already being returned.
         status = slot_reclaim_status(machine, reclaim, handled_request, now)

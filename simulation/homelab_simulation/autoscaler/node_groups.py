@@ -59,8 +59,9 @@ class GroupState:
         unregistered: Instances that have no node yet and are still within the provision time.
         overdue: Instances that did not register within the provision time.
         failed_instances: Instances with a creation error.
-        upcoming: The number of future nodes that the scheduling simulation includes. It is normally `missing()`, but
-            some releases use 0 unless they requested a scale-up and the group is not in backoff.
+        upcoming: The number of future nodes that the scheduling simulation includes. It is normally
+            `missing_node_count()`, but some releases use 0 unless they requested a scale-up and the group is not in
+            backoff.
     """
 
     group: NodeGroup
@@ -86,7 +87,7 @@ class GroupState:
         """The group's nodes that are not being deleted."""
         return [*self.ready, *self.starting, *self.unready, *self.suspended]
 
-    def missing(self) -> int:
+    def missing_node_count(self) -> int:
         """Return how many nodes of the target size have not arrived yet.
 
         Starting nodes and unregistered instances count as missing. Overdue instances are no longer waited for.

@@ -1,8 +1,11 @@
 """Reads nodes, pods, groups and templates into the snapshot for one iteration of the simulated Cluster Autoscaler.
 
+This step also updates the autoscaler's caches and timers. In the first iteration it writes to the cluster too: it
+removes the deletion taints that an earlier autoscaler process left on nodes.
+
 A template is a Node object that shows what a new node of a group would look like. Refresh is the provider's gRPC method
-that the autoscaler calls once per iteration. `options.generation` describes the behaviour that differs between Cluster
-Autoscaler releases.
+that the autoscaler calls once per iteration. `options.generation` is the range of Cluster Autoscaler releases to
+simulate, for example 1.35. It is unrelated to `metadata.generation`.
 """
 
 from __future__ import annotations
@@ -28,6 +31,8 @@ class ObserveStep(LoopStep):
     def observe(self) -> ClusterSnapshot:
         """Read the cluster and the provider, in the same order as the real autoscaler.
 
+        The first call also removes leftover deletion taints and their cordons.
+
         Raises:
             IterationAbortedError: Refresh failed, or a group's target size, options or instances could not be read.
         """
@@ -40,7 +45,7 @@ class ObserveStep(LoopStep):
             self._provider.refresh()
         except CallError as error:
             raise IterationAbortedError(str(error)) from error
-        groups = self._groups()
+        groups = self._list_groups_or_drop_state()
         self._assign_nodes_to_groups(snapshot)
         self._find_templates(snapshot, groups)
         self._build_group_states(snapshot, groups)
@@ -78,6 +83,8 @@ class ObserveStep(LoopStep):
         for node in snapshot.nodes:
             if self.group_of(node) is not None and has_taint(node, TO_BE_DELETED_TAINT):
                 self._cluster.update_node(node, taints_except(node, TO_BE_DELETED_TAINT), unschedulable=False)
+        # `snapshot.ready` is not recomputed, because readiness does not depend on this taint or the cordon. It has no
+        # entry for a node that has registered since the first read.
         snapshot.nodes = self._cluster.nodes()
 
     def _query_before_refresh(self, snapshot: ClusterSnapshot) -> None:
@@ -90,11 +97,12 @@ class ObserveStep(LoopStep):
                 if group is not None and group.id not in self._state.templates:
                     self.provider_template(group.id)
 
-    def _groups(self) -> list[NodeGroup]:
+    def _list_groups_or_drop_state(self) -> list[NodeGroup]:
+        """Return the provider's groups. If the call fails, forget all scale-ups and templates and return no groups."""
         try:
             return self._provider.groups()
         except CallError as error:
-            # The real autoscaler continues without any groups and drops their state.
+            # The real autoscaler also continues without any groups.
             self._state.scale_up_requests.clear()
             self._state.templates.clear()
             self.add_journal_entry("NodeGroupsFailed", text=str(error))
@@ -129,14 +137,14 @@ class ObserveStep(LoopStep):
             if template is not None:
                 snapshot.templates[group.id] = template
 
-    def provider_template(self, group: str) -> JsonObject | None:
+    def provider_template(self, group_id: str) -> JsonObject | None:
         """Return the provider's template for a group, or None if there is none or the call fails."""
         try:
-            template = self._provider.template(group)
+            template = self._provider.template(group_id)
         except CallError as error:
-            self.add_journal_entry("TemplateFailed", group, str(error))
+            self.add_journal_entry("TemplateFailed", group_id, str(error))
             return None
-        return node_groups.as_template(template, group) if template is not None else None
+        return node_groups.as_template(template, group_id) if template is not None else None
 
     def _build_group_states(self, snapshot: ClusterSnapshot, groups: Sequence[NodeGroup]) -> None:
         """Record each group's nodes, its instances that have no Node yet, and how many more nodes to expect."""
@@ -144,7 +152,7 @@ class ObserveStep(LoopStep):
         now = self._clock.monotonic()
         still_unregistered: set[str] = set()
         for group in groups:
-            group_state = self._build_group_state(snapshot, group)
+            group_state = self._read_target_and_classify_nodes(snapshot, group)
             snapshot.group_states[group.id] = group_state
             instances = self._instances(group.id)
             group_state.failed_instances = [instance for instance in instances if instance.error]
@@ -157,7 +165,7 @@ class ObserveStep(LoopStep):
                     group_state.overdue.append(instance)
                 else:
                     group_state.unregistered.append(instance)
-            group_state.upcoming = max(0, group_state.missing())
+            group_state.upcoming = max(0, group_state.missing_node_count())
             has_active_request = group.id in self._state.scale_up_requests and not self._state.is_backed_off(
                 group.id, now
             )
@@ -167,7 +175,8 @@ class ObserveStep(LoopStep):
         for instance_id in set(self._state.unregistered_since) - still_unregistered:
             del self._state.unregistered_since[instance_id]
 
-    def _build_group_state(self, snapshot: ClusterSnapshot, group: NodeGroup) -> GroupState:
+    def _read_target_and_classify_nodes(self, snapshot: ClusterSnapshot, group: NodeGroup) -> GroupState:
+        """Return a new state with the group's target size, options and nodes. The caller adds the instances."""
         try:
             target = self._provider.target_size(group.id)
             options = self._provider.group_options(group.id)
@@ -182,13 +191,13 @@ class ObserveStep(LoopStep):
                 node_groups.classify_node(group_state, node, ready=ready, now=now)
         return group_state
 
-    def _instances(self, group: str) -> list[InstanceInfo]:
-        if group in self._state.scale_up_requests:
-            self._state.instances.pop(group, None)  # Bypass the cache during a scale-up.
-        if group not in self._state.instances:
+    def _instances(self, group_id: str) -> list[InstanceInfo]:
+        if group_id in self._state.scale_up_requests:
+            self._state.instances.pop(group_id, None)  # Bypass the cache during a scale-up.
+        if group_id not in self._state.instances:
             try:
-                self._state.instances[group] = self._provider.instances(group)
+                self._state.instances[group_id] = self._provider.instances(group_id)
             except CallError as error:
                 self._state.unneeded_since.clear()  # Restart the scale-down timers of all nodes.
                 raise IterationAbortedError(str(error)) from error
-        return self._state.instances[group]
+        return self._state.instances[group_id]

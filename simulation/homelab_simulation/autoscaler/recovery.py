@@ -27,13 +27,13 @@ class RecoveryStep(LoopStep):
         now = self._clock.monotonic()
         for group_id, request in list(self._state.scale_up_requests.items()):
             group_state = snapshot.group_states.get(group_id)
-            if group_state is None or group_state.missing() <= 0:
+            if group_state is None or group_state.missing_node_count() <= 0:
                 del self._state.scale_up_requests[group_id]
                 continue
             if now - request.last_increase_at <= group_state.options.provision_time:
                 continue
             self.add_journal_entry(
-                "ScaleUpTimedOut", group_id, f"{request.increase} asked, {group_state.missing()} missing"
+                "ScaleUpTimedOut", group_id, f"{request.increase} asked, {group_state.missing_node_count()} missing"
             )
             self.record_failure(snapshot, group_id, "timed out")
             del self._state.scale_up_requests[group_id]
@@ -59,7 +59,7 @@ class RecoveryStep(LoopStep):
                 instance for instance in group_state.failed_instances if instance.id not in self._state.errors_seen
             ]
             request = self._state.scale_up_requests.get(group_state.id)
-            if newly_failed and request is not None and group_state.missing() > 0:
+            if newly_failed and request is not None and group_state.missing_node_count() > 0:
                 code_and_message = newly_failed[0].error or ()
                 self.add_journal_entry("ScaleUpFailed", group_state.id, ": ".join(code_and_message))
                 request.increase -= len(newly_failed)

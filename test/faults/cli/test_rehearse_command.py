@@ -128,7 +128,9 @@ def test_reclaim_aborts_power_cycle_test(adopted_cluster):
     adopted_cluster.run(60)
     assert not is_under_test(adopted_cluster)
     assert [
-        claim for claim in adopted_cluster.claims() if names.ANNOTATION_POWER_CYCLE_TEST in claim.metadata.annotations
+        claim
+        for claim in adopted_cluster.claims()
+        if names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
     ] == []
 
 

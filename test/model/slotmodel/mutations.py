@@ -137,7 +137,7 @@ def _replace_callback(callback, *replacements):
 
 def _always_requeue(ctx):
     """Stall a transition forever. This removes no safety check. It tests that the search notices missing progress."""
-    raise RequeueError(ctx.deps.soon(ctx.snapshot.now))
+    raise RequeueError(ctx.deps.after_requeue_delay(ctx.snapshot.now))
 
 
 def _ignore_reclaim_in_decisions(patch):
@@ -387,7 +387,7 @@ MUTATIONS = {
         expected_violation="a machine that is on",
     ),
     "a running kubelet means the machine is on": Mutation(
-        _override_input(kubelet_alive=False),
+        _override_input(not_ready_but_alive=False),
         UNWANTED,
         intents=0,
         faults=1,

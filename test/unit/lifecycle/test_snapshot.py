@@ -407,7 +407,9 @@ def test_only_a_successful_shutdown_after_the_last_boot_proves_power_off(
     jobs = [make.job(*job, ended=-50)] if job else []
     node = make.node("Unknown", created=node_created_at)
     assert (
-        make.snapshot(claim, node=node, jobs=jobs, slot=slot_with(make, shut_down_at=shut_down_at)).is_proven_off
+        make.snapshot(
+            claim, node=node, jobs=jobs, slot=slot_with(make, shut_down_at=shut_down_at)
+        ).shutdown_succeeded_since_boot
         is proven
     )
 
@@ -418,7 +420,7 @@ def test_recorded_shutdown_times_in_the_future_are_ignored(make, at, ended, prov
     jobs = [make.job("shutdown", "Failed", ended=-5), make.job("startup", "Complete", ended=5)]
     snapshot = make.snapshot(jobs=jobs, slot=slot_with(make, {"endedAt": timestamp_at(20)}, shut_down_at=10), at=at)
     assert snapshot.shutdown_ended_at() == make.at(ended)
-    assert snapshot.is_proven_off == proven
+    assert snapshot.shutdown_succeeded_since_boot == proven
 
 
 @pytest.mark.parametrize(
@@ -505,7 +507,7 @@ def test_slot_reports_the_last_failed_job_until_the_machine_is_requested_again(
 @pytest.mark.parametrize(("created", "expected"), [(-900, "ShutdownJobFailed"), (-10, "StartupJobFailed")])
 def test_failed_shutdown_without_claim_is_reported_unless_a_claim_is_newer(make, created, expected):
     record = ShutdownRecord().started(make.at(-70), timedelta(hours=1), "worker-01-shutdown-1", "")
-    record = record.ended(make.at(-60), never_ran=False, unreachable=False, last_error="no route")
+    record = record.ended(make.at(-60), sent_no_command=False, unreachable=False, last_error="no route")
     claim = make.claim(phase="failed", created=created, reason="StartupJobFailed", message="no image")
     snapshot = make.snapshot(claim, slot=slot_with(make, json.loads(record.serialize())))
     assert [condition.reason for condition in last_job_failure(snapshot)] == [expected]

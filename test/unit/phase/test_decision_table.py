@@ -90,7 +90,7 @@ def test_each_rule_matches_specification(number, claim, power, usable, phase, ma
 @pytest.mark.parametrize(("power", "machine_state"), [(ON, MachineState.READY), (OFF, MachineState.SHUTDOWN)])
 def test_reclaimed_machine_gets_no_operation_regardless_of_claim(claim, power, machine_state):
     inputs = Input(
-        reclaimed=True, claim=claim, power=power, usable=power is ON, shutdown_pending=True, kubelet_alive=True
+        reclaimed=True, claim=claim, power=power, usable=power is ON, shutdown_pending=True, not_ready_but_alive=True
     )
     assert matching_rule(inputs).name is RuleName.RECLAIMED
     assert derive(inputs) is SlotPhase.RECLAIMED
@@ -141,7 +141,7 @@ def test_pending_shutdown_on_slot_counts_without_claim():
 @pytest.mark.requirement("CLAIM-60")
 @pytest.mark.parametrize("claim", [None, *DELETING, *ENDED])
 def test_kubelet_heartbeat_makes_off_machine_count_as_on(claim):
-    inputs = Input(claim=claim, power=OFF, kubelet_alive=True)
+    inputs = Input(claim=claim, power=OFF, not_ready_but_alive=True)
     assert derive(inputs) is SlotPhase.DRAINING
     assert next_event(inputs) is STOP
     assert not can_finalize_claim(inputs)
@@ -150,7 +150,7 @@ def test_kubelet_heartbeat_makes_off_machine_count_as_on(claim):
 @pytest.mark.parametrize("claim", [PENDING, READY])
 def test_pending_shutdown_and_heartbeat_do_not_change_rule_of_active_claim(claim):
     plain = Input(claim=claim, power=OFF)
-    needs_shutdown = Input(claim=claim, power=OFF, shutdown_pending=True, kubelet_alive=True)
+    needs_shutdown = Input(claim=claim, power=OFF, shutdown_pending=True, not_ready_but_alive=True)
     assert matching_rule(needs_shutdown) is matching_rule(plain)
 
 
@@ -236,7 +236,7 @@ def test_claimed_machine_is_never_shut_down():
     for inputs in EVERY_INPUT:
         if next_event(inputs) is STOP:
             assert inputs.claim is None or inputs.claim.deleting or inputs.claim.phase.terminal
-            assert inputs.power is ON or inputs.shutdown_pending or inputs.kubelet_alive
+            assert inputs.power is ON or inputs.shutdown_pending or inputs.not_ready_but_alive
 
 
 @pytest.mark.requirement("CLAIM-27", "CLAIM-62", "STATE-159")

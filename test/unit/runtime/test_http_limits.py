@@ -19,7 +19,7 @@ from homelab_autoscaler.runtime.http.server import MAX_CONNECTIONS, MAX_HEADERS
 from homelab_autoscaler.runtime.metrics import Metrics
 from homelab_autoscaler.runtime.testing import eventually
 from homelab_autoscaler.runtime.webhook import WebhookServer, allow
-from homelab_autoscaler.runtime.webhook.server import BODY_LIMIT, SMALL_BODY, TOKEN_LIMIT
+from homelab_autoscaler.runtime.webhook.server import BODY_LIMIT, SMALL_BODY_BYTES, TOKEN_LIMIT
 
 STATUS_LINE_BYTES = 99
 """Enough of a response to include its status line."""
@@ -127,7 +127,7 @@ def post_head(size):
 def test_stalled_large_uploads_delay_only_other_large_reviews(admission, connect):
     # The server reads two large bodies at a time. These two never finish, because their last byte is missing.
     stalled = [connect(admission, post_head(BODY_LIMIT) + bytes(BODY_LIMIT - 1)) for _ in range(2)]
-    waiting = connect(admission, post_head(SMALL_BODY + 1) + bytes(SMALL_BODY + 1))
+    waiting = connect(admission, post_head(SMALL_BODY_BYTES + 1) + bytes(SMALL_BODY_BYTES + 1))
     assert post_review(admission)["allowed"]
     assert count_waiting([waiting]) == 1
     stalled[0].close()

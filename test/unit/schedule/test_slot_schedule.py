@@ -28,15 +28,15 @@ def slot_schedule():
 
 
 def test_slot_without_schedule_is_always_available(slot_schedule):
-    assert slot_schedule.closed_reason([], NIGHT) is None
+    assert slot_schedule.find_closed([], NIGHT) is None
     assert slot_schedule.describe([], NIGHT) == ""
     assert slot_schedule.requires_machine([], NIGHT) is False
     assert slot_schedule.next_change_at([], NIGHT) is None
 
 
 def test_slot_is_available_only_while_window_is_open(slot_schedule):
-    assert slot_schedule.closed_reason([office()], TEN) is None
-    closed = slot_schedule.closed_reason([office()], NIGHT)
+    assert slot_schedule.find_closed([office()], TEN) is None
+    closed = slot_schedule.find_closed([office()], NIGHT)
     assert closed.message == 'it is outside the hours of schedule "office": it opens Thu 5 Mar 09:00 UTC'
     assert closed.until == datetime(2026, 3, 5, 9, tzinfo=UTC)
     assert slot_schedule.next_change_at([office()], TEN) == TEN.replace(hour=18)
@@ -62,7 +62,7 @@ def test_slot_is_available_only_while_window_is_open(slot_schedule):
     ],
 )
 def test_slot_unavailable_during_window_reports_reason(slot_schedule, changes, text):
-    closed = slot_schedule.closed_reason([office(**changes)], TEN)
+    closed = slot_schedule.find_closed([office(**changes)], TEN)
     assert closed.message == text
     assert closed.kill_switch == ("killSwitch" in changes)
 
@@ -96,6 +96,6 @@ def test_claim_is_due_in_an_open_window_unless_the_window_is_skipped(slot_schedu
 
 def test_disabled_schedule_has_no_next_opening(slot_schedule):
     disabled = [office({"enabled": False})]
-    assert slot_schedule.closed_reason(disabled, NIGHT).until is None
+    assert slot_schedule.find_closed(disabled, NIGHT).until is None
     assert slot_schedule.next_change_at(disabled, NIGHT) is None
     assert slot_schedule.describe(disabled, TEN) == 'schedule "office" is switched off'

@@ -22,26 +22,26 @@ from homelab_autoscaler.slot.pending_shutdown import (
 
 
 def test_uncommitted_claim_needs_no_shutdown(make):
-    assert not needs_shutdown(make.claim(phase="pending"), [], heartbeat_lost=False)
+    assert not needs_shutdown(make.claim(phase="pending"), [], appears_off=False)
 
 
 @pytest.mark.requirement("CLAIM-57")
 def test_committed_startup_needs_shutdown_even_if_node_never_registered(make):
     assert needs_shutdown(
-        make.claim(phase="booting", committed=True, startedAt=make.at(-30).isoformat()), [], heartbeat_lost=True
+        make.claim(phase="booting", committed=True, startedAt=make.at(-30).isoformat()), [], appears_off=True
     )
 
 
 def test_successful_shutdown_job_clears_pending_shutdown(make):
     claim = make.claim(phase="failed", reason="DeadlineExceeded", committed=True)
-    assert not needs_shutdown(claim, [make.job("shutdown", "Complete")], heartbeat_lost=False)
+    assert not needs_shutdown(claim, [make.job("shutdown", "Complete")], appears_off=False)
 
 
 @pytest.mark.requirement("CLAIM-58")
 def test_failed_or_running_shutdown_job_keeps_pending_shutdown(make):
     claim = make.claim(phase="failed", reason="DeadlineExceeded", committed=True)
     jobs = [make.job("shutdown", "Failed"), make.job("shutdown", name="b"), make.job("startup", "Complete")]
-    assert needs_shutdown(claim, jobs, heartbeat_lost=False)
+    assert needs_shutdown(claim, jobs, appears_off=False)
 
 
 @pytest.mark.requirement("CLAIM-58")
@@ -51,32 +51,30 @@ def test_shutdown_job_of_other_owner_counts_only_if_created_after_startup(make):
     same_second = make.job("shutdown", "Complete", owner="uid-slot", created=0)
     after = make.job("shutdown", "Complete", owner="uid-slot", created=1)
     earlier = make.job("shutdown", "Complete", owner="uid-slot", created=-1)
-    assert needs_shutdown(claim, [earlier, same_second], heartbeat_lost=False)
-    assert not needs_shutdown(claim, [after], heartbeat_lost=False)
+    assert needs_shutdown(claim, [earlier, same_second], appears_off=False)
+    assert not needs_shutdown(claim, [after], appears_off=False)
 
 
 @pytest.mark.requirement("CLAIM-59")
 def test_ready_claim_needs_no_shutdown_after_heartbeat_stops(make):
     ready = make.claim(phase="ready", committed=True, deleting=True)
-    assert not needs_shutdown(ready, [], heartbeat_lost=True)
-    assert needs_shutdown(ready, [], heartbeat_lost=False)
+    assert not needs_shutdown(ready, [], appears_off=True)
+    assert needs_shutdown(ready, [], appears_off=False)
 
 
 @pytest.mark.requirement("CLAIM-59")
 def test_machine_gone_claim_needs_no_shutdown_without_heartbeat(make):
     gone = make.claim(phase="failed", reason="MachineGone", committed=True)
-    assert not needs_shutdown(gone, [], heartbeat_lost=True)
-    assert needs_shutdown(gone, [], heartbeat_lost=False)
+    assert not needs_shutdown(gone, [], appears_off=True)
+    assert needs_shutdown(gone, [], appears_off=False)
 
 
 def test_inherited_pending_shutdown_counts(make):
-    assert needs_shutdown(make.claim(phase="pending", inheritedDebt=True), [], heartbeat_lost=False)
+    assert needs_shutdown(make.claim(phase="pending", inheritedDebt=True), [], appears_off=False)
 
 
 def test_completed_claim_with_finalizer_needs_no_shutdown(make):
-    assert not needs_shutdown(
-        make.claim(phase="completed", reason="NodeDeleted", committed=True), [], heartbeat_lost=True
-    )
+    assert not needs_shutdown(make.claim(phase="completed", reason="NodeDeleted", committed=True), [], appears_off=True)
 
 
 NINE, TEN = (datetime(2026, 3, 4, hour, tzinfo=UTC) for hour in (9, 10))

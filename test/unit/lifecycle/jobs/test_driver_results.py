@@ -42,7 +42,7 @@ def test_only_confirmed_result_reports_power_state():
 
 def test_unreachable_shutdown_is_not_counted_and_message_is_kept_per_claim():
     opened = ShutdownRecord().started(NOW, timedelta(hours=1), "m-shutdown-1", "claim")
-    ended = opened.ended(NOW, never_ran=True, unreachable=True, last_error="nobody there: ssh")
+    ended = opened.ended(NOW, sent_no_command=True, unreachable=True, last_error="nobody there: ssh")
     assert ended.start_times == ()
     parsed = ShutdownRecord.parse(ended.serialize())
     assert parsed == ended

@@ -124,7 +124,7 @@ def test_result_of_the_last_job_is_kept_only_for_the_same_claim(make, claim_uid,
     record = ShutdownRecord(claim_uid="uid-c", outcome=ShutdownOutcome.UNREACHABLE, last_error="no route").started(
         make.now, HOUR, "j", claim_uid
     )
-    assert (record.never_ran, record.unreachable, record.last_error) == kept
+    assert (record.sent_no_command, record.unreachable, record.last_error) == kept
 
 
 @pytest.mark.parametrize("unreachable", [False, True])

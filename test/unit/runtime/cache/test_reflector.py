@@ -445,15 +445,15 @@ def test_list_backoff_doubles_up_to_30_seconds(world):
 def test_backoff_resets_after_two_minutes_without_failures():
     clock = FakeClock()
     backoff = Backoff(clock, NoJitter())
-    assert [backoff.delay(), backoff.delay()] == pytest.approx([0.8, 1.6])
+    assert [backoff.take_next_delay(), backoff.take_next_delay()] == pytest.approx([0.8, 1.6])
     clock.step(121)
-    assert backoff.delay() == pytest.approx(0.8)
+    assert backoff.take_next_delay() == pytest.approx(0.8)
 
 
 @pytest.mark.requirement("RUNTIME-13")
 def test_jitter_extends_a_delay_by_up_to_100_percent():
     backoff = Backoff(FakeClock(), random.Random(1))
-    assert 0.8 <= backoff.delay() <= 1.6
+    assert 0.8 <= backoff.take_next_delay() <= 1.6
 
 
 @pytest.mark.requirement("RUNTIME-14")
