@@ -91,7 +91,7 @@ class ControllerDependencies(Dependencies):
         claims: The cached NodeClaims.
         nodes: The cached Kubernetes Nodes.
         jobs: Creates, unsuspends and deletes lifecycle Jobs.
-        node_patcher: Patches and deletes Kubernetes Nodes.
+        node_writer: Patches and deletes Kubernetes Nodes.
         claim_status: Writes the status of claims.
         denials: The requests that the API server currently denies, and when to retry them.
         identity_checker: Checks that a Kubernetes Node belongs to the physical machine that its slot describes.
@@ -120,7 +120,7 @@ class ControllerDependencies(Dependencies):
 
         # Parts of reclaiming that more than one controller uses.
         self.power_button_reclaims = ManualPowerOn(client, recorder)
-        self.returned_machine_restorer = Restorer(client, self.node_patcher, self.jobs, settings.return_grace)
+        self.returned_machine_restorer = Restorer(client, self.node_writer, self.jobs, settings.return_grace)
         self.schedule_disabler = ScheduleDisabler(client, recorder)
         self.agent_config = AgentConfigWriter(client, options.agent_namespace, options.namespace)
         self.reclaim_protection = ReclaimProtection(options.own_node, options.own_pod, self.nodes.list)

@@ -301,7 +301,7 @@ def _build_cluster_api_backend(deps: ControllerDependencies) -> ScheduleBackend:
     return CapiBackend(
         client=deps.client,
         clock=deps.clock,
-        node_patcher=deps.node_patcher,
+        node_writer=deps.node_writer,
         evictor=deps.evictor,
         get_node=deps.nodes.get,
         drain_timeout=drain_timeout,

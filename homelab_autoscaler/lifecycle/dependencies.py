@@ -67,8 +67,8 @@ class ScheduleLookup(Protocol):
     def is_claim_due(self, slot: Node) -> bool:
         """Return whether a schedule is about to create a claim for the slot."""
 
-    def is_closed(self, slot: Node) -> bool:
-        """Return whether the slot has a schedule whose window is closed."""
+    def is_outside_window(self, slot: Node) -> bool:
+        """Return whether the slot follows an enabled, valid schedule and the time is outside its window."""
 
 
 class Dependencies:
@@ -84,7 +84,7 @@ class Dependencies:
         unlaunched: The startups that have recorded a pending shutdown but have not created their Job.
         device_cooldown: Enforces the pause between two Jobs for the same power device.
         jobs: Creates and changes lifecycle Jobs.
-        node_patcher: Patches and deletes Kubernetes Nodes.
+        node_writer: Patches and deletes Kubernetes Nodes.
         evictor: Evicts the pods of a node.
         drainer: Runs the drain before a shutdown, using `evictor`.
         node_deleter: Deletes the Node of a machine that is off, after waiting for its volumes to detach.
@@ -123,13 +123,13 @@ class Dependencies:
         self.slot_status = SlotStatusWriter(client, settings, self.metering)
         self.locks = SlotLocks(client, clock, manager.leadership, settings.lock_timeout, settings.lock_hold_limit)
         self.jobs = JobClient(client, clock, settings)
-        self.node_patcher = NodeWriter(client)
+        self.node_writer = NodeWriter(client)
         self.evictor = PodEvictor(client, clock, settings.drain_pass)
 
         # Parts of startup and shutdown that more than one controller uses.
         volumes = VolumeReader(client)
-        self.drainer = ShutdownDrainer(self.node_patcher, self.evictor, volumes, recorder, settings)
-        self.node_deleter = NodeDeleter(self.node_patcher, volumes, recorder, settings)
+        self.drainer = ShutdownDrainer(self.node_writer, self.evictor, volumes, recorder, settings)
+        self.node_deleter = NodeDeleter(self.node_writer, volumes, recorder, settings)
         self.startup_throttle = StartupThrottle(cache, client, options.namespace, settings)
         self.startup_canceller = StartupCanceller(self.jobs, self.locks, self.pods, self.unlaunched)
 

@@ -1,7 +1,7 @@
 """The allowlist of API writes in dry-run mode, enforced on every request of the operator's client.
 
-A write that is added to the code later is rejected until it is listed here. The list does not allow writing Jobs,
-Kubernetes Nodes or Cluster API Machines, or evicting or deleting pods.
+The list allows every write in some API groups, including the operator's own, and a few writes in the core group. All
+other writes are rejected, such as writing Jobs, Kubernetes Nodes or Cluster API Machines, or evicting or deleting pods.
 """
 
 from __future__ import annotations
@@ -32,8 +32,11 @@ _ALLOWED_CORE_WRITES: Final = frozenset(
     {("events", "create"), ("events", "patch"), ("secrets", "create"), ("secrets", "patch")}
 )
 """(resource, verb) pairs in the core group, for events and the operator's own certificates."""
-_LEADER_LABEL_PATCH: Final = ("pods", "patch", "")
-"""(resource, verb, subresource) for labelling the leader's pod, so that the operator's Service routes to it."""
+_POD_PATCH: Final = ("pods", "patch", "")
+"""(resource, verb, subresource) that matches any patch of any pod.
+
+The operator needs it to label the leader's pod, so that the operator's Service routes to that pod.
+"""
 
 
 def enforce_dry_run(request: RequestInfo) -> None:
@@ -47,8 +50,8 @@ def enforce_dry_run(request: RequestInfo) -> None:
         return
     is_core = resource.group == ""
     is_allowed_write = (resource.plural, request.verb) in _ALLOWED_CORE_WRITES
-    is_leader_label_patch = (resource.plural, request.verb, request.subresource) == _LEADER_LABEL_PATCH
-    if is_core and (is_allowed_write or is_leader_label_patch):
+    is_pod_patch = (resource.plural, request.verb, request.subresource) == _POD_PATCH
+    if is_core and (is_allowed_write or is_pod_patch):
         return
     raise ForbiddenError(
         f"this manager only watches (--observe): {request.verb} of {resource.group_resource} {request.name} was not "

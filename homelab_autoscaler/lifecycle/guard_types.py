@@ -139,7 +139,7 @@ class RunningOperatorState(OperatorState):
 
     def is_schedule_closed(self, slot: Node, /) -> bool:
         """Evaluate the cached schedule at the current time."""
-        return self._deps.schedules.is_closed(slot)
+        return self._deps.schedules.is_outside_window(slot)
 
     def denied_until(self, snapshot: SlotSnapshot, /) -> datetime | None:
         """Look up the denials that this process has seen."""

@@ -41,7 +41,7 @@ from homelab_autoscaler.slot.freeze import ActiveFreeze, find_active_freeze, tim
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
 from homelab_autoscaler.slot.reclaim_request import (
-    is_created_in_return_grace,
+    is_created_before_return_grace_end,
     is_reclaimable,
     last_handled_request,
     pending_reclaim_request,
@@ -301,7 +301,7 @@ class SlotSnapshot:
 
     def claimed_during_return_grace(self, claim: NodeClaim) -> bool:
         """Return whether the claim was created before the return grace period ended."""
-        return is_created_in_return_grace(claim, self.slot)
+        return is_created_before_return_grace_end(claim, self.slot)
 
     # Whether the machine still has to be shut down
 

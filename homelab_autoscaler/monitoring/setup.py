@@ -37,7 +37,7 @@ def add_machine_metrics(manager: Manager, namespace: str | None) -> None:
         # look as if machines had disappeared.
         if not (groups.has_synced() and slots.has_synced() and claims.has_synced()):
             return FleetSnapshot()
-        leader_period = (manager.leadership.since, manager.clock.now())
+        leader_period = (manager.leadership.since, manager.clock.now())  # From becoming the leader until now.
         return FleetSnapshot(groups.lister.list(), slots.lister.list(), claims.lister.list(), pool_label, leader_period)
 
     recorder = ActivityRecorder(
@@ -49,6 +49,7 @@ def add_machine_metrics(manager: Manager, namespace: str | None) -> None:
         claims=claims.lister,
         jobs=jobs.lister,
     )
+    # `direct=True` runs a handler in the informer's thread instead of its own, so these handlers must stay fast.
     groups.add_handler(recorder.on_group_event, name="metrics", direct=True)
     slots.add_handler(recorder.on_slot_event, name="metrics", direct=True)
     claims.add_handler(recorder.on_claim_event, name="metrics", direct=True)

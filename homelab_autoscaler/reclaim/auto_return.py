@@ -171,7 +171,11 @@ def is_capi_reclaimed(machine: ScheduledMachine) -> bool:
 
 
 def is_manually_reclaimed(machine: ScheduledMachine) -> bool:
-    """Return whether a user reclaimed a Cluster API machine manually and has not returned it yet."""
+    """Return whether a user reclaimed a Cluster API machine manually and has not returned it yet.
+
+    A reclaim is manual if its request came from a user and not from the agent. Such a request has the node annotation
+    `reclaim-by-hand`, which is recorded as `status.reclaim.byHand`.
+    """
     record = machine.status.reclaim
     manual = record is not None and bool(record.by_hand)
     return manual and is_capi_reclaimed(machine) and ANNOTATION_RETURN_NOW not in machine.metadata.annotations

@@ -139,7 +139,7 @@ class Ejector:
         """
         if snapshot.node is None:
             return
-        node, _ = self._deps.node_patcher.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoExecute"))
+        node, _ = self._deps.node_writer.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoExecute"))
 
         def is_spared(pod: Pod) -> bool:
             return not include_own_pod and self._protection.is_own_pod(pod)
@@ -157,7 +157,7 @@ class Ejector:
             return []
         self._agent_config.sync(snapshot.node, patterns=())
         # NoExecute would also evict the manager's own pod. `enforce_empty_node` sets it at the end of the ejection.
-        node, _ = self._deps.node_patcher.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoSchedule"))
+        node, _ = self._deps.node_writer.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoSchedule"))
         return self._deps.evictor.eject(node, keep=self._protection.is_own_pod, force_after=self._force_after)
 
     def _start_or_check_timeout(self, reclaim_uid: str) -> bool:

@@ -3,8 +3,9 @@
 The machine stays on without a claim for the return grace period, because the owner may still be using it. The node
 stays unschedulable until a claim needs it, but pods are no longer evicted from it.
 
-Every write is idempotent. The grace period is written first, because the next reconcile of the slot could otherwise
-power off the machine while the owner is using it.
+A return can be repeated safely with the same start time (`since`). A later start time extends the grace period. The
+grace period is written first, because the next reconcile of the slot could otherwise power off the machine while the
+owner is using it.
 """
 
 from __future__ import annotations
@@ -33,14 +34,14 @@ class Restorer:
     """Lets returned machines rejoin their pool.
 
     Args:
-        grace: Seconds for which a returned machine stays on without a claim.
+        grace_seconds: How long a returned machine stays on without a claim.
     """
 
-    def __init__(self, client: Client, node_patcher: NodeWriter, jobs: JobClient, grace: float) -> None:
+    def __init__(self, client: Client, node_writer: NodeWriter, jobs: JobClient, grace_seconds: float) -> None:
         self._client = client
-        self._node_patcher = node_patcher
+        self._node_writer = node_writer
         self._jobs = jobs
-        self._grace = timedelta(seconds=grace)
+        self._grace = timedelta(seconds=grace_seconds)
 
     def restore(self, snapshot: SlotSnapshot, since: datetime) -> None:
         """Apply the remaining writes of a return that started at `since`.
@@ -59,14 +60,16 @@ class Restorer:
             }
             self._client.patch(Node, snapshot.slot.name, snapshot.slot.namespace, MergePatch({"metadata": metadata}))
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_RECLAIM):
-            # Otherwise the Job would remove the machine from the cluster right after its return.
+            # This is the leave Job. It would otherwise remove the machine from the cluster right after its return.
             self._jobs.delete(job)
         if snapshot.node is not None:
-            self._node_patcher.try_apply(snapshot.node, returning_patch(snapshot.node))
+            # If the patch is rejected, the reclaim taint stays on the node, so `finish_missed_return` tries again.
+            self._node_writer.try_apply(snapshot.node, returning_patch(snapshot.node))
 
     def clean_up_node(self, node: CoreNode) -> None:
         """Remove the operator's cordon and taints, and any reclaim request, from a node whose slot was deleted."""
-        node, _ = self._node_patcher.try_apply(node, cleanup_patch(node))
+        # A rejected patch is ignored and not retried. The cordon and taints then stay on the node.
+        node, _ = self._node_writer.try_apply(node, cleanup_patch(node))
         clear_request(self._client, node)
 
     def finish_missed_return(self, snapshot: SlotSnapshot) -> bool:

@@ -57,7 +57,11 @@ class SlotSchedules:
         self._states = states
 
     def find_closed(self, schedules: Iterable[ScheduledMachine], now: datetime) -> ClosedSchedule | None:
-        """Return why and until when the schedule forbids claiming the slot, or None if claims are allowed now."""
+        """Return why and until when the schedule forbids claiming the slot, or None if claims are allowed now.
+
+        A schedule is *closed* whenever it forbids claims: outside its window, but also when it is disabled or invalid,
+        or when its kill switch is on.
+        """
         schedule = effective_schedule(schedules)
         if schedule is None:
             return None
@@ -131,8 +135,8 @@ class CachedScheduleLookup:
         """Return whether a schedule is about to create a claim for the slot."""
         return self._slot_schedules.is_claim_due(schedules_for_slot(self._lister, slot), self._clock.now())
 
-    def is_closed(self, slot: Node) -> bool:
-        """Return whether the slot follows an enabled, valid schedule whose window is closed.
+    def is_outside_window(self, slot: Node) -> bool:
+        """Return whether the slot follows an enabled, valid schedule and the current time is outside its window.
 
         Unlike `SlotSchedules.find_closed`, this ignores the kill switch and is False for a disabled or invalid
         schedule.

@@ -145,8 +145,11 @@ def return_grace_end(slot: Node) -> datetime | None:
     return annotation_values.read_time(slot.metadata.annotations.get(names.ANNOTATION_RETURN_UNTIL))
 
 
-def is_created_in_return_grace(claim: NodeClaim, slot: Node) -> bool:
-    """Return whether the claim was created before the grace period of the machine's last return ended."""
+def is_created_before_return_grace_end(claim: NodeClaim, slot: Node) -> bool:
+    """Return whether the claim was created before the grace period of the machine's last return ended.
+
+    This includes a claim that was created before the grace period began. The slot stores only the end time.
+    """
     until = return_grace_end(slot)
     created = claim.metadata.creation_timestamp
     return until is not None and created is not None and created <= until

@@ -173,8 +173,9 @@ def _describe_next_operation(snapshot: SlotSnapshot, operation: Operation, setti
     if is_pool_in_dry_run(snapshot.group):
         return f"nothing: {operation} would, but its manager only watches"
     claim_uid = snapshot.owning_claim.uid if snapshot.owning_claim else ""
-    # Some guards need state that only the running operator has, and they pass with an empty `OperatorState`. If one of
-    # them blocks, the operator has reported that in the slot's conditions.
+    # This code cannot see the running operator's state, such as the boot throttle. `OperatorState()` supplies defaults
+    # with which the guards that need such state never block. So if no guard blocks here, fall back to the blocker that
+    # the operator has reported in the slot's conditions.
     blocked = first_blocker(GuardInput(operation, snapshot, settings, OperatorState(), claim_uid))
     reported = (entry.message for entry in snapshot.slot.status.conditions if entry.type in _GUARD_CONDITIONS)
     message = blocked.message if blocked else next(reported, "")

@@ -15,7 +15,7 @@ from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.manager.notifications import NotificationFlags, add_notifications
 from homelab_autoscaler.cli.manager.preflight import CrdVersionChecker, wait_for_api_server
 from homelab_autoscaler.cli.manager.web import add_web_ui
-from homelab_autoscaler.cli.manager.webhook import WebhookFlags, add_webhook, manager_user, service_account_name
+from homelab_autoscaler.cli.manager.webhook import WebhookFlags, add_webhook, fetch_manager_user, service_account_name
 from homelab_autoscaler.cli.ports import check_free
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
@@ -169,7 +169,7 @@ def _build_manager(
         driver_image=lambda: flags.driver_image or leader_label.image or _DEFAULT_DRIVER_IMAGE,
         image_node=flags.own_node,
     )
-    own_username = manager_user(manager.client, flags.webhook)
+    own_username = fetch_manager_user(manager.client, flags.webhook)
     pod_policy = flags.webhook.pod_policy(service_account_name(own_username), flags.ports.grpc_service)
     controller_options = ControllerOptions(
         namespace=pools_namespace,

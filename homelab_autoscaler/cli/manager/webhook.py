@@ -86,8 +86,11 @@ PROVIDER_SECRET_SUFFIXES = ("ca", "server", "client")
 """Name suffixes of the Secrets that hold the gRPC provider's certificates."""
 
 
-def manager_user(client: Client, flags: WebhookFlags) -> str:
-    """Return the operator's Kubernetes username, or "" if it is unknown and the webhook is disabled.
+def fetch_manager_user(client: Client, flags: WebhookFlags) -> str:
+    """Request the operator's Kubernetes username from the API server, with a SelfSubjectReview.
+
+    Returns:
+        The username, or "" if it is unknown and the webhook is disabled.
 
     Raises:
         UsageError: The webhook is enabled and the API server does not support SelfSubjectReview.

@@ -39,7 +39,7 @@ from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import is_requested_by
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, completes_claim_shutdown
-from homelab_autoscaler.slot.reclaim_request import is_created_in_return_grace
+from homelab_autoscaler.slot.reclaim_request import is_created_before_return_grace_end
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
@@ -143,7 +143,9 @@ def reconcile_finished(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
 
 def record_summary(deps: ControllerDependencies, slot: Node, claim: NodeClaim) -> Node:
     """Store the claim's summary in the slot's `status.lastClaim` and return the updated slot."""
-    summary = summarize_claim(claim, slot.status.last_claim, recently_returned=is_created_in_return_grace(claim, slot))
+    summary = summarize_claim(
+        claim, slot.status.last_claim, recently_returned=is_created_before_return_grace_end(claim, slot)
+    )
     if slot.status.last_claim == summary:
         return slot
     log.info("recorded finished claim in slot status", slot=slot.name, claim=claim.name, reason=claim.status.reason)

@@ -89,7 +89,7 @@ def _finalize_reclaimed(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     for job in snapshot.unfinished_jobs():
         deps.jobs.delete(job)
     if snapshot.node is not None:
-        _, error = deps.node_patcher.try_apply(snapshot.node, cleanup_patch(snapshot.node))
+        _, error = deps.node_writer.try_apply(snapshot.node, cleanup_patch(snapshot.node))
         if error is not None:
             message = f"node {snapshot.node.name} stays cordoned: {error.message}"
             deps.recorder.event(snapshot.slot, "Warning", events.UNCORDON_REFUSED, message)

@@ -38,7 +38,11 @@ class _Tampering(NamedTuple):
 
 
 def delete_tampered_jobs(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
-    """Report and delete the slot's tampered Jobs. Return True if there were any."""
+    """Delete the slot's tampered Jobs. Return True if there were any.
+
+    A startup Job or leave Job is reported in a warning event. For a shutdown Job, the shutdown is ended with an unknown
+    result. If no shutdown is waiting for its end to be recorded, the Job is deleted without a report.
+    """
     found = False
     for job in snapshot.jobs:
         tampering = None if job.deleting else _detect_tampering(job)
@@ -65,12 +69,13 @@ def _report_non_shutdown_job(deps: Dependencies, snapshot: SlotSnapshot, job: Jo
 
 def _detect_tampering(job: Job) -> _Tampering | None:
     if job.suspended:
-        # `was_unsuspended_by_operator` is also True for a Job from an older version, which has no token.
+        # Both tests are needed. `was_unsuspended_by_operator` checks that the token belongs to this Job's claim or
+        # slot, but it is also True for a Job from an older version, which has no token. `has_token` excludes that Job.
         has_token = names.ANNOTATION_UNSUSPEND_TOKEN in template_annotations(job)
         if has_token and was_unsuspended_by_operator(job) and not job.finished:
             message = f"Job {job.name} was suspended by somebody after it had been released ({_ADVICE})"
             return _Tampering(events.JOB_SUSPENDED, message)
     elif not was_unsuspended_by_operator(job):
         message = f"Job {job.name} was let run by somebody else than this manager ({_ADVICE})"
-        return _Tampering(events.RELEASED_BY_OTHERS, message)
+        return _Tampering(events.JOB_UNSUSPENDED_BY_OTHERS, message)
     return None

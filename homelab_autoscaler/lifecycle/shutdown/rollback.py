@@ -73,7 +73,7 @@ def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
     """
     uncordon_error = None
     if snapshot.node is not None:
-        _, uncordon_error = deps.node_patcher.try_apply(snapshot.node, undrain_patch(snapshot.node))
+        _, uncordon_error = deps.node_writer.try_apply(snapshot.node, undrain_patch(snapshot.node))
     unlock_as_aborted(deps, snapshot)
     message = reason or f"machine {snapshot.slot.name} is wanted again"
     deps.recorder.event(snapshot.slot, "Normal", events.SHUTDOWN_ABORTED, message)
@@ -149,7 +149,7 @@ def roll_back(deps: Dependencies, snapshot: SlotSnapshot, job_name: str, reason:
     """
     deps.denials.record_rollback()  # Starts a backoff, or the next reconcile would repeat the shutdown immediately.
     if snapshot.node is not None:
-        deps.node_patcher.uncordon(snapshot.node.name)
+        deps.node_writer.uncordon(snapshot.node.name)
     if snapshot.owning_claim is not None:
         try:
             deps.claim_status.revert_shutdown_attempt(snapshot.owning_claim, job_name)

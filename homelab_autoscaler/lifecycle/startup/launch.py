@@ -248,7 +248,7 @@ def _is_stale_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -
 def _try_delete_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:
     """Delete the Node. Return False if that is denied, in which case the kubelet reuses it."""
     try:
-        deps.node_patcher.delete(node)
+        deps.node_writer.delete(node)
     except ApiError as error:
         if not error.refused:
             raise

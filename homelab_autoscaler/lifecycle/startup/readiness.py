@@ -136,7 +136,7 @@ def _patch_node(deps: Dependencies, node: CoreNode, patch: JsonObject, *, can_re
     While `can_retry` is set, a transient error is raised so that the next step retries. After the timeout it is
     returned like a denial, so that server errors cannot keep the gate from failing the claim.
     """
-    patched, error = deps.node_patcher.try_apply(node, patch)
+    patched, error = deps.node_writer.try_apply(node, patch)
     if error is None:
         return patched, ""
     if can_retry and not error.refused:
@@ -247,7 +247,7 @@ def remove_own_cordon(ctx: TransitionContext) -> None:
     node = ctx.snapshot.node
     if node is None or ctx.snapshot.namespace_conflict:
         return
-    _, error = ctx.deps.node_patcher.try_apply(node, undrain_patch(node))
+    _, error = ctx.deps.node_writer.try_apply(node, undrain_patch(node))
     if error is not None:
         message = f"node {node.name} stays cordoned: {error.message}"
         ctx.deps.recorder.event(ctx.slot, "Warning", events.UNCORDON_REFUSED, message)

@@ -52,7 +52,7 @@ class RedfishDriver(Driver):
 
     def read(self) -> DeviceState:
         """Return the system's PowerState."""
-        return _STATES.get(str(self._system().get("PowerState")), DeviceState.UNKNOWN)
+        return _STATES.get(str(self._fetch_system().get("PowerState")), DeviceState.UNKNOWN)
 
     def power_on(self) -> None:
         """Send the reset type On or ForceOn."""
@@ -70,7 +70,8 @@ class RedfishDriver(Driver):
         """Close the connection."""
         self._http.close()
 
-    def _system(self) -> dict[str, Any]:
+    def _fetch_system(self) -> dict[str, Any]:
+        """Request the ComputerSystem resource from the BMC. Only its path is cached."""
         if not self._system_path:
             self._system_path = self._find_system_path()
         return _require_object(self._http.get(self._system_path).body, self._system_path)
@@ -104,7 +105,7 @@ class RedfishDriver(Driver):
 
     def _reset(self, reset_types: tuple[str, ...]) -> None:
         """Send the first of `reset_types` that the BMC supports. If the BMC lists no types, assume it supports all."""
-        system = self._system()
+        system = self._fetch_system()
         actions = system.get("Actions")
         action = actions.get("#ComputerSystem.Reset") if isinstance(actions, dict) else None
         if not isinstance(action, dict) or "target" not in action:

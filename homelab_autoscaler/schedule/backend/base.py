@@ -137,25 +137,24 @@ class BackendResult:
 class ScheduleBackend(Protocol):
     """Creates, maintains and removes the machine of a ScheduledMachine.
 
-    The `machine` argument is the ScheduledMachine resource, and `observed` is what `observe` returned for it in the
-    same reconcile.
+    `observed` is what `observe` returned for the ScheduledMachine in the same reconcile.
 
     Every method raises ApiError if a request fails. The reconcile is then retried.
     """
 
-    def observe(self, machine: ScheduledMachine, now: datetime) -> ObservedMachine:
+    def observe(self, scheduled_machine: ScheduledMachine, now: datetime) -> ObservedMachine:
         """Return the machine's state. Read from caches, except where stale data would be harmful."""
         ...
 
-    def create(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+    def create(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Request the machine, or continue creating it."""
         ...
 
-    def maintain(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+    def maintain(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Keep the machine's node up to date during its window: apply taints and remove the operator's cordon."""
         ...
 
-    def reclaim(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+    def reclaim(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Start or continue taking the machine out of the cluster for its owner.
 
         The reclaim request is stored in the status before any action is taken.
@@ -163,7 +162,12 @@ class ScheduleBackend(Protocol):
         ...
 
     def record_reclaim_and_auto_return(
-        self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_requests_machine: bool
+        self,
+        scheduled_machine: ScheduledMachine,
+        observed: ObservedMachine,
+        now: datetime,
+        *,
+        window_requests_machine: bool,
     ) -> BackendResult:
         """Check on a machine that is already reclaimed, and end its reclaim when due.
 
@@ -172,11 +176,11 @@ class ScheduleBackend(Protocol):
         ...
 
     def remove(
-        self, machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
+        self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
     ) -> BackendResult:
         """Start or continue removing the machine. The result is `done` when the backend has nothing left to remove."""
         ...
 
-    def clean_up(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+    def clean_up(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Remove the ScheduledMachine's annotations and taints from the objects that outlive it."""
         ...

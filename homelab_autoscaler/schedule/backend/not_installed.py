@@ -24,10 +24,10 @@ _NOT_INSTALLED: Final = BackendResult(done=False, error=_MESSAGE, reason=Machine
 class NotInstalledBackend:
     """Reports BackendNotInstalled and changes nothing. Implements `ScheduleBackend`."""
 
-    def observe(self, machine: ScheduledMachine, now: datetime) -> ObservedMachine:
+    def observe(self, scheduled_machine: ScheduledMachine, now: datetime) -> ObservedMachine:
         """Return the references from the status, so that they are not lost."""
         del now
-        status = machine.status
+        status = scheduled_machine.status
         refs = MachineRefs(
             node=status.node_ref,
             provider_id=status.provider_id,
@@ -41,35 +41,40 @@ class NotInstalledBackend:
         )
         return ObservedMachine(exists=_has_objects(refs), refs=refs, conditions=(machine_ready,))
 
-    def create(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+    def create(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Fail with BackendNotInstalled."""
-        del machine, observed, now
+        del scheduled_machine, observed, now
         return _NOT_INSTALLED
 
     maintain = create  # Fails in the same way.
 
-    def reclaim(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+    def reclaim(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Do nothing. This backend never observes a reclaim request."""
-        del machine, observed, now
+        del scheduled_machine, observed, now
         return BackendResult()
 
     def record_reclaim_and_auto_return(
-        self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_requests_machine: bool
+        self,
+        scheduled_machine: ScheduledMachine,
+        observed: ObservedMachine,
+        now: datetime,
+        *,
+        window_requests_machine: bool,
     ) -> BackendResult:
         """Do nothing."""
-        del machine, observed, now, window_requests_machine
+        del scheduled_machine, observed, now, window_requests_machine
         return BackendResult()
 
     def remove(
-        self, machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
+        self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
     ) -> BackendResult:
         """Fail if objects remain from when the component was installed, because this backend cannot delete them."""
-        del machine, removal, now
+        del scheduled_machine, removal, now
         return _NOT_INSTALLED if _has_objects(observed.refs) else BackendResult()
 
-    def clean_up(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+    def clean_up(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Do nothing."""
-        del machine, observed, now
+        del scheduled_machine, observed, now
         return BackendResult()
 
 

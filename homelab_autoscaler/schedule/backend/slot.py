@@ -268,7 +268,7 @@ class SlotBackend:
             return
         protect = should_disable_scale_down(snapshot.owning_claim, scheduled=scheduled)
         with suppress(ConflictError, NotFoundError):
-            self._deps.node_patcher.try_apply(snapshot.node, scale_down_patch(snapshot.node, disable=protect))
+            self._deps.node_writer.try_apply(snapshot.node, scale_down_patch(snapshot.node, disable=protect))
 
     def _check_claimable(
         self, machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetime

@@ -50,7 +50,7 @@ def build_backend(client, clock, node):
     return CapiBackend(
         client=client,
         clock=clock,
-        node_patcher=NodeWriter(client),
+        node_writer=NodeWriter(client),
         evictor=PodEvictor(client, clock, 1.0),
         get_node=node,
         drain_timeout=lambda machine: parse_duration(machine.spec.node_drain_timeout),

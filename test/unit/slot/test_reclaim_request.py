@@ -5,7 +5,7 @@ import pytest
 from homelab_api import names
 from homelab_autoscaler.slot.reclaim_request import (
     HandledReclaimRequest,
-    is_created_in_return_grace,
+    is_created_before_return_grace_end,
     last_handled_request,
     pending_reclaim_request,
     read_reclaim_request,
@@ -60,5 +60,9 @@ def test_request_is_pending_if_it_is_new_and_the_machine_has_an_owner(make, comm
 
 def test_claim_follows_a_return_if_it_was_created_by_the_end_of_the_return_period(make):
     slot = make.slot(metadata={"annotations": {names.ANNOTATION_RETURN_UNTIL: make.now.isoformat()}})
-    assert [is_created_in_return_grace(make.claim(created=at), slot) for at in (-1, 0, 1)] == [True, True, False]
-    assert not is_created_in_return_grace(make.claim(), make.slot())
+    assert [is_created_before_return_grace_end(make.claim(created=at), slot) for at in (-1, 0, 1)] == [
+        True,
+        True,
+        False,
+    ]
+    assert not is_created_before_return_grace_end(make.claim(), make.slot())

@@ -8,8 +8,7 @@ waits until they are gone, unless a user sets the `abandon` annotation. A node t
 until the next window. A node in another cluster is not drained or tainted here. Cluster API drains it, using the
 Machine's drain timeout.
 
-A parameter named `machine` is the ScheduledMachine, and `objects.machine` is the Cluster API Machine. The
-*parts* are that Machine, its bootstrap config and its infrastructure object.
+The *parts* are the Cluster API Machine (`objects.machine`), its bootstrap config and its infrastructure object.
 """
 
 from __future__ import annotations
@@ -72,7 +71,7 @@ class CapiBackend:
 
     Args:
         client: A client with the permissions in `CLUSTER_API_PERMISSIONS`.
-        node_patcher: Writes cordons, taints and annotations to nodes.
+        node_writer: Writes cordons, taints and annotations to nodes.
         evictor: Removes pods from a node, in a drain or a reclaim.
         get_node: Returns a node by name, from a cache that keeps its full metadata and spec.
         drain_timeout: Returns the drain timeout of a ScheduledMachine.
@@ -88,7 +87,7 @@ class CapiBackend:
         *,
         client: Client,
         clock: Clock,
-        node_patcher: NodeWriter,
+        node_writer: NodeWriter,
         evictor: PodEvictor,
         get_node: Callable[[str], CoreNode | None],
         drain_timeout: Callable[[ScheduledMachine], timedelta],
@@ -99,18 +98,18 @@ class CapiBackend:
         force_after: timedelta,
     ) -> None:
         self._client = client
-        self._node_patcher = node_patcher
+        self._node_writer = node_writer
         self.discovery = KindDiscovery(client, clock)
         self._backoff = CreationBackoff()
         self._finder = CapiObjectFinder(self.discovery, get_node)
         self._creator = MachineCreator(client, self.discovery, self._backoff, drain_timeout)
-        self._deleter = MachineDeleter(client, CapiNodeDrainer(node_patcher, evictor))
-        self._node_syncer = NodeSyncer(node_patcher)
+        self._deleter = MachineDeleter(client, CapiNodeDrainer(node_writer, evictor))
+        self._node_syncer = NodeSyncer(node_writer)
         self._disabler = disabler
         self._managed_by_slot = managed_by_slot
         self._reclaimer = CapiReclaimer(
             client=client,
-            node_patcher=node_patcher,
+            node_writer=node_writer,
             evictor=evictor,
             deleter=self._deleter,
             disabler=disabler,
@@ -120,69 +119,91 @@ class CapiBackend:
             force_after=force_after,
         )
 
-    def observe(self, machine: ScheduledMachine, now: datetime) -> ObservedCapiMachine:
+    def observe(self, scheduled_machine: ScheduledMachine, now: datetime) -> ObservedCapiMachine:
         """Read the machine's Cluster API objects from the API server and its node from the cache."""
         try:
-            objects = self._finder.find(machine)
+            objects = self._finder.find(scheduled_machine)
         except ApiError as error:
-            if error.refused and is_abandoned(machine):
+            if error.refused and is_abandoned(scheduled_machine):
                 return ObservedCapiMachine()  # Report no objects, so that the deletion can finish without access.
             raise
         capi_machine = objects.machine
         return ObservedCapiMachine(
             exists=bool(objects.owned),
-            terminating=_is_terminating(machine, objects),
+            terminating=_is_terminating(scheduled_machine, objects),
             may_run_pods=capi_machine is not None and not capi_machine.deleting and bool(objects.node_name),
-            reclaimed=is_manually_reclaimed(machine),
-            reclaim_request=self._reclaimer.pending_request(machine, objects.node),
+            # A reclaim is manual if a user requested it, not the agent. Enabling the schedule does not end it.
+            reclaimed=is_manually_reclaimed(scheduled_machine),
+            reclaim_request=self._reclaimer.pending_request(scheduled_machine, objects.node),
             requested_at=capi_machine.metadata.creation_timestamp if capi_machine is not None else None,
-            refs=status_refs(machine, objects),
-            conditions=(machine_ready_condition(machine, objects, now),),
+            refs=status_refs(scheduled_machine, objects),
+            conditions=(machine_ready_condition(scheduled_machine, objects, now),),
             objects=objects,
         )
 
-    def create(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
-        """Create the machine. After a reclaim, first wait for the return delay and record the return.
+    def create(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+        """Create the machine. After a reclaim, first finish its return."""
+        return_result = self._advance_return(scheduled_machine, now)
+        if return_result is not None:
+            return return_result
+        return self._creator.create(scheduled_machine, _objects_of(observed), observed.refs, now)
 
-        The delay applies to an automatic return, which is triggered by re-enabling the schedule. It grows with each
-        such return. A manual return skips the delay and resets the count. See `reclaim/auto_return.py`.
+    def _advance_return(self, scheduled_machine: ScheduledMachine, now: datetime) -> BackendResult | None:
+        """Take the next step of the return after a reclaim. Return None if no step is left.
+
+        Each step takes one reconcile. The state is in `status.reclaim` and in two annotations of the ScheduledMachine:
+        `reclaim-disabled`, which the reclaim sets when it disables the schedule, and `return-now`, which a user sets.
+
+        An automatic return starts when the schedule is enabled again while `reclaim-disabled` is present:
+
+        1. The return delay is not over: wait. The delay grows with the count in `returns`.
+        2. The delay is over and `returned_at` is unset: set it and increment `returns`.
+        3. `returned_at` is set: remove `reclaim-disabled`.
+
+        A manual return has no delay:
+
+        1. `return-now` is present: remove both annotations. A user can also remove `reclaim-disabled` directly.
+        2. `reclaim-disabled` is gone and `returned_at` is unset: reset `returns`, unless it is already 0.
+
+        See `reclaim/auto_return.py`.
         """
-        if ANNOTATION_RETURN_NOW in machine.metadata.annotations:
-            # Remove the return-now and reclaim-disabled annotations. The next reconcile then sees a manual return.
-            self._disabler.clear_annotations(machine)
+        if ANNOTATION_RETURN_NOW in scheduled_machine.metadata.annotations:
+            # This leaves returned_at unset, which is how the next reconcile recognizes a manual return.
+            self._disabler.clear_annotations(scheduled_machine)
             return BackendResult(done=False, requeue_at=now)
-        return_at = capi_return_time(machine)
+        return_at = capi_return_time(scheduled_machine)
         if return_at is not None and now < return_at:
             return BackendResult(done=False, requeue_at=return_at, conditions=(return_delayed_condition(return_at),))
-        if return_at is not None and machine.status.reclaim is not None:
-            # The delay is over. This takes two reconciles: first store the count, then remove the annotation.
-            counted_record = with_return_counted(machine.status.reclaim, now)
+        if return_at is not None and scheduled_machine.status.reclaim is not None:
+            counted_record = with_return_counted(scheduled_machine.status.reclaim, now)
             if counted_record is None:
-                # An earlier reconcile has stored the count, so the reclaim-disabled annotation can be removed.
-                self._disabler.clear_annotations(machine)
+                # None means that an earlier reconcile has already counted this return.
+                self._disabler.clear_annotations(scheduled_machine)
             return BackendResult(done=False, requeue_at=now, reclaim=counted_record)
-        reset_record = with_return_count_reset(machine)
+        reset_record = with_return_count_reset(scheduled_machine)
         # Only a manual return resets the count. An automatic return also removes the annotation, but sets returned_at.
         if reset_record is not None and reset_record.returned_at is None:
             return BackendResult(done=False, requeue_at=now, reclaim=reset_record)
-        return self._creator.create(machine, _objects_of(observed), observed.refs, now)
+        return None
 
-    def maintain(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+    def maintain(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Keep the node up to date. If the Machine is missing, resume the interrupted creation."""
         objects = _objects_of(observed)
         if objects.machine is None:
-            return self.create(machine, observed, now)
-        adopt_objects(self._client, machine, objects)
+            return self.create(scheduled_machine, observed, now)
+        adopt_objects(self._client, scheduled_machine, objects)
         if objects.node_name and objects.leftover_node is not None:
             # The machine rejoined under another node name. The status tracks only one node, so clean up the old one.
-            self._node_patcher.try_apply(objects.leftover_node, schedule_cleanup_patch(objects.leftover_node, machine))
+            self._node_writer.try_apply(
+                objects.leftover_node, schedule_cleanup_patch(objects.leftover_node, scheduled_machine)
+            )
         if objects.node is None:
             # The node has either not joined yet or is in another cluster.
             interval = _RUNNING_POLL_INTERVAL if objects.in_other_cluster else POLL_INTERVAL
-            return BackendResult(requeue_at=now + interval, conditions=no_node_conditions(machine))
-        self._reclaimer.clear_handled_request(machine, objects.node)
+            return BackendResult(requeue_at=now + interval, conditions=no_node_conditions(scheduled_machine))
+        self._reclaimer.clear_handled_request(scheduled_machine, objects.node)
         node, taint_condition = self._node_syncer.sync(
-            machine, objects.node, managed_by_slot=self._managed_by_slot(objects.node)
+            scheduled_machine, objects.node, managed_by_slot=self._managed_by_slot(objects.node)
         )
         taints = applied_taints(node)
         interval = _RUNNING_POLL_INTERVAL if observed_power(node) is PowerState.ON else POLL_INTERVAL
@@ -192,47 +213,52 @@ class CapiBackend:
             refs=replace(observed.refs, taints=taints) if taints != observed.refs.taints else None,
         )
 
-    def reclaim(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+    def reclaim(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Start or continue the observed reclaim request."""
         assert observed.reclaim_request is not None
-        return self._reclaimer.reclaim(machine, _objects_of(observed), observed.reclaim_request, now)
+        return self._reclaimer.reclaim(scheduled_machine, _objects_of(observed), observed.reclaim_request, now)
 
     def record_reclaim_and_auto_return(
-        self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_requests_machine: bool
+        self,
+        scheduled_machine: ScheduledMachine,
+        observed: ObservedMachine,
+        now: datetime,
+        *,
+        window_requests_machine: bool,
     ) -> BackendResult:
-        """Do nothing. A reclaimed machine has no Cluster API objects left."""
-        del machine, observed, now, window_requests_machine
+        """Do nothing. In this backend, `reclaim` records the reclaim and `create` handles the return."""
+        del scheduled_machine, observed, now, window_requests_machine
         return BackendResult()
 
     def remove(
-        self, machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
+        self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
     ) -> BackendResult:
         """Drain the node and delete the Cluster API objects."""
-        self._backoff.forget(machine)
-        return self._deleter.remove(machine, _objects_of(observed), removal, now)
+        self._backoff.forget(scheduled_machine)
+        return self._deleter.remove(scheduled_machine, _objects_of(observed), removal, now)
 
-    def clean_up(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+    def clean_up(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Remove the ScheduledMachine's cordon, taints and annotations from its nodes."""
-        self._backoff.forget(machine)
+        self._backoff.forget(scheduled_machine)
         objects = _objects_of(observed)
         for node in (objects.node, objects.leftover_node):
             if node is None:
                 continue
-            _, denial = self._node_patcher.try_apply(node, schedule_cleanup_patch(node, machine))
-            if denial is not None and not is_abandoned(machine):
+            _, denial = self._node_writer.try_apply(node, schedule_cleanup_patch(node, scheduled_machine))
+            if denial is not None and not is_abandoned(scheduled_machine):
                 text = f"the marks of this ScheduledMachine stay on node {node.name}: {denial.message}"
                 return BackendResult(done=False, requeue_at=now + POLL_INTERVAL, error=text)
         return BackendResult()
 
 
-def _is_terminating(machine: ScheduledMachine, objects: CapiObjects) -> bool:
+def _is_terminating(scheduled_machine: ScheduledMachine, objects: CapiObjects) -> bool:
     """Return whether the Machine is being deleted, or is already gone while other parts remain.
 
     Parts that never had a Machine do not count. They belong to an unfinished creation.
     """
     if objects.machine is not None:
         return objects.machine.deleting
-    had_machine = machine.status.machine_ref is not None and bool(machine.status.machine_ref.uid)
+    had_machine = scheduled_machine.status.machine_ref is not None and bool(scheduled_machine.status.machine_ref.uid)
     # Cluster API makes the Machine the owner of the other parts, so an owner also shows that there was a Machine.
     parts_left_over = any(part.deleting or part.metadata.controller_owner() is not None for _, part in objects.owned)
     return bool(objects.owned) and (had_machine or parts_left_over)

@@ -9,7 +9,7 @@ any point:
 - After the Machine was created, nothing is left to do.
 
 If an unrelated object has the name of a part, it is left unchanged and an error is reported for a user to fix.
-Failed attempts are retried with a backoff. A parameter named `machine` is always the ScheduledMachine.
+Failed attempts are retried with a backoff.
 """
 
 from __future__ import annotations
@@ -73,9 +73,9 @@ class CreationPlan:
     kinds: Mapping[MachinePart, type[Unstructured]]
     refs: Mapping[MachinePart, ObjectRef]
 
-    def is_recorded(self, machine: ScheduledMachine) -> bool:
+    def is_recorded(self, scheduled_machine: ScheduledMachine) -> bool:
         """Return whether the status lists all parts. A reference stored before the object had a UID also counts."""
-        status = machine.status
+        status = scheduled_machine.status
         recorded = {
             MachinePart.BOOTSTRAP: status.bootstrap_ref,
             MachinePart.INFRASTRUCTURE: status.infrastructure_ref,
@@ -97,12 +97,16 @@ class CreationPlan:
         )
 
 
-def part_template(machine: ScheduledMachine, part: MachinePart) -> EmbeddedObject | None:
+def part_template(scheduled_machine: ScheduledMachine, part: MachinePart) -> EmbeddedObject | None:
     """Return the spec's template for the bootstrap or infrastructure part."""
-    return machine.spec.bootstrap_spec if part is MachinePart.BOOTSTRAP else machine.spec.infrastructure_spec
+    return (
+        scheduled_machine.spec.bootstrap_spec
+        if part is MachinePart.BOOTSTRAP
+        else scheduled_machine.spec.infrastructure_spec
+    )
 
 
-def plan_creation(discovery: KindDiscovery, machine: ScheduledMachine, objects: CapiObjects) -> CreationPlan:
+def plan_creation(discovery: KindDiscovery, scheduled_machine: ScheduledMachine, objects: CapiObjects) -> CreationPlan:
     """Choose the kind of each part. An existing part keeps its kind, even if the spec has changed.
 
     Raises:
@@ -117,46 +121,46 @@ def plan_creation(discovery: KindDiscovery, machine: ScheduledMachine, objects: 
             kinds[part], refs[part] = type(existing), object_ref(existing)
             continue
         if part is MachinePart.MACHINE:
-            kinds[part] = _machine_kind(discovery, machine)
+            kinds[part] = _machine_kind(discovery, scheduled_machine)
         else:
-            kinds[part] = _part_kind(discovery, machine, part)
+            kinds[part] = _part_kind(discovery, scheduled_machine, part)
         resource = kinds[part].resource
-        refs[part] = ObjectRef(api_version=resource.api_version, kind=resource.kind, name=machine.name)
+        refs[part] = ObjectRef(api_version=resource.api_version, kind=resource.kind, name=scheduled_machine.name)
     return CreationPlan(kinds, refs)
 
 
-def _machine_kind(discovery: KindDiscovery, machine: ScheduledMachine) -> type[Unstructured]:
+def _machine_kind(discovery: KindDiscovery, scheduled_machine: ScheduledMachine) -> type[Unstructured]:
     kind = discovery.machine_kind()
     if kind is None:
         text = f"Cluster API is not installed: Machine is served in none of {', '.join(MACHINE_VERSIONS)}"
         raise CreationBlockedError(MachineReason.BACKEND_NOT_INSTALLED, text)
-    problem = _cluster_problem(discovery, machine, kind.resource.version)
+    problem = _cluster_problem(discovery, scheduled_machine, kind.resource.version)
     if problem:
         raise CreationBlockedError(MachineReason.MACHINE_CREATION_FAILED, problem)
     return kind
 
 
-def _cluster_problem(discovery: KindDiscovery, machine: ScheduledMachine, version: str) -> str:
+def _cluster_problem(discovery: KindDiscovery, scheduled_machine: ScheduledMachine, version: str) -> str:
     """Return why no Machine can be added to the Cluster, or "" if one can.
 
     Cluster API cannot delete a Machine whose Cluster is gone, and cannot finish deleting a Cluster while new Machines
     keep appearing.
     """
-    name = machine.spec.cluster_name or ""
+    name = scheduled_machine.spec.cluster_name or ""
     kind = discovery.find(CORE_GROUP, "Cluster", version)
     if kind is None:
         return ""  # The Cluster kind is not served, so the Cluster cannot be checked.
     try:
-        cluster = discovery.get_object(kind, name, machine.namespace)
+        cluster = discovery.get_object(kind, name, scheduled_machine.namespace)
     except ForbiddenError:
         return ""  # The RBAC roles of older operator versions do not allow reading Clusters, so skip the check.
     if cluster is None:
-        return f'spec.clusterName: there is no Cluster "{name}" in namespace "{machine.namespace}": create it'
+        return f'spec.clusterName: there is no Cluster "{name}" in namespace "{scheduled_machine.namespace}": create it'
     return f'Cluster "{name}" is being deleted: no machine is made in it any more' if cluster.deleting else ""
 
 
-def _part_kind(discovery: KindDiscovery, machine: ScheduledMachine, part: MachinePart) -> type[Unstructured]:
-    template = part_template(machine, part)
+def _part_kind(discovery: KindDiscovery, scheduled_machine: ScheduledMachine, part: MachinePart) -> type[Unstructured]:
+    template = part_template(scheduled_machine, part)
     if template is None or not is_allowed_group(template, ALLOWED_GROUPS[part]):
         text = f"{_SPEC_FIELDS[part]}.apiVersion: its group must be one of {', '.join(sorted(ALLOWED_GROUPS[part]))}"
         raise CreationBlockedError(MachineReason.INVALID_SPEC, text)
@@ -194,30 +198,32 @@ class CreationBackoff:
         self._lock = threading.Lock()
         self._failures: dict[str, CreationFailure] = {}
 
-    def pending_failure(self, machine: ScheduledMachine, now: datetime) -> CreationFailure | None:
+    def pending_failure(self, scheduled_machine: ScheduledMachine, now: datetime) -> CreationFailure | None:
         """Return the last failure if its backoff has not expired, or None if an attempt is allowed."""
-        last = self._failures.get(machine.uid)
-        if last is None or last.generation != machine.metadata.generation:
+        last = self._failures.get(scheduled_machine.uid)
+        if last is None or last.generation != scheduled_machine.metadata.generation:
             return None
         # A retry time beyond the maximum backoff means that the clock has been set back.
         return last if now < last.retry_at <= now + MAX_BACKOFF else None
 
     def record_failure(
-        self, machine: ScheduledMachine, reason: MachineReason, text: str, now: datetime
+        self, scheduled_machine: ScheduledMachine, reason: MachineReason, text: str, now: datetime
     ) -> CreationFailure:
         """Record a failed attempt and return it with its retry time."""
-        generation = machine.metadata.generation
+        generation = scheduled_machine.metadata.generation
         with self._lock:
-            last = self._failures.get(machine.uid)
+            last = self._failures.get(scheduled_machine.uid)
             count = last.count + 1 if last is not None and last.generation == generation else 1
             delay = creation_backoff(count)
-            failure = self._failures[machine.uid] = CreationFailure(reason, text, now + delay, generation, count)
+            failure = self._failures[scheduled_machine.uid] = CreationFailure(
+                reason, text, now + delay, generation, count
+            )
         return failure
 
-    def forget(self, machine: ScheduledMachine) -> None:
+    def forget(self, scheduled_machine: ScheduledMachine) -> None:
         """Reset the backoff, because the machine was created or is no longer needed."""
         with self._lock:
-            self._failures.pop(machine.uid, None)
+            self._failures.pop(scheduled_machine.uid, None)
 
 
 class MachineCreator:
@@ -240,14 +246,14 @@ class MachineCreator:
         self._drain_timeout = drain_timeout
 
     def create(
-        self, machine: ScheduledMachine, objects: CapiObjects, refs: MachineRefs, now: datetime
+        self, scheduled_machine: ScheduledMachine, objects: CapiObjects, refs: MachineRefs, now: datetime
     ) -> BackendResult:
         """Create the missing parts, once the status lists them.
 
         Until then, only return the planned references. The controller stores them, which triggers the next reconcile.
 
         Args:
-            machine: The ScheduledMachine.
+            scheduled_machine: The ScheduledMachine.
             objects: Its existing objects.
             refs: The observed references, to which the plan is added.
             now: The API server's time.
@@ -255,23 +261,28 @@ class MachineCreator:
         Raises:
             ApiError: A request failed with a transient error.
         """
-        failure = self._backoff.pending_failure(machine, now)
+        failure = self._backoff.pending_failure(scheduled_machine, now)
         if failure is not None:
             return _failure_result(failure)
         try:
-            plan = plan_creation(self._discovery, machine, objects)
+            plan = plan_creation(self._discovery, scheduled_machine, objects)
         except CreationBlockedError as error:
-            return _failure_result(self._backoff.record_failure(machine, error.reason, error.text, now))
+            return _failure_result(self._backoff.record_failure(scheduled_machine, error.reason, error.text, now))
         conflicting = _find_conflict(objects, plan)
         if conflicting is not None:
-            return self._name_conflict(machine, conflicting, now)
-        if not plan.is_recorded(machine):
+            return self._name_conflict(scheduled_machine, conflicting, now)
+        if not plan.is_recorded(scheduled_machine):
             return BackendResult(done=False, refs=plan.apply_to(refs))
-        adopt_objects(self._client, machine, objects)  # Existing parts may have been created by finos/5-spot.
-        return self._create_missing(machine, objects, plan, refs, now)
+        adopt_objects(self._client, scheduled_machine, objects)  # Existing parts may have been created by finos/5-spot.
+        return self._create_missing(scheduled_machine, objects, plan, refs, now)
 
     def _create_missing(
-        self, machine: ScheduledMachine, objects: CapiObjects, plan: CreationPlan, refs: MachineRefs, now: datetime
+        self,
+        scheduled_machine: ScheduledMachine,
+        objects: CapiObjects,
+        plan: CreationPlan,
+        refs: MachineRefs,
+        now: datetime,
     ) -> BackendResult:
         updated_plan = plan
         for part in MachinePart:
@@ -279,7 +290,9 @@ class MachineCreator:
                 continue
             kind = plan.kinds[part]
             try:
-                created = self._client.create_json(kind, self._manifest(machine, part, plan), machine.namespace)
+                created = self._client.create_json(
+                    kind, self._manifest(scheduled_machine, part, plan), scheduled_machine.namespace
+                )
             except AlreadyExistsError:
                 # Either another client or an earlier attempt created it. The next reconcile checks who owns it.
                 return BackendResult(done=False, refs=updated_plan.apply_to(refs))
@@ -287,34 +300,40 @@ class MachineCreator:
                 if not error.refused:
                     raise
                 text = f"{kind.resource.kind} is refused: {error.message}"
-                failure = self._backoff.record_failure(machine, MachineReason.MACHINE_CREATION_FAILED, text, now)
+                failure = self._backoff.record_failure(
+                    scheduled_machine, MachineReason.MACHINE_CREATION_FAILED, text, now
+                )
                 if updated_plan is plan:  # No part was created, so the references are unchanged.
                     return _failure_result(failure)
                 return replace(_failure_result(failure), refs=updated_plan.apply_to(refs))
             updated_plan = updated_plan.with_created(part, created)
-        self._backoff.forget(machine)
+        self._backoff.forget(scheduled_machine)
         return BackendResult(refs=updated_plan.apply_to(refs))
 
-    def _manifest(self, machine: ScheduledMachine, part: MachinePart, plan: CreationPlan) -> JsonObject:
+    def _manifest(self, scheduled_machine: ScheduledMachine, part: MachinePart, plan: CreationPlan) -> JsonObject:
         if part is not MachinePart.MACHINE:
-            template = part_template(machine, part)
+            template = part_template(scheduled_machine, part)
             assert template is not None, "the plan was built from this template"
-            return part_manifest(machine, template)
+            return part_manifest(scheduled_machine, template)
         spec = machine_spec(
             plan.kinds[part].resource.version,
             plan.refs[MachinePart.BOOTSTRAP],
             plan.refs[MachinePart.INFRASTRUCTURE],
-            machine.namespace,
-            DeletionTimeouts(self._drain_timeout(machine)),
+            scheduled_machine.namespace,
+            DeletionTimeouts(self._drain_timeout(scheduled_machine)),
         )
-        return machine_manifest(machine, {"clusterName": machine.spec.cluster_name, **spec})
+        return machine_manifest(scheduled_machine, {"clusterName": scheduled_machine.spec.cluster_name, **spec})
 
-    def _name_conflict(self, machine: ScheduledMachine, conflicting: Unstructured, now: datetime) -> BackendResult:
+    def _name_conflict(
+        self, scheduled_machine: ScheduledMachine, conflicting: Unstructured, now: datetime
+    ) -> BackendResult:
         """Return the result for an unrelated object that has the name of a part."""
         description = f'{conflicting.resource.kind} "{conflicting.name}"'
         if not conflicting.deleting:
             text = f"{description} is there and belongs to somebody else: delete it, or rename this ScheduledMachine"
-            return _failure_result(self._backoff.record_failure(machine, MachineReason.FOREIGN_OBJECT, text, now))
+            return _failure_result(
+                self._backoff.record_failure(scheduled_machine, MachineReason.FOREIGN_OBJECT, text, now)
+            )
         text = f"{description} is being deleted: the machine is made when it is gone"
         not_ready = new_condition(MachineCondition.MACHINE_READY, False, MachineReason.NO_MACHINE, text)
         return BackendResult(done=False, requeue_at=now + POLL_INTERVAL, conditions=(not_ready,))

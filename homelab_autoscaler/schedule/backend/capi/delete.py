@@ -1,7 +1,6 @@
 """Removes a Cluster API machine: drains the node, deletes the Machine, and then deletes the other parts.
 
-The parts are the Machine and its bootstrap and infrastructure objects. In this module, `machine` is the
-ScheduledMachine and `capi_machine` is the Cluster API Machine.
+The parts are the Machine and its bootstrap and infrastructure objects.
 
 The order is strict, because deleting the infrastructure object first would remove the machine during its drain. Objects
 with another ScheduledMachine's UID are never deleted. Removal can resume after a crash at any point:
@@ -69,12 +68,12 @@ class CapiNodeDrainer:
     The operator does this itself, because Cluster API's drain can wait indefinitely for a PodDisruptionBudget.
     """
 
-    def __init__(self, node_patcher: NodeWriter, evictor: PodEvictor) -> None:
-        self._node_patcher = node_patcher
+    def __init__(self, node_writer: NodeWriter, evictor: PodEvictor) -> None:
+        self._node_writer = node_writer
         self._evictor = evictor
 
     def drain(
-        self, machine: ScheduledMachine, node: CoreNode, removal: RemovalRequest, now: datetime
+        self, scheduled_machine: ScheduledMachine, node: CoreNode, removal: RemovalRequest, now: datetime
     ) -> PendingDrain | None:
         """Advance the drain by one step. Return None when it has finished or timed out.
 
@@ -87,7 +86,9 @@ class CapiNodeDrainer:
             return None
         start = removal.drain_start
         # Cordon even if there is no time left to drain, because the node may outlive its Machine and would accept pods.
-        node, denial = self._node_patcher.try_apply(node, with_uid_annotation(node, machine, drain_patch(node, start)))
+        node, denial = self._node_writer.try_apply(
+            node, with_uid_annotation(node, scheduled_machine, drain_patch(node, start))
+        )
         if now >= deadline:
             return None
         if not is_unschedulable(node):
@@ -123,16 +124,19 @@ def stuck_objects(objects: CapiObjects, now: datetime) -> tuple[Unstructured, ..
     )
 
 
-def is_abandoned(machine: ScheduledMachine) -> bool:
+def is_abandoned(scheduled_machine: ScheduledMachine) -> bool:
     """Return whether a user has allowed the ScheduledMachine's deletion to finish while its objects remain."""
-    return machine.deleting and machine.metadata.annotations.get(ANNOTATION_ABANDON) == machine.uid
+    return (
+        scheduled_machine.deleting
+        and scheduled_machine.metadata.annotations.get(ANNOTATION_ABANDON) == scheduled_machine.uid
+    )
 
 
-def abandon_hint(machine: ScheduledMachine) -> str:
+def abandon_hint(scheduled_machine: ScheduledMachine) -> str:
     """Return a message suffix that explains the abandon annotation, or "" if the object is not being deleted."""
-    if not machine.deleting:
+    if not scheduled_machine.deleting:
         return ""
-    return f"; annotation {ANNOTATION_ABANDON}: {machine.uid} lets this ScheduledMachine go without it"
+    return f"; annotation {ANNOTATION_ABANDON}: {scheduled_machine.uid} lets this ScheduledMachine go without it"
 
 
 class MachineDeleter:
@@ -143,30 +147,30 @@ class MachineDeleter:
         self._drainer = drainer
 
     def remove(
-        self, machine: ScheduledMachine, objects: CapiObjects, removal: RemovalRequest, now: datetime
+        self, scheduled_machine: ScheduledMachine, objects: CapiObjects, removal: RemovalRequest, now: datetime
     ) -> BackendResult:
         """Advance the removal by one step. The result is `done` when no objects remain or they were abandoned.
 
         Raises:
             ApiError: A request failed with a transient error.
         """
-        if not objects.owned or (is_abandoned(machine) and stuck_objects(objects, now)):
+        if not objects.owned or (is_abandoned(scheduled_machine) and stuck_objects(objects, now)):
             return BackendResult(done=True)
         try:
-            return self._advance(machine, objects, removal, now)
+            return self._advance(scheduled_machine, objects, removal, now)
         except ApiError as error:
             if not error.refused:  # Only a denial, for example by RBAC or a webhook, needs a user's attention.
                 raise
-            if is_abandoned(machine):
+            if is_abandoned(scheduled_machine):
                 return BackendResult(done=True)
-            text = f"the machine's removal is refused: {error.message}{abandon_hint(machine)}"
+            text = f"the machine's removal is refused: {error.message}{abandon_hint(scheduled_machine)}"
             not_ready = new_condition(MachineCondition.MACHINE_READY, False, MachineReason.DELETION_STUCK, text)
             return BackendResult(done=False, requeue_at=now + _DENIED_RETRY_DELAY, conditions=(not_ready,), error=text)
 
     def _advance(
-        self, machine: ScheduledMachine, objects: CapiObjects, removal: RemovalRequest, now: datetime
+        self, scheduled_machine: ScheduledMachine, objects: CapiObjects, removal: RemovalRequest, now: datetime
     ) -> BackendResult:
-        adopt_objects(self._client, machine, objects)  # Annotates the parts that finos/5-spot created.
+        adopt_objects(self._client, scheduled_machine, objects)  # Annotates the parts that finos/5-spot created.
         capi_machine = objects.machine
         if capi_machine is None:  # The other parts may only be deleted once the Machine is gone.
             for _, part in objects.owned:
@@ -175,7 +179,7 @@ class MachineDeleter:
         if now < removal.drain_start and not capi_machine.deleting:
             return BackendResult(done=False, requeue_at=removal.drain_start)
         if objects.node is not None:
-            pending_drain = self._drainer.drain(machine, objects.node, removal, now)
+            pending_drain = self._drainer.drain(scheduled_machine, objects.node, removal, now)
             if pending_drain is not None:
                 text = pending_drain.message
                 not_ready = new_condition(MachineCondition.MACHINE_READY, False, MachineReason.MACHINE_NOT_READY, text)

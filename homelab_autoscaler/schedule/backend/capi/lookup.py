@@ -1,7 +1,7 @@
 """Finds the Cluster API objects of a ScheduledMachine, and adopts those that finos/5-spot created.
 
 finos/5-spot is the project that ScheduledMachine comes from. A ScheduledMachine has three *parts*: a bootstrap object,
-an infrastructure object and the Machine. In this module, the `machine` parameter is the ScheduledMachine.
+an infrastructure object and the Machine.
 
 The objects are read from the API server on every reconcile. They have the same name as the ScheduledMachine, but the
 kinds in its spec may have changed since they were created. The bootstrap and infrastructure objects are therefore
@@ -95,32 +95,34 @@ class CapiObjectFinder:
         self._discovery = discovery
         self._get_node = get_node
 
-    def find(self, machine: ScheduledMachine) -> CapiObjects:
+    def find(self, scheduled_machine: ScheduledMachine) -> CapiObjects:
         """Return the parts and the node of the ScheduledMachine.
 
         Raises:
             ApiError: A request failed.
         """
-        name, namespace = machine.name, machine.namespace
+        name, namespace = scheduled_machine.name, scheduled_machine.namespace
         owned: list[tuple[MachinePart, Unstructured]] = []
         foreign: list[Unstructured] = []
         machine_kind = self._discovery.machine_kind()
         capi_machine = self._discovery.get_object(machine_kind, name, namespace) if machine_kind else None
-        if capi_machine is not None and not belongs_to(capi_machine, machine):
+        if capi_machine is not None and not belongs_to(capi_machine, scheduled_machine):
             foreign.append(capi_machine)
             capi_machine = None
         for part in (MachinePart.BOOTSTRAP, MachinePart.INFRASTRUCTURE):
-            for kind in self._candidate_kinds(machine, part, capi_machine):
+            for kind in self._candidate_kinds(scheduled_machine, part, capi_machine):
                 obj = self._discovery.get_object(kind, name, namespace)
                 if obj is None:
                     continue
-                if belongs_to(obj, machine, capi_machine_uid=capi_machine.uid if capi_machine else None):
+                if belongs_to(obj, scheduled_machine, capi_machine_uid=capi_machine.uid if capi_machine else None):
                     owned.append((part, obj))
                 else:
                     foreign.append(obj)
         if capi_machine is None:
             return CapiObjects(
-                tuple(owned), tuple(foreign), leftover_node=self._find_leftover_node(machine, current_node_name="")
+                tuple(owned),
+                tuple(foreign),
+                leftover_node=self._find_leftover_node(scheduled_machine, current_node_name=""),
             )
         current_node_name = machine_node_name(capi_machine)
         node = self._get_node(current_node_name) if current_node_name else None
@@ -131,16 +133,18 @@ class CapiObjectFinder:
             foreign=tuple(foreign),
             node=local_node,
             node_name=current_node_name,
-            leftover_node=self._find_leftover_node(machine, current_node_name),
+            leftover_node=self._find_leftover_node(scheduled_machine, current_node_name),
         )
 
     def _candidate_kinds(
-        self, machine: ScheduledMachine, part: MachinePart, capi_machine: Unstructured | None
+        self, scheduled_machine: ScheduledMachine, part: MachinePart, capi_machine: Unstructured | None
     ) -> Iterator[type[Unstructured]]:
         """Yield each kind that the part could have, without duplicates."""
         is_bootstrap = part is MachinePart.BOOTSTRAP
-        recorded = machine.status.bootstrap_ref if is_bootstrap else machine.status.infrastructure_ref
-        template = machine.spec.bootstrap_spec if is_bootstrap else machine.spec.infrastructure_spec
+        recorded = (
+            scheduled_machine.status.bootstrap_ref if is_bootstrap else scheduled_machine.status.infrastructure_ref
+        )
+        template = scheduled_machine.spec.bootstrap_spec if is_bootstrap else scheduled_machine.spec.infrastructure_spec
         candidates: list[GroupKindVersion] = []
         if capi_machine is not None:
             bootstrap_kind, infrastructure_kind = referenced_kinds(capi_machine)
@@ -157,21 +161,21 @@ class CapiObjectFinder:
                 if served is not None and served.resource.namespaced:
                     yield served
 
-    def _find_leftover_node(self, machine: ScheduledMachine, current_node_name: str) -> CoreNode | None:
+    def _find_leftover_node(self, scheduled_machine: ScheduledMachine, current_node_name: str) -> CoreNode | None:
         """Return the node in the ScheduledMachine's status if it is not the current Machine's node, or None.
 
         The node must also be annotated with the ScheduledMachine's UID, because users can edit the status.
         """
-        node_ref = machine.status.node_ref
+        node_ref = scheduled_machine.status.node_ref
         if node_ref is None or node_ref.name == current_node_name:
             return None
         node = self._get_node(node_ref.name)
-        if node is None or node.metadata.annotations.get(ANNOTATION_MACHINE_UID) != machine.uid:
+        if node is None or node.metadata.annotations.get(ANNOTATION_MACHINE_UID) != scheduled_machine.uid:
             return None
         return node
 
 
-def adopt_objects(client: Client, machine: ScheduledMachine, objects: CapiObjects) -> None:
+def adopt_objects(client: Client, scheduled_machine: ScheduledMachine, objects: CapiObjects) -> None:
     """Add the UID annotation to objects that finos/5-spot created, and remove the ScheduledMachine as their owner.
 
     Without the annotation, a part could not be recognized once its Machine is gone. With the owner reference, deleting
@@ -182,8 +186,8 @@ def adopt_objects(client: Client, machine: ScheduledMachine, objects: CapiObject
         ApiError: A patch failed with a transient error.
     """
     for _, obj in objects.owned:
-        metadata = {} if has_uid_annotation(obj) else uid_metadata(machine)
-        other_owners = owners_without_schedule(obj, machine)
+        metadata = {} if has_uid_annotation(obj) else uid_metadata(scheduled_machine)
+        other_owners = owners_without_schedule(obj, scheduled_machine)
         if other_owners is not None:  # The ScheduledMachine is an owner.
             metadata = {
                 **metadata,

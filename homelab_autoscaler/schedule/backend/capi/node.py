@@ -198,8 +198,8 @@ def schedule_cleanup_patch(node: CoreNode, machine: ScheduledMachine) -> JsonObj
 class NodeSyncer:
     """Keeps a node schedulable and correctly tainted while its schedule's window is open."""
 
-    def __init__(self, node_patcher: NodeWriter) -> None:
-        self._node_patcher = node_patcher
+    def __init__(self, node_writer: NodeWriter) -> None:
+        self._node_writer = node_writer
 
     def sync(
         self, machine: ScheduledMachine, node: CoreNode, *, managed_by_slot: bool
@@ -216,17 +216,17 @@ class NodeSyncer:
         # node gets the slot's label only with the first claim, so the label cannot replace the caller's flag.
         managed_by_slot = managed_by_slot or names.LABEL_NODE in node.metadata.labels
         uncordon = {} if managed_by_slot else cleanup_patch(node)
-        node, uncordon_error = self._node_patcher.try_apply(node, uncordon)
+        node, uncordon_error = self._node_writer.try_apply(node, uncordon)
         if machine.spec.kill_if_commands:
             # The controller that configures the agent finds the node's ScheduledMachine through this annotation.
-            node, _ = self._node_patcher.try_apply(node, uid_annotation_patch(node, machine))
+            node, _ = self._node_writer.try_apply(node, uid_annotation_patch(node, machine))
         if not machine.spec.node_taints and not applied_taints(node):
             return node, None
         if observed_power(node) is not PowerState.ON:
             text = f"node {node.name} is not ready: its taints follow when it is"
             return node, _tainted_condition(False, MachineReason.NODE_NOT_READY, text)
         taint_plan = plan_taints(node, machine.spec.node_taints or ())
-        node, taint_error = self._node_patcher.try_apply(
+        node, taint_error = self._node_writer.try_apply(
             node, with_uid_annotation(node, machine, taint_plan.patch(node))
         )
         error = taint_error or uncordon_error

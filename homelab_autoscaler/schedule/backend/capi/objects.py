@@ -1,7 +1,5 @@
 """Builds and inspects the Cluster API objects of a ScheduledMachine.
 
-A parameter named `machine` is the ScheduledMachine, and `capi_machine` is the Cluster API Machine.
-
 An object belongs to a ScheduledMachine if it is annotated with that ScheduledMachine's UID (`ANNOTATION_MACHINE_UID`).
 Objects can also come from finos/5-spot, the operator that defined the ScheduledMachine API. Those have no annotation
 and are recognized by their owner reference, or by name and label if they have no owner. Other objects with the same
@@ -47,19 +45,19 @@ class MachinePart(StrEnum):
     MACHINE = "machine"
 
 
-def part_manifest(machine: ScheduledMachine, template: EmbeddedObject) -> JsonObject:
+def part_manifest(scheduled_machine: ScheduledMachine, template: EmbeddedObject) -> JsonObject:
     """Return the manifest of a bootstrap or infrastructure object. Cluster API makes the Machine its owner."""
-    return {"metadata": _common_metadata(machine), "spec": template.spec}
+    return {"metadata": _common_metadata(scheduled_machine), "spec": template.spec}
 
 
-def machine_manifest(machine: ScheduledMachine, spec: JsonObject) -> JsonObject:
+def machine_manifest(scheduled_machine: ScheduledMachine, spec: JsonObject) -> JsonObject:
     """Return the manifest of the Machine.
 
     It has no owner reference, for the reason given in `owners_without_schedule`. The ScheduledMachine's finalizer
     ensures that the Machine is deleted instead.
     """
-    template = machine.spec.machine_template
-    common = _common_metadata(machine)
+    template = scheduled_machine.spec.machine_template
+    common = _common_metadata(scheduled_machine)
     metadata = {
         **common,
         "labels": {**(template.labels if template else {}), **common["labels"]},
@@ -68,25 +66,25 @@ def machine_manifest(machine: ScheduledMachine, spec: JsonObject) -> JsonObject:
     return {"metadata": metadata, "spec": spec}
 
 
-def belongs_to(obj: KubeObject, machine: ScheduledMachine, capi_machine_uid: str | None = None) -> bool:
+def belongs_to(obj: KubeObject, scheduled_machine: ScheduledMachine, capi_machine_uid: str | None = None) -> bool:
     """Return whether the object was created for this ScheduledMachine.
 
     Args:
         obj: An object of any kind.
-        machine: The ScheduledMachine.
+        scheduled_machine: The ScheduledMachine.
         capi_machine_uid: The UID of its Cluster API Machine, if that exists. Objects that the Machine owns also count.
     """
     annotated_uid = obj.metadata.annotations.get(ANNOTATION_MACHINE_UID)
     if annotated_uid is not None:
-        return annotated_uid == machine.uid
+        return annotated_uid == scheduled_machine.uid
     owner = obj.metadata.controller_owner()
     if owner is not None:
-        return owner.uid in {machine.uid, capi_machine_uid}
-    has_label = obj.metadata.labels.get(LABEL_SCHEDULED_MACHINE) == machine.name
-    return has_label and not obj.metadata.owner_references and obj.name == machine.name
+        return owner.uid in {scheduled_machine.uid, capi_machine_uid}
+    has_label = obj.metadata.labels.get(LABEL_SCHEDULED_MACHINE) == scheduled_machine.name
+    return has_label and not obj.metadata.owner_references and obj.name == scheduled_machine.name
 
 
-def owners_without_schedule(obj: KubeObject, machine: ScheduledMachine) -> list[JsonObject] | None:
+def owners_without_schedule(obj: KubeObject, scheduled_machine: ScheduledMachine) -> list[JsonObject] | None:
     """Return the object's owner references without the ScheduledMachine, or None if there is none to remove.
 
     The ScheduledMachine must not own its objects. On foreground deletion (`kubectl delete --cascade=foreground`, Argo
@@ -94,7 +92,7 @@ def owners_without_schedule(obj: KubeObject, machine: ScheduledMachine) -> list[
     `blockOwnerDeletion: false` does not help, because kube-controller-manager still deletes the dependents first.
     """
     owners = obj.metadata.owner_references
-    remaining = [owner for owner in owners if owner.uid != machine.uid]
+    remaining = [owner for owner in owners if owner.uid != scheduled_machine.uid]
     return [owner.to_json() for owner in remaining] if len(remaining) < len(owners) else None
 
 
@@ -103,9 +101,9 @@ def has_uid_annotation(obj: KubeObject) -> bool:
     return ANNOTATION_MACHINE_UID in obj.metadata.annotations
 
 
-def uid_metadata(machine: ScheduledMachine) -> JsonObject:
+def uid_metadata(scheduled_machine: ScheduledMachine) -> JsonObject:
     """Return the metadata that identifies an object as belonging to the ScheduledMachine."""
-    return {"annotations": {ANNOTATION_MACHINE_UID: machine.uid}}
+    return {"annotations": {ANNOTATION_MACHINE_UID: scheduled_machine.uid}}
 
 
 def object_ref(obj: KubeObject) -> ObjectRef:
@@ -128,13 +126,18 @@ def is_allowed_group(ref: ObjectRef | EmbeddedObject | None, groups: Container[s
     return ref is not None and split_api_version(ref.api_version)[0] in groups
 
 
-def _common_metadata(machine: ScheduledMachine) -> JsonObject:
+def _common_metadata(scheduled_machine: ScheduledMachine) -> JsonObject:
     labels = {
-        LABEL_SCHEDULED_MACHINE: label_value(machine.name, machine.uid),
-        LABEL_CLUSTER: machine.spec.cluster_name or "",
+        LABEL_SCHEDULED_MACHINE: label_value(scheduled_machine.name, scheduled_machine.uid),
+        LABEL_CLUSTER: scheduled_machine.spec.cluster_name or "",
         LABEL_MANAGED_BY: names.FIELD_MANAGER,
     }
-    return {"name": machine.name, "namespace": machine.namespace, "labels": labels, **uid_metadata(machine)}
+    return {
+        "name": scheduled_machine.name,
+        "namespace": scheduled_machine.namespace,
+        "labels": labels,
+        **uid_metadata(scheduled_machine),
+    }
 
 
 SKIP_DRAIN: Final = "machine.cluster.x-k8s.io/exclude-node-draining"

@@ -4,7 +4,7 @@ The request is first copied to the ScheduledMachine's status, because the node a
 Then the pods are deleted, the schedule is disabled, and the Cluster API Machine is deleted without a drain. If the node
 still exists after that, it stays cordoned until the owner ends the reclaim, because its kubelet could accept pods.
 
-Parameters named `machine` are ScheduledMachines. See docs/design/reclaim.md.
+See docs/design/reclaim.md.
 """
 
 from __future__ import annotations
@@ -36,17 +36,17 @@ if TYPE_CHECKING:
     from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
 
 
-def _unfinished_request(machine: ScheduledMachine, node: CoreNode | None) -> ReclaimRequest | None:
+def _unfinished_request(scheduled_machine: ScheduledMachine, node: CoreNode | None) -> ReclaimRequest | None:
     """Return the unfinished request from the status, or else a new request from the node, or None."""
-    record = machine.status.reclaim
+    record = scheduled_machine.status.reclaim
     if record is not None and record.handled_at is None:
         return ReclaimRequest(record.node_name, record.node_uid, record.requested_at, record.reason)
     request = read_reclaim_request(node)
-    return None if request is None or _is_recorded(machine, request) else request
+    return None if request is None or _is_recorded(scheduled_machine, request) else request
 
 
-def _is_recorded(machine: ScheduledMachine, request: ReclaimRequest) -> bool:
-    record = machine.status.reclaim
+def _is_recorded(scheduled_machine: ScheduledMachine, request: ReclaimRequest) -> bool:
+    record = scheduled_machine.status.reclaim
     return record is not None and (record.node_uid, record.requested_at) == (request.node_uid, request.requested_at)
 
 
@@ -62,7 +62,7 @@ class CapiReclaimer:
         self,
         *,
         client: Client,
-        node_patcher: NodeWriter,
+        node_writer: NodeWriter,
         evictor: PodEvictor,
         deleter: MachineDeleter,
         disabler: ScheduleDisabler,
@@ -72,7 +72,7 @@ class CapiReclaimer:
         force_after: timedelta,
     ) -> None:
         self._client = client
-        self._node_patcher = node_patcher
+        self._node_writer = node_writer
         self._evictor = evictor
         self._deleter = deleter
         self._disabler = disabler
@@ -81,13 +81,13 @@ class CapiReclaimer:
         self._managed_by_slot = managed_by_slot
         self._force_after = force_after
 
-    def pending_request(self, machine: ScheduledMachine, node: CoreNode | None) -> ReclaimRequest | None:
+    def pending_request(self, scheduled_machine: ScheduledMachine, node: CoreNode | None) -> ReclaimRequest | None:
         """Return the request to carry out, or None. New requests on protected or slot-managed nodes are ignored."""
         eligible = node is not None and not self._managed_by_slot(node) and not self._protection.protection_reason(node)
-        return _unfinished_request(machine, node if eligible else None)
+        return _unfinished_request(scheduled_machine, node if eligible else None)
 
     def reclaim(
-        self, machine: ScheduledMachine, objects: CapiObjects, request: ReclaimRequest, now: datetime
+        self, scheduled_machine: ScheduledMachine, objects: CapiObjects, request: ReclaimRequest, now: datetime
     ) -> BackendResult:
         """Advance the reclaim by one step. The result is `done` when the reclaim is complete."""
         known_nodes = [known for known in (objects.node, objects.leftover_node) if known is not None]
@@ -96,24 +96,26 @@ class CapiReclaimer:
             # The timestamp tells this request apart from later ones, so set it before recording the request.
             set_request_time(self._client, node, now)
             return BackendResult(done=False, requeue_at=now)
-        if not _is_recorded(machine, request):
-            return BackendResult(done=False, requeue_at=now, reclaim=new_capi_reclaim_status(machine, request, now))
+        if not _is_recorded(scheduled_machine, request):
+            return BackendResult(
+                done=False, requeue_at=now, reclaim=new_capi_reclaim_status(scheduled_machine, request, now)
+            )
         if node is not None:
             self._agent_config.sync(node, patterns=())  # Removes the agent's label and ConfigMap.
-            patch = with_uid_annotation(node, machine, reclaim_patch(node, "NoSchedule"))
-            node, _ = self._node_patcher.try_apply(node, patch)
+            patch = with_uid_annotation(node, scheduled_machine, reclaim_patch(node, "NoSchedule"))
+            node, _ = self._node_writer.try_apply(node, patch)
             self._evictor.eject(node, keep=self._protection.is_own_pod, force_after=self._force_after)
             if objects.node is not None and objects.node.uid == node.uid:
                 objects = replace(objects, node=node)  # Pass on the patched node, so that the removal sees the cordon.
-        assert machine.status.reclaim is not None
-        record = with_disabled_generation(machine, machine.status.reclaim)
+        assert scheduled_machine.status.reclaim is not None
+        record = with_disabled_generation(scheduled_machine, scheduled_machine.status.reclaim)
         # `disabled_generation` is set once the schedule shows that it was disabled. Never disable it a second time,
         # because a user returns the machine by enabling it.
         if record.disabled_generation is None:
-            self._disabler.disable(machine, request.identity, request.reason)
+            self._disabler.disable(scheduled_machine, request.identity, request.reason)
         # A reclaim removes the Machine in the same way as the kill switch does.
         without_drain = RemovalRequest(RemovalCause.KILL_SWITCH, drain_start=now, drain_timeout=timedelta())
-        result = self._deleter.remove(machine, objects, without_drain, now)
+        result = self._deleter.remove(scheduled_machine, objects, without_drain, now)
         if node is not None and node.name == self._protection.own_node:
             # Delete the manager's own pod now that all urgent writes are sent. The next leader finishes the reclaim.
             self._evictor.eject(node, keep=lambda _: False, force_after=self._force_after)
@@ -124,8 +126,8 @@ class CapiReclaimer:
             clear_request(self._client, node)
         return BackendResult(reclaim=record.model_copy(update={"handled_at": now}))
 
-    def clear_handled_request(self, machine: ScheduledMachine, node: CoreNode) -> None:
+    def clear_handled_request(self, scheduled_machine: ScheduledMachine, node: CoreNode) -> None:
         """Remove the annotations of an already handled request from a node that is back in the cluster."""
         request = read_reclaim_request(node)
-        if request is not None and _is_recorded(machine, request):
+        if request is not None and _is_recorded(scheduled_machine, request):
             clear_request(self._client, node)

@@ -1,7 +1,6 @@
 """Derives the status references and the MachineReady condition from a machine's Cluster API objects.
 
-These objects, called parts, are the Machine and its bootstrap and infrastructure objects. In this module, `machine` is
-the ScheduledMachine and `capi_machine` is the Cluster API Machine.
+These objects, called parts, are the Machine and its bootstrap and infrastructure objects.
 """
 
 from __future__ import annotations
@@ -33,13 +32,13 @@ if TYPE_CHECKING:
     from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
 
 
-def status_refs(machine: ScheduledMachine, objects: CapiObjects) -> MachineRefs:
+def status_refs(scheduled_machine: ScheduledMachine, objects: CapiObjects) -> MachineRefs:
     """Return the references to store in the status.
 
     While any part exists, the stored references of the missing parts are kept. They show what was about to be created
     and whether a Machine ever existed.
     """
-    status = machine.status
+    status = scheduled_machine.status
     capi_machine = objects.machine
     node = objects.node or objects.leftover_node
 
@@ -59,11 +58,11 @@ def status_refs(machine: ScheduledMachine, objects: CapiObjects) -> MachineRefs:
     )
 
 
-def machine_ready_condition(machine: ScheduledMachine, objects: CapiObjects, now: datetime) -> Condition:
+def machine_ready_condition(scheduled_machine: ScheduledMachine, objects: CapiObjects, now: datetime) -> Condition:
     """Return the MachineReady condition."""
     stuck = stuck_objects(objects, now)
     if stuck:
-        return _condition(False, MachineReason.DELETION_STUCK, _stuck_message(machine, stuck[0]))
+        return _condition(False, MachineReason.DELETION_STUCK, _stuck_message(scheduled_machine, stuck[0]))
     capi_machine = objects.machine
     if capi_machine is None:
         leftover_note = f"; its node {objects.leftover_node.name} is left behind" if objects.leftover_node else ""
@@ -88,7 +87,7 @@ def machine_ready_condition(machine: ScheduledMachine, objects: CapiObjects, now
     return _condition(True, MachineReason.MACHINE_READY, f"node {objects.node.name} serves")
 
 
-def _stuck_message(machine: ScheduledMachine, obj: Unstructured) -> str:
+def _stuck_message(scheduled_machine: ScheduledMachine, obj: Unstructured) -> str:
     deleted_at = obj.metadata.deletion_timestamp
     since = format_time(deleted_at) if deleted_at else "long"
     finalizers = f", held by finalizers {', '.join(obj.metadata.finalizers)}" if obj.metadata.finalizers else ""
@@ -96,7 +95,7 @@ def _stuck_message(machine: ScheduledMachine, obj: Unstructured) -> str:
     details = f" ({summary})" if summary else ""
     return (
         f'{obj.resource.kind} "{obj.name}" is being deleted since {since}{finalizers}'
-        f"{details}: look at its provider{abandon_hint(machine)}"
+        f"{details}: look at its provider{abandon_hint(scheduled_machine)}"
     )
 
 

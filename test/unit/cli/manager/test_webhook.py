@@ -3,7 +3,7 @@
 import pytest
 
 from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.cli.manager.webhook import WebhookFlags, manager_user, service_account_name
+from homelab_autoscaler.cli.manager.webhook import WebhookFlags, fetch_manager_user, service_account_name
 from homelab_autoscaler.install.permissions import CERTIFICATE_SECRETS
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError
 from homelab_autoscaler.webhook.identity import SelfSubjectReview
@@ -66,13 +66,13 @@ def test_service_account_name_is_extracted_only_from_service_account_users():
 def test_webhook_fails_at_startup_on_kubernetes_older_than_1_28():
     old = FakeReviewClient(KindNotServedError("the server could not find the requested resource"))
     with pytest.raises(UsageError, match=r"--webhook-address: .* use Kubernetes 1\.28 or later"):
-        manager_user(old, WebhookFlags(address=":9443"))
-    assert manager_user(old, WebhookFlags()) == ""
+        fetch_manager_user(old, WebhookFlags(address=":9443"))
+    assert fetch_manager_user(old, WebhookFlags()) == ""
 
 
 def test_manager_identity_is_required_only_when_webhook_is_enabled():
     forbidding = FakeReviewClient(ForbiddenError("no"))
     with pytest.raises(CommandError, match="who we are"):
-        manager_user(forbidding, WebhookFlags(address=":9443"))
-    assert manager_user(forbidding, WebhookFlags()) == ""
-    assert manager_user(FakeReviewClient("alice"), WebhookFlags(address=":9443")) == "alice"
+        fetch_manager_user(forbidding, WebhookFlags(address=":9443"))
+    assert fetch_manager_user(forbidding, WebhookFlags()) == ""
+    assert fetch_manager_user(FakeReviewClient("alice"), WebhookFlags(address=":9443")) == "alice"
