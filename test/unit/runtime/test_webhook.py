@@ -240,7 +240,7 @@ def test_oversized_review_returns_413_without_being_read(server):
 def test_register_rejects_duplicate_and_relative_paths(server):
     webhook = server(check=lambda request: allow())
     for path in ("/check", "relative"):
-        with pytest.raises(ValueError, match="path of a webhook"):
+        with pytest.raises(ValueError, match="no leading slash or is already registered"):
             webhook.register(path, lambda request: allow())
 
 
