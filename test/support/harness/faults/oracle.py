@@ -165,5 +165,8 @@ def _flatten(value: Any, path: str, names: NameNormalizer) -> Iterator[tuple[str
             yield from _flatten(entry, f"{path}.{names.normalize(str(key))}", names)
     elif isinstance(value, str):
         yield path, _UID.sub("<uid>", _TIMESTAMP.sub("<timestamp>", names.normalize(value)))
+    elif path.endswith(".disabledGeneration"):
+        # The value depends on whether a user edited the spec before the controller saw it. Only its presence matters.
+        yield path, "<generation>"
     else:
         yield path, value
