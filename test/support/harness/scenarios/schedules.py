@@ -283,7 +283,12 @@ SCHEDULE_SCENARIOS: Final = (
     _with_open_window(schedule_temporarily_invalid, wait_for_end=_off_in_phase("Inactive")),
     _with_open_window(claim_deleted_by_user, wait_for_end=_off_in_phase("Inactive")),
     Scenario(claim_deleted_by_autoscaler, wait_for_end=wait_until_active_and_ready, virtual_only=True),
-    Scenario(window_opens_while_reclaimed, wait_for_end=wait_until_active_and_ready),
+    Scenario(
+        window_opens_while_reclaimed,
+        wait_for_end=wait_until_active_and_ready,
+        # The machine is off, so it gets a return grace period only if its startup begins before the return finishes.
+        benign=(r"slot .*/return-until",),
+    ),
     Scenario(on_demand_claim, wait_for_end=_off_in_phase("Inactive")),
     _with_open_window(schedule_deleted_during_window),
     _with_open_window(schedule_deleted_during_grace),
