@@ -556,6 +556,15 @@ def test_monitor_accepts_valid_scenario(monitor, build_history):
     assert build_history().check_with(monitor) == []
 
 
+@pytest.mark.parametrize(("label_value", "violations"), [(None, 0), ("new", 1)], ids=["no-op", "effective"])
+def test_change_is_attributed_to_a_patch_only_if_the_patch_had_an_effect(label_value, violations):
+    history = cordoned_node(taints=[{"key": "theirs", "effect": "NoSchedule"}])
+    history.put("node", "node-m", by="", spec={"taints": []})
+    patch = json.dumps({"metadata": {"labels": {"example": label_value}}}).encode()
+    history.send("PATCH", "/node/node-m", patch, version=history.entries[-1].version)
+    assert len(history.check_with(ForeignMetadataPreserved)) == violations
+
+
 def test_write_after_scenario_end_is_a_violation():
     history = booted().put("slot", "m", status={"phase": "off"})
     assert history.check_with(BecomesIdle, after_end=1) == ["L1: slot m was written after everything was over"]

@@ -66,6 +66,18 @@ class RunHistory:
     max_lag: timedelta = timedelta()
 
 
+def _is_noop_merge_patch(write: WriteRequest, target: JsonObject | None) -> bool:
+    return write.method == "PATCH" and _contains_patch(target, write.json)
+
+
+def _contains_patch(target: object, patch: object) -> bool:
+    """Return whether `target` already has every value of the merge patch, and none of the keys that it removes."""
+    if not isinstance(patch, dict):
+        return patch == target
+    fields = target if isinstance(target, dict) else {}
+    return all(_contains_patch(fields.get(key), value) for key, value in patch.items())
+
+
 @dataclass
 class ReplayState:
     """The state of the cluster after the entry that is being replayed.
@@ -81,10 +93,12 @@ class ReplayState:
     known_jobs: dict[str, JsonObject] = field(default_factory=dict)
     power: dict[str, str] = field(default_factory=dict)
     commands: list[PowerCommand] = field(default_factory=list)
-    authors: dict[str, str] = field(default_factory=dict)
+    _writes_by_version: dict[str, list[WriteRequest]] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
-        self.authors = {write.version: write.author for write in self.history.requests if write.version}
+        for write in self.history.requests:
+            if write.version:
+                self._writes_by_version.setdefault(write.version, []).append(write)
 
     def apply(self, entry: RecordEntry) -> None:
         """Apply an entry to the state."""
@@ -101,7 +115,9 @@ class ReplayState:
 
     def author(self, change: ObjectChange) -> str:
         """Return the manager that made the change, as `<identity>/<transitions>`, or "" for other clients."""
-        return self.authors.get(change.version, "")
+        # A patch that changes nothing returns the resourceVersion of the previous write, which may be another client's.
+        writes = self._writes_by_version.get(change.version, [])
+        return next((write.author for write in writes if not _is_noop_merge_patch(write, change.before)), "")
 
     def all(self, kind: str) -> list[JsonObject]:
         """Return all objects of a kind."""

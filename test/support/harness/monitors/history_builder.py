@@ -87,7 +87,7 @@ class HistoryBuilder:
     ) -> HistoryBuilder:
         version = str(next(self._versions))
         if by:
-            self.requests.append(WriteRequest("PATCH", f"/{kind}/{name}", b"{}", version=version, author=by))
+            self.requests.append(WriteRequest("PUT", f"/{kind}/{name}", b"{}", version=version, author=by))
         self.entries.append(ObjectChange(self.now, version, kind, name, copy.deepcopy(before), after))
         return self
 
@@ -136,9 +136,9 @@ class HistoryBuilder:
         self.entries.append(PowerChange(self.now, machine, power))
         return self
 
-    def send(self, method: str, path: str, body: bytes) -> HistoryBuilder:
-        """Record a request of the manager without a resulting object change."""
-        self.requests.append(WriteRequest(method, path, body, author=MANAGER))
+    def send(self, method: str, path: str, body: bytes, version: str = "") -> HistoryBuilder:
+        """Record a request of the manager without a resulting object change. `version` is the one in its response."""
+        self.requests.append(WriteRequest(method, path, body, version=version, author=MANAGER))
         return self
 
     def read_target(self, target: int, *, settled: bool = True) -> HistoryBuilder:
