@@ -206,7 +206,7 @@ class VirtualRunner:
             cluster.start()
             first_injector = cluster.injectors[0]
             first_injector.choose = choose
-            cluster.add_machine(MACHINE, slot=_slot_spec(scenario), boot_seconds=10.0, **scenario.machine)
+            cluster.add_machine(MACHINE, slot=_slot_spec(scenario), **{"boot_seconds": 10.0, **scenario.machine})
             if scenario.slot.get("startup") == "fails":
                 cluster.set_power_script("on", MACHINE, commands_sent=0, code=1)
             if scenario.before is not None:

@@ -37,6 +37,7 @@ def reclaimed_during_boot(pool: PoolClient, machine: str) -> None:
     pool.until("the power-on was recorded", lambda: _is_power_requested(pool, claim.uid))
     pool.until("the power-on was sent", lambda: all(job.succeeded for job in pool.jobs()))
     MachineOwner(pool, machine).request_reclaim()
+    pool.until("the machine is up", lambda: pool.slot(machine).status.power_state == "on")
 
 
 def reclaimed_at_readiness_gate(pool: PoolClient, machine: str) -> None:
@@ -202,7 +203,11 @@ RECLAIM_SCENARIOS: Final = (
         reclaimed_before_boot, before=_reclaimable(_boot_once), group=_KEEP_NODES, wait_for_end=_wait_until_reclaimed
     ),
     Scenario(
-        reclaimed_during_boot, before=_reclaimable(_boot_once), group=_KEEP_NODES, wait_for_end=_wait_until_reclaimed
+        reclaimed_during_boot,
+        before=_reclaimable(_boot_once),
+        group=_KEEP_NODES,
+        machine={"boot_seconds": 5.0},  # Long enough for a busy test machine to send the request during the boot.
+        wait_for_end=_wait_until_reclaimed,
     ),
     Scenario(
         reclaimed_at_readiness_gate,
