@@ -180,7 +180,7 @@ class HarnessCluster:
     def add_machine(
         self, pool: PoolClient, name: str = "m", *, on: bool = False, slot: JsonObject | None = None, **behaviour
     ) -> str:
-        """Create a machine and its slot, and return their shared name. Durations are real seconds."""
+        """Create a machine and its slot, and return their shared name. Durations are divided by `TIME_FACTOR`."""
         machine = f"{pool.namespace}-{name}"
         timing = {**_QUICK_MACHINE, **behaviour}
         # The kubelet registers with the pool label, as the docs advise. This keeps other pools' Jobs off a new Node.

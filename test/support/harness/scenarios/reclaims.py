@@ -13,6 +13,7 @@ from harness.scenarios.lifecycle import READINESS_TAINT, Scenario, boot, boot_an
 from harness.scenarios.schedules import start_in_open_window, wait_until_active_and_ready
 from harness.schedule import ScheduleClient
 from homelab_api import names
+from homelab_autoscaler.phase.energy import power_unknown_since
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -36,8 +37,9 @@ def reclaimed_during_boot(pool: PoolClient, machine: str) -> None:
     claim = pool.create_claim(machine)
     pool.until("the power-on was recorded", lambda: _is_power_requested(pool, claim.uid))
     pool.until("the power-on was sent", lambda: all(job.succeeded for job in pool.jobs()))
+    pool.until("the slot reports booting", lambda: pool.slot(machine).status.phase == "booting")
     MachineOwner(pool, machine).request_reclaim()
-    pool.until("the machine is up", lambda: pool.slot(machine).status.power_state == "on")
+    pool.until("the machine is known to be on", lambda: _is_known_on(pool, machine))
 
 
 def reclaimed_at_readiness_gate(pool: PoolClient, machine: str) -> None:
@@ -175,6 +177,11 @@ def _schedule_and_reclaim(pool: PoolClient, machine: str) -> None:
     _wait_until_reclaimed(pool, machine)
 
 
+def _is_known_on(pool: PoolClient, machine: str) -> bool:
+    slot = pool.slot(machine)
+    return slot.status.power_state == "on" and power_unknown_since(slot) is None
+
+
 def _is_busy(pool: PoolClient) -> bool:
     """Ended claims do not count, because they stay until the owner returns the machine."""
     return any(claim.active for claim in pool.claims()) or any(not job.finished for job in pool.jobs())
@@ -206,7 +213,9 @@ RECLAIM_SCENARIOS: Final = (
         reclaimed_during_boot,
         before=_reclaimable(_boot_once),
         group=_KEEP_NODES,
-        machine={"boot_seconds": 5.0},  # Long enough for a busy test machine to send the request during the boot.
+        machine={"boot_seconds": 120.0},  # In real time this is four seconds, enough to send the request meanwhile.
+        # The condition is never set if the machine is already up when a restarted manager sees the request.
+        benign=(r"slot .*status\.conditions\.PowerUnknown.*",),
         wait_for_end=_wait_until_reclaimed,
     ),
     Scenario(
