@@ -17,7 +17,7 @@ See docs/design/reclaim.md.
 from __future__ import annotations
 
 import contextlib
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
 from homelab_api import names
@@ -81,9 +81,11 @@ class ReclaimReconciler:
         self._deps = deps
         self._ejector = Ejector(deps, deps.schedule_disabler, deps.agent_config, deps.reclaim_protection)
         self._leave_jobs = LeaveJobRunner(deps, deps.options.jobs)
+        self._running_since: datetime | None = None  # The time of this process's first reconcile.
 
     def reconcile(self, request: Request) -> Result:
         """Reconcile one NodeReclaim."""
+        self._running_since = self._running_since or self._deps.clock.now()
         reclaim = self._deps.reclaims.get(request.name, request.namespace)
         if reclaim is None:
             return Result()
@@ -201,7 +203,9 @@ class ReclaimReconciler:
         self._deps.returned_machine_restorer.restore(snapshot, deleted_at)
         self._clear_handled_request(snapshot)
         self._update_status(reclaim, ReclaimPhase.RETURNING, snapshot, ())
-        remaining = (deleted_at + _CLAIM_WAIT - snapshot.now).total_seconds()
+        # A schedule cannot claim the machine while the operator is down, so that time does not count.
+        waiting_since = max(deleted_at, self._running_since or deleted_at)
+        remaining = (waiting_since + _CLAIM_WAIT - snapshot.now).total_seconds()
         if remaining > 0 and not any(claim.wants_machine for claim in snapshot.claims):
             return Result(requeue_after=remaining)
         self._remove_finalizer(reclaim)

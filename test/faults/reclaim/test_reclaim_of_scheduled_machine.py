@@ -7,6 +7,7 @@ from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode
 from homelab_api.v2alpha1 import NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
+from kube_sandbox.apiserver import Fault
 
 pytestmark = pytest.mark.faults
 
@@ -117,6 +118,28 @@ def test_schedule_enabled_outside_window_waits_for_next_window(workstation):
     assert cluster.scheduled_machine().status.phase == "Inactive"
     cluster.advance_to("10:10")
     assert is_in_service(cluster)
+
+
+@pytest.mark.parametrize("downtime", [0, 60])
+def test_machine_returned_while_operator_is_down_is_powered_off_when_window_closes(workstation, downtime):
+    cluster = workstation
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "09:05"}]}, gracefulShutdownTimeout="0s")
+    cluster.until("in service", lambda: is_in_service(cluster))
+    request_reclaim(cluster)
+    cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
+    cluster.kill_operator()
+    cluster.client.delete(NodeReclaim, "m", "lab")
+    cluster.apply_schedule(schedule={"enabled": True})
+    cluster.run(downtime)
+    # Delay the schedule's claim, so that the reclaim controller runs first.
+    cluster.plane.server.faults.add(
+        Fault(kind="error", code=500, verb="create", resource="infra.homecluster.dev/nodeclaims")
+    )
+    cluster.start()
+    cluster.run(1)
+    cluster.plane.server.faults.clear()
+    cluster.until("off", lambda: cluster.power() == "off", within=1200, step=5)
+    assert cluster.commands() == ["on", "off"]
 
 
 @pytest.mark.slow
