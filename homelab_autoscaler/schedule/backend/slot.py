@@ -84,8 +84,6 @@ _IGNORED_WHILE_ON: Final = frozenset({ObstacleKind.ON, ObstacleKind.SHUTDOWN_PEN
 class SlotBackend:
     """Provides machines by claiming slots. Implements `ScheduleBackend`.
 
-    In this module, a variable named `machine` is the ScheduledMachine, that is, the schedule.
-
     Args:
         validate_slot: Returns a condition that describes why a slot is invalid, or None if it is valid.
     """
@@ -103,12 +101,12 @@ class SlotBackend:
         self._manual_power_on = manual_power_on
         self._validate_slot = validate_slot
 
-    def observe(self, machine: ScheduledMachine, now: datetime) -> ObservedMachine:
+    def observe(self, scheduled_machine: ScheduledMachine, now: datetime) -> ObservedMachine:
         """Return the state of the slot and its owning claim, from the caches."""
-        snapshot = self._read_slot(machine)
+        snapshot = self._read_slot(scheduled_machine)
         if snapshot is None:
-            return ObservedMachine(conditions=(_slot_not_found(machine),))
-        conflict = self._slot_conflict(machine)
+            return ObservedMachine(conditions=(_slot_not_found(scheduled_machine),))
+        conflict = self._slot_conflict(scheduled_machine)
         owning_claim = snapshot.owning_claim
         if owning_claim is not None and owning_claim.active and _ignores_schedule(owning_claim):
             owning_claim = None  # The schedule does not manage this claim, so it observes no machine.
@@ -116,7 +114,7 @@ class SlotBackend:
             return ObservedMachine(
                 reclaimed=snapshot.is_reclaimed,
                 returning=snapshot.is_returning,
-                released_at=None if conflict else _released_at(machine, snapshot, now),
+                released_at=None if conflict else _released_at(scheduled_machine, snapshot, now),
                 conditions=(conflict or _machine_ready(False, MachineReason.NO_MACHINE, "no claim wants the machine"),),
             )
         requested = owning_claim.wants_machine
@@ -126,30 +124,30 @@ class SlotBackend:
             may_run_pods=requested and owning_claim.phase is ClaimPhase.READY,
             reclaimed=snapshot.is_reclaimed,
             returning=snapshot.is_returning,
-            requested_at=owning_claim.spec.requested_at if _was_created_for(owning_claim, machine) else None,
-            released_at=_released_at(machine, snapshot, now),
+            requested_at=owning_claim.spec.requested_at if _was_created_for(owning_claim, scheduled_machine) else None,
+            released_at=_released_at(scheduled_machine, snapshot, now),
             refs=_status_refs(snapshot, owning_claim) if requested else MachineRefs(),
             conditions=(_claim_condition(snapshot, owning_claim),),
         )
 
-    def create(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+    def create(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Create a claim for the slot. An unavailable slot is not an error, because that is usually temporary."""
         del observed
         read_at = self._deps.clock.monotonic()  # The factory reads the slot again if this read gets too old.
-        snapshot = self._read_slot(machine)
+        snapshot = self._read_slot(scheduled_machine)
         if snapshot is None:
             return BackendResult(done=False)
-        blocked = self._check_claimable(machine, snapshot, now)
+        blocked = self._check_claimable(scheduled_machine, snapshot, now)
         if blocked is not None:
             return blocked
-        start_at = self._stagger.reserve(machine.uid, now)
+        start_at = self._stagger.reserve(scheduled_machine.uid, now)
         if start_at > now:
             text = f"boots of schedules begin one after the other: its turn is at {format_time(start_at)}"
             return _waiting(MachineReason.SLOT_BUSY, text, start_at)
         request = ClaimRequest(
             source=SCHEDULE,
             max_node_provision_time=snapshot.group.spec.max_node_provision_time if snapshot.group else None,
-            annotations={ANNOTATION_MACHINE_UID: machine.uid},
+            annotations={ANNOTATION_MACHINE_UID: scheduled_machine.uid},
         )
         try:
             claim = self._factory.create(snapshot.slot, request, read_at=read_at)
@@ -157,22 +155,27 @@ class SlotBackend:
             return _waiting(MachineReason.SLOT_BUSY, str(error), now + _REQUEUE_DELAY)
         return BackendResult(refs=_status_refs(snapshot, claim), conditions=(_claim_condition(snapshot, claim),))
 
-    def maintain(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+    def maintain(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """In mode Always, stop the autoscaler from removing the node.
 
         If a user has returned the machine after a reclaim, also reset the count of automatic returns.
         """
         del observed, now
-        self._sync_scale_down_annotation(machine, scheduled=machine.spec.mode is Mode.ALWAYS)
-        return BackendResult(reclaim=with_return_count_reset(machine))
+        self._sync_scale_down_annotation(scheduled_machine, scheduled=scheduled_machine.spec.mode is Mode.ALWAYS)
+        return BackendResult(reclaim=with_return_count_reset(scheduled_machine))
 
-    def reclaim(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+    def reclaim(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Do nothing. Reclaim requests for slots are handled through a NodeReclaim."""
-        del machine, observed, now
+        del scheduled_machine, observed, now
         return BackendResult()
 
     def record_reclaim_and_auto_return(
-        self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime, *, window_requests_machine: bool
+        self,
+        scheduled_machine: ScheduledMachine,
+        observed: ObservedMachine,
+        now: datetime,
+        *,
+        window_requests_machine: bool,
     ) -> BackendResult:
         """Record the reclaim in `status.reclaim`, and delete the NodeReclaim when an automatic return is due.
 
@@ -181,7 +184,7 @@ class SlotBackend:
         not follow never triggers a return.
         """
         del observed
-        snapshot = self._read_slot(machine)
+        snapshot = self._read_slot(scheduled_machine)
         if snapshot is None:
             return BackendResult()
         reclaim = snapshot.reclaim
@@ -189,11 +192,13 @@ class SlotBackend:
         is_complete = reclaim is not None and not snapshot.needs_ejection(reclaim) and not reclaim.deleting
         if reclaim is None or handled_request is None or not is_complete:
             return BackendResult()  # There is no reclaim, or it is still in progress or already being returned.
-        status = slot_reclaim_status(machine, reclaim, handled_request, now)
-        status = with_disabled_generation(machine, status, reclaim.uid)
+        status = slot_reclaim_status(scheduled_machine, reclaim, handled_request, now)
+        status = with_disabled_generation(scheduled_machine, status, reclaim.uid)
         return_at = None
-        if self._slot_conflict(machine) is None:
-            return_at = slot_return_time(machine, reclaim, status, window_requests_machine=window_requests_machine)
+        if self._slot_conflict(scheduled_machine) is None:
+            return_at = slot_return_time(
+                scheduled_machine, reclaim, status, window_requests_machine=window_requests_machine
+            )
         if return_at is None:
             return BackendResult(reclaim=status)
         if now < return_at:
@@ -210,7 +215,7 @@ class SlotBackend:
         return BackendResult(reclaim=status)
 
     def remove(
-        self, machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
+        self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
     ) -> BackendResult:
         """Delete the slot's claims. The slot controller then drains the node and powers off the machine.
 
@@ -218,50 +223,51 @@ class SlotBackend:
         follows another schedule, do nothing, even for the kill switch.
         """
         del observed, now
-        if self._slot_conflict(machine) is not None:
+        if self._slot_conflict(scheduled_machine) is not None:
             return BackendResult()
-        snapshot = self._read_slot(machine)
+        snapshot = self._read_slot(scheduled_machine)
         if snapshot is None:
             return BackendResult()
-        if removal.cause is RemovalCause.WINDOW and _was_powered_on_by_owner(snapshot, machine):
+        if removal.cause is RemovalCause.WINDOW and _was_powered_on_by_owner(snapshot, scheduled_machine):
             self._manual_power_on.reclaim_for_owner(snapshot.slot, "the machine was on before its window opened")
             return BackendResult()
         for claim in snapshot.claims:
-            if _should_delete(claim, machine, removal.cause):
+            if _should_delete(claim, scheduled_machine, removal.cause):
                 self._factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=removal.drain_timeout)
         return BackendResult()
 
-    def clean_up(self, machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
+    def clean_up(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Remove the scale-down protection that the schedule added to the node."""
         del observed, now
-        if self._slot_conflict(machine) is None:
-            self._sync_scale_down_annotation(machine, scheduled=False)
+        if self._slot_conflict(scheduled_machine) is None:
+            self._sync_scale_down_annotation(scheduled_machine, scheduled=False)
         return BackendResult()
 
-    def _read_slot(self, machine: ScheduledMachine) -> SlotSnapshot | None:
-        assert machine.spec.slot_ref is not None
-        return self._deps.snapshots.read(machine.namespace, machine.spec.slot_ref.name)
+    def _read_slot(self, scheduled_machine: ScheduledMachine) -> SlotSnapshot | None:
+        assert scheduled_machine.spec.slot_ref is not None
+        return self._deps.snapshots.read(scheduled_machine.namespace, scheduled_machine.spec.slot_ref.name)
 
-    def _slot_conflict(self, machine: ScheduledMachine) -> Condition | None:
+    def _slot_conflict(self, scheduled_machine: ScheduledMachine) -> Condition | None:
         """Return a SlotTaken condition if the slot follows another ScheduledMachine, otherwise None."""
-        assert machine.spec.slot_ref is not None
-        schedules = self._schedules.by_index(INDEX_SCHEDULED_SLOT, f"{machine.namespace}/{machine.spec.slot_ref.name}")
+        assert scheduled_machine.spec.slot_ref is not None
+        slot_name = scheduled_machine.spec.slot_ref.name
+        schedules = self._schedules.by_index(INDEX_SCHEDULED_SLOT, f"{scheduled_machine.namespace}/{slot_name}")
         effective = effective_schedule(schedules)
         # A slot never follows a schedule that is being deleted, but that schedule must still delete its own claims.
-        if machine.deleting or effective is None or effective.uid == machine.uid:
+        if scheduled_machine.deleting or effective is None or effective.uid == scheduled_machine.uid:
             return None
         text = (
-            f'spec.slotRef.name: slot "{machine.spec.slot_ref.name}" follows ScheduledMachine "{effective.name}", '
+            f'spec.slotRef.name: slot "{slot_name}" follows ScheduledMachine "{effective.name}", '
             "which is older: delete one of the two"
         )
         return _machine_ready(False, MachineReason.SLOT_TAKEN, text)
 
-    def _sync_scale_down_annotation(self, machine: ScheduledMachine, *, scheduled: bool) -> None:
+    def _sync_scale_down_annotation(self, scheduled_machine: ScheduledMachine, *, scheduled: bool) -> None:
         """Update the node's scale-down-disabled annotation. After a failure, a later reconcile tries again.
 
         `scheduled` means that the schedule needs the machine on, regardless of who created the claim.
         """
-        snapshot = self._read_slot(machine)
+        snapshot = self._read_slot(scheduled_machine)
         if snapshot is None or snapshot.node is None:
             return
         if snapshot.owning_claim is None or snapshot.owning_claim.phase is not ClaimPhase.READY:
@@ -271,10 +277,10 @@ class SlotBackend:
             self._deps.node_writer.try_apply(snapshot.node, scale_down_patch(snapshot.node, disable=protect))
 
     def _check_claimable(
-        self, machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetime
+        self, scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetime
     ) -> BackendResult | None:
         """Return a result that explains why the slot cannot be claimed now, or None if it can."""
-        conflict = self._slot_conflict(machine)
+        conflict = self._slot_conflict(scheduled_machine)
         if conflict is not None:
             return BackendResult(done=False, conditions=(conflict,))
         invalid = self._validate_slot(snapshot)
@@ -301,18 +307,18 @@ class SlotBackend:
         return _failure_backoff(snapshot.slot, now)
 
 
-def _should_delete(claim: NodeClaim, machine: ScheduledMachine, cause: RemovalCause) -> bool:
+def _should_delete(claim: NodeClaim, scheduled_machine: ScheduledMachine, cause: RemovalCause) -> bool:
     """Return whether a removal with this cause should delete the claim."""
     match cause:
         case RemovalCause.KILL_SWITCH:
             return claim.active
         case RemovalCause.DELETION:
-            return claim.wants_machine and _was_created_for(claim, machine)
+            return claim.wants_machine and _was_created_for(claim, scheduled_machine)
         case RemovalCause.WINDOW:
             return claim.wants_machine and not _ignores_schedule(claim)
 
 
-def _was_powered_on_by_owner(snapshot: SlotSnapshot, machine: ScheduledMachine) -> bool:
+def _was_powered_on_by_owner(snapshot: SlotSnapshot, scheduled_machine: ScheduledMachine) -> bool:
     """Return whether the claim that ends with the window took over a machine that its owner had powered on.
 
     That is assumed if the claim sent no power-on command and inherited no pending shutdown (`inherited_debt`). An
@@ -321,14 +327,14 @@ def _was_powered_on_by_owner(snapshot: SlotSnapshot, machine: ScheduledMachine) 
     owning_claim = snapshot.owning_claim
     if not snapshot.is_reclaimable or not snapshot.is_kubelet_running:
         return False
-    if owning_claim is None or not _should_delete(owning_claim, machine, RemovalCause.WINDOW):
+    if owning_claim is None or not _should_delete(owning_claim, scheduled_machine, RemovalCause.WINDOW):
         return False
     return owning_claim.status.power_requested_at is None and not owning_claim.status.inherited_debt
 
 
-def _was_created_for(claim: NodeClaim, machine: ScheduledMachine) -> bool:
+def _was_created_for(claim: NodeClaim, scheduled_machine: ScheduledMachine) -> bool:
     """Return whether the claim was created for this ScheduledMachine."""
-    return claim.metadata.annotations.get(ANNOTATION_MACHINE_UID) == machine.uid
+    return claim.metadata.annotations.get(ANNOTATION_MACHINE_UID) == scheduled_machine.uid
 
 
 def _ignores_schedule(claim: NodeClaim) -> bool:
@@ -360,14 +366,14 @@ def _claim_condition(snapshot: SlotSnapshot, owning_claim: NodeClaim) -> Conditi
     return _machine_ready(True, MachineReason.MACHINE_READY, f"claim {owning_claim.name} has it")
 
 
-def _released_at(machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetime) -> datetime | None:
+def _released_at(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetime) -> datetime | None:
     """Return when a user or the autoscaler deliberately ended the claim in `status.claimRef`, or None.
 
     The schedule then skips the rest of its window instead of claiming the machine again. A claim that ends after the
     schedule's grace period has started (`shutdown_started_at`) does not count.
     """
-    claim_ref = machine.status.claim_ref
-    if claim_ref is None or machine.status.shutdown_started_at is not None:
+    claim_ref = scheduled_machine.status.claim_ref
+    if claim_ref is None or scheduled_machine.status.shutdown_started_at is not None:
         return None
     claim = next((claim for claim in snapshot.claims if claim.uid == claim_ref.uid), None)
     last = snapshot.slot.status.last_claim  # A summary that outlives the claim.
@@ -404,9 +410,9 @@ def _failure_backoff(slot: Node, now: datetime) -> BackendResult | None:
     return _waiting(MachineReason.MACHINE_CREATION_FAILED, text, retry_at)
 
 
-def _slot_not_found(machine: ScheduledMachine) -> Condition:
-    name = machine.spec.slot_ref.name if machine.spec.slot_ref else ""
-    text = f'spec.slotRef.name: "{name}" is no slot in namespace "{machine.namespace}": create it'
+def _slot_not_found(scheduled_machine: ScheduledMachine) -> Condition:
+    name = scheduled_machine.spec.slot_ref.name if scheduled_machine.spec.slot_ref else ""
+    text = f'spec.slotRef.name: "{name}" is no slot in namespace "{scheduled_machine.namespace}": create it'
     return _machine_ready(False, MachineReason.SLOT_NOT_FOUND, text)
 
 
