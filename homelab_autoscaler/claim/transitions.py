@@ -32,10 +32,13 @@ RELEASE_REASONS: Final = frozenset(
         Reason.CANCELLED_BY_DECREASE,
         Reason.DELETED_BY_HAND,
         Reason.SCHEDULE_ENDED,
+        Reason.KILL_SWITCH,
         Reason.EXPIRED,
     }
 )
 """The reasons with which a source can release a claim. See `ClaimFactory.release`."""
+POWER_OFF_REASONS: Final = frozenset({Reason.DELETED_BY_HAND, Reason.KILL_SWITCH})
+"""The release reasons that mean "power this machine off". All others only mean that it is no longer needed."""
 _COMPLETION_REASONS: Final = RELEASE_REASONS | {Reason.ABANDONED}
 _READY_REASONS: Final = frozenset({Reason.MACHINE_READY, Reason.MACHINE_ADOPTED})
 

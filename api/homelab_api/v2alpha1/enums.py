@@ -174,6 +174,7 @@ class Reason(StrEnum):
     CANCELLED_BY_DECREASE = "CancelledByDecreaseTargetSize"
     DELETED_BY_HAND = "DeletedByHand"
     SCHEDULE_ENDED = "ScheduleEnded"
+    KILL_SWITCH = "KillSwitch"
     EXPIRED = "Expired"
     ABANDONED = "Abandoned"
 

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: scheduledmachines.5spot.finos.org
   annotations:
-    homelab-autoscaler.dev/schema: '2'
+    homelab-autoscaler.dev/schema: '3'
 spec:
   group: 5spot.finos.org
   names:

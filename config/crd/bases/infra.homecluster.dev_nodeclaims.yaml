@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodeclaims.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '2'
+    homelab-autoscaler.dev/schema: '3'
 spec:
   group: infra.homecluster.dev
   names:
@@ -185,6 +185,7 @@ spec:
                 - CancelledByDecreaseTargetSize
                 - DeletedByHand
                 - ScheduleEnded
+                - KillSwitch
                 - Expired
                 - Abandoned
               message:

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodes.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '2'
+    homelab-autoscaler.dev/schema: '3'
 spec:
   group: infra.homecluster.dev
   names:
@@ -3870,6 +3870,7 @@ spec:
                     - CancelledByDecreaseTargetSize
                     - DeletedByHand
                     - ScheduleEnded
+                    - KillSwitch
                     - Expired
                     - Abandoned
                   requestedAt:

@@ -236,9 +236,10 @@ class SlotBackend:
                 snapshot.slot, "the machine was already on before its window opened"
             )
             return BackendResult()
+        reason = Reason.KILL_SWITCH if removal.cause is RemovalCause.KILL_SWITCH else Reason.SCHEDULE_ENDED
         for claim in snapshot.claims:
             if _should_delete(claim, scheduled_machine, removal.cause):
-                self._factory.release(claim, Reason.SCHEDULE_ENDED, drain_timeout=removal.drain_timeout)
+                self._factory.release(claim, reason, drain_timeout=removal.drain_timeout)
         return BackendResult()
 
     def clean_up(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:

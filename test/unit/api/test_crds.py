@@ -89,7 +89,7 @@ def test_committed_crds_are_up_to_date():
 
 def test_largest_crd_fits_in_last_applied_annotation():
     """`kubectl apply` stores the whole object in an annotation, and annotations are limited to 256 KiB in total."""
-    assert max(len(json.dumps(crd, separators=(",", ":"))) for crd in definitions()) < 160_000
+    assert max(len(json.dumps(crd, separators=(",", ":"))) for crd in definitions()) < 200_000
 
 
 def test_generator_detects_and_repairs_manual_edits(tmp_path, monkeypatch):

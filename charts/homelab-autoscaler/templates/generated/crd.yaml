@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '2'
+    homelab-autoscaler.dev/schema: '3'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -534,7 +534,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '2'
+    homelab-autoscaler.dev/schema: '3'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -862,6 +862,7 @@ spec:
                     - CancelledByDecreaseTargetSize
                     - DeletedByHand
                     - ScheduleEnded
+                    - KillSwitch
                     - Expired
                     - Abandoned
                   type: string
@@ -895,7 +896,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '2'
+    homelab-autoscaler.dev/schema: '3'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1077,7 +1078,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '2'
+    homelab-autoscaler.dev/schema: '3'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -4638,6 +4639,7 @@ spec:
                         - CancelledByDecreaseTargetSize
                         - DeletedByHand
                         - ScheduleEnded
+                        - KillSwitch
                         - Expired
                         - Abandoned
                       type: string
@@ -4765,7 +4767,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '2'
+    homelab-autoscaler.dev/schema: '3'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
