@@ -117,6 +117,7 @@ nav:
       - design/schedule-rules.md
       - design/reclaim.md
       - design/power-drivers.md
+      - design/remembered-nodes.md
       - design/provider.md
       - design/energy.md
       - design/runtime.md

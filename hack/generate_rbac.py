@@ -1,4 +1,4 @@
-"""Generate the RBAC roles, the agent's manifests and the Wake-on-LAN policies in config/.
+"""Generate the RBAC roles, the agent's manifests and the admission policies in config/.
 
 The roles come from homelab_autoscaler/install/permissions.py.
 
@@ -25,6 +25,7 @@ from homelab_autoscaler.install.roles import (
     pool_roles,
     web_ui_roles,
 )
+from homelab_autoscaler.install.slot_policy import slot_policy
 from homelab_autoscaler.install.wake_on_lan import wake_on_lan_policies
 
 if TYPE_CHECKING:
@@ -40,6 +41,7 @@ AGENT_HEADER = (
     "# That file explains the design.\n"
 )
 AUTOSCALER_HEADER = AGENT_HEADER.replace("agent.py", "roles.py")
+SLOT_POLICY_HEADER = AGENT_HEADER.replace("agent.py", "slot_policy.py")
 WAKE_HEADER = AGENT_HEADER.replace("agent.py", "wake_on_lan.py")
 
 
@@ -72,6 +74,7 @@ def rendered() -> dict[Path, str]:
         _dump_files(HEADER, files)
         | _dump_files(AUTOSCALER_HEADER, autoscaler)
         | _dump_files(AGENT_HEADER, agent)
+        | _dump_files(SLOT_POLICY_HEADER, {CONFIG / "rbac" / "slot_policy.yaml": slot_policy(InstallNamespaces())})
         | _dump_files(WAKE_HEADER, wake)
     )
 

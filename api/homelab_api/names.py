@@ -96,6 +96,8 @@ ANNOTATION_LEAVE_ATTEMPTS: Final = f"{GROUP}/leave-tries"
 """On a NodeReclaim: the number of attempts to run `reclaimPodSpec`, or `done`."""
 ANNOTATION_MACHINE_IDENTITY: Final = f"{GROUP}/machine-identity"
 """JSON: the identifiers that the machine reported when it last became ready. Detects another machine with its name."""
+ANNOTATION_REMEMBERED_NODE: Final = f"{GROUP}/remembered-node"
+"""On a slot, JSON: the labels, taints, annotations and resources of its last ready node. Remove it to forget them."""
 ANNOTATION_LAST_ADDRESS: Final = f"{GROUP}/last-address"
 """For Wake-on-LAN slots: the machine's IP address when it was last ready. Packets are sent to that subnet."""
 ANNOTATION_PROBE: Final = f"{GROUP}/probe"
@@ -104,6 +106,8 @@ ANNOTATION_PROBE_RESULT: Final = f"{GROUP}/probed"
 """JSON: the last power state query and its result."""
 ANNOTATION_ABANDON: Final = f"{GROUP}/abandon"
 """On a slot or claim, set to its UID: stop waiting for the power-off. The machine may stay on."""
+OPERATOR_ONLY_ANNOTATIONS: Final = (ANNOTATION_REMEMBERED_NODE,)
+"""Slot annotations that an admission policy lets only the operator set or change. Any slot author can remove them."""
 
 # Annotations on claims
 ANNOTATION_END_REASON: Final = f"{GROUP}/end-reason"

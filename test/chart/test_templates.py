@@ -170,7 +170,9 @@ def test_name_and_namespace_overrides_apply_to_all_objects(render):
 
 
 def test_admission_policies_for_privileged_namespace_survive_uninstall(render):
-    policies = [body for key, body in objects(*render("wakeOnLan.enabled=true")).items() if "AdmissionPolicy" in key[0]]
+    added = objects(*render("wakeOnLan.enabled=true")).items()
+    default = objects(*render())
+    policies = [body for key, body in added if "AdmissionPolicy" in key[0] and key not in default]
     assert {body["metadata"].get("annotations", {}).get("helm.sh/resource-policy") for body in policies} == {"keep"}
 
 
