@@ -19,7 +19,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_MACHINE_NODE
 from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
 from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
-from homelab_autoscaler.reclaim.eject import ReclaimProtection
+from homelab_autoscaler.reclaim.eject import Ejector, ReclaimProtection
 from homelab_autoscaler.reclaim.manual_power_on import ManualPowerOn
 from homelab_autoscaler.reclaim.restore import Restorer
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -80,6 +80,7 @@ class ControllerDependencies(Dependencies):
         schedule_disabler: Disables a machine's schedule when the owner requests a reclaim.
         agent_config: Writes the node label and the ConfigMap for the reclaim agent.
         reclaim_protection: Finds the nodes from which a reclaim must eject nothing, such as control plane nodes.
+        ejector: Removes the workloads from a reclaimed machine.
 
     This module also uses the following attributes, which are inherited from `Dependencies`:
 
@@ -120,10 +121,13 @@ class ControllerDependencies(Dependencies):
 
         # Parts of reclaiming that more than one controller uses.
         self.power_button_reclaims = ManualPowerOn(client, recorder)
-        self.returned_machine_restorer = Restorer(client, self.node_writer, self.jobs, settings.return_grace)
+        self.returned_machine_restorer = Restorer(
+            client, self.node_writer, self.jobs, settings.return_grace, options.own_node
+        )
         self.schedule_disabler = ScheduleDisabler(client, recorder)
         self.agent_config = AgentConfigWriter(client, options.agent_namespace, options.namespace)
         self.reclaim_protection = ReclaimProtection(options.own_node, options.own_pod, self.nodes.list)
+        self.ejector = Ejector(self, self.schedule_disabler, self.agent_config, self.reclaim_protection)
 
     def with_denial_reporting(
         self, inner: Reconciler, controller: str, key_for: Callable[[Request], DenialKey]

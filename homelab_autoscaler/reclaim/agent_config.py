@@ -51,8 +51,7 @@ class AgentConfigWriter:
             False if the agent is not installed, which means that its namespace or the manager's Role there is missing.
         """
         if not patterns:
-            if names.LABEL_RECLAIM_AGENT in node.metadata.labels and not self._is_enabled_by_other_operator(node):
-                self._remove(node)
+            self.remove(node)
             return True
         try:
             installed = self._apply_config_map(node, render_config(patterns))
@@ -71,8 +70,13 @@ class AgentConfigWriter:
             return False  # An operator that watches all namespaces treats every label as its own.
         return enabled_by_namespace != self._watched_namespace
 
-    def _remove(self, node: CoreNode) -> None:
-        """Remove the ConfigMap and the label. The label goes last, so that the next sync cleans up after a crash."""
+    def remove(self, node: CoreNode) -> CoreNode:
+        """Remove the ConfigMap and the label, and return the updated node.
+
+        The label is removed last, so that the next sync cleans up after a crash.
+        """
+        if names.LABEL_RECLAIM_AGENT not in node.metadata.labels or self._is_enabled_by_other_operator(node):
+            return node
         try:
             self.delete_config_map(node.name)
         except ApiError as error:
@@ -81,7 +85,7 @@ class AgentConfigWriter:
             if error.status:
                 self._set_label(node, None)
             raise
-        self._set_label(node, None)
+        return self._set_label(node, None)
 
     def delete_config_map(self, node_name: str) -> None:
         """Delete a node's ConfigMap. The node need not exist. A ConfigMap that was recreated meanwhile is kept."""
@@ -115,15 +119,15 @@ class AgentConfigWriter:
             self._client.patch(ConfigMap, name, self._namespace, MergePatch(body))
         return True
 
-    def _set_label(self, node: CoreNode, value: str | None) -> None:
-        """Set the agent's label on the node. A value of None removes the label."""
+    def _set_label(self, node: CoreNode, value: str | None) -> CoreNode:
+        """Set the agent's label and return the updated node. A value of None removes the label."""
         labels = {names.LABEL_RECLAIM_AGENT: value}
         annotations = {names.ANNOTATION_AGENT_ENABLED_BY: self._watched_namespace if value else None}
         body = {"metadata": {"uid": node.uid, "labels": labels, "annotations": annotations}}
         try:
-            self._client.patch(CoreNode, node.name, None, MergePatch(body))
+            return self._client.patch(CoreNode, node.name, None, MergePatch(body))
         except NotFoundError:
-            return
+            return node
 
 
 def _raise_if_admission_denial(error: ForbiddenError) -> None:

@@ -2,7 +2,8 @@
 
 All writes are sent in one go without waiting: delete the startup and shutdown Jobs, remove the agent's label and
 ConfigMap, cordon the node, delete its pods, fail its claims and disable its schedules. The results are then awaited for
-at most 30 seconds. After that, anything left is reported and the reclaim completes anyway.
+at most 30 seconds. After that, anything left is reported and the reclaim completes anyway. A step that fails does not
+stop the others, and is repeated for as long as the machine is reclaimed.
 
 `ReclaimProtection` decides which nodes are protected: the control plane, and a node that the manager cannot leave.
 
@@ -14,6 +15,7 @@ https://github.com/finos/5-spot.
 from __future__ import annotations
 
 import threading
+from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
@@ -21,12 +23,14 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.control_plane import has_control_plane_role
-from homelab_api.v2alpha1 import Reason, ReclaimCondition, ReclaimSource
+from homelab_api.v2alpha1 import Reason, ReclaimCondition
 from homelab_autoscaler.lifecycle.node.patches import reclaim_patch
 from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
+from homelab_autoscaler.reclaim.steps import Step, StepRunner, is_stale_read
+from homelab_autoscaler.runtime import ApiError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Iterator
 
     from homelab_api.core import CoreNode, Pod
     from homelab_api.meta import Condition
@@ -40,6 +44,10 @@ EJECT_TIMEOUT: Final = 30.0
 """Seconds to wait for Jobs, pods and volume attachments to disappear."""
 _MAX_LISTED: Final = 5
 """Number of remaining objects that a condition's message names."""
+_STEPS_OF_CONDITION: Final = {
+    ReclaimCondition.JOBS_STOPPED: (Step.STOP_JOBS,),
+    ReclaimCondition.PODS_GONE: (Step.DELETE_PODS, Step.CHECK_VOLUMES),
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,10 +56,12 @@ class EjectProgress:
 
     Attributes:
         done: Nothing is left, or the wait has timed out.
+        timed_out: The time to wait is over.
         conditions: The NodeReclaim conditions for the individual steps.
     """
 
     done: bool
+    timed_out: bool
     conditions: tuple[Condition, ...]
 
 
@@ -79,99 +89,170 @@ class Ejector:
         self._volumes = VolumeReader(deps.client)
         self._force_after = timedelta(seconds=deps.settings.eject_force_after)
         self._lock = threading.Lock()
-        self._started_at: dict[str, float] = {}  # Monotonic start time of each ejection, by NodeReclaim UID.
+        self._started_at: dict[str, float] = {}  # Monotonic start time of each ejection, by request ID.
 
-    def eject(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, request_id: str) -> EjectProgress:
+    def eject(
+        self,
+        snapshot: SlotSnapshot,
+        steps: StepRunner,
+        *,
+        request_id: str,
+        reason: str,
+        disable_schedules: bool,
+        wait: bool = True,
+    ) -> EjectProgress:
         """Send the remaining writes of the ejection and return its progress.
 
         Args:
             snapshot: The reclaimed slot.
-            reclaim: The slot's NodeReclaim.
+            steps: Collects the errors of the steps.
             request_id: Identifies the reclaim request, so that a schedule is disabled only once per request.
-
-        Raises:
-            ConflictError: The node, a claim or a schedule has changed since it was read.
-            ApiError: A request failed.
+            reason: Why the machine is reclaimed.
+            disable_schedules: Whether to disable the slot's schedules.
+            wait: False to finish in this call, even if pods remain.
         """
-        reason = reclaim.spec.reason or "no reason given"
-        self.delete_power_jobs(snapshot)
-        remaining = self._cordon_and_delete_pods(snapshot)
+        self._delete_power_jobs(snapshot, steps)
+        node = snapshot.node
+        if node is not None:
+            with steps.attempt(Step.REMOVE_AGENT):
+                node = self._agent_config.remove(node)
+        # NoExecute would also evict the manager's own pod, so it is set only at the end of the ejection.
+        node = self._taint(node, "NoSchedule", steps)
+        pods = self._delete_pods(node, steps, include_own_pod=False)
         for claim in snapshot.claims:
             if claim.active:
-                self._deps.claim_status.fail(
-                    claim, Reason.EMERGENCY_RECLAIM, f"the owner reclaimed the machine: {reason}"
-                )
-        # Schedules stay enabled if the owner only powered the machine on, because a window may end that kind of
-        # reclaim. They also stay enabled if the machine was returned, which deletes the NodeReclaim.
-        if reclaim.spec.source is not ReclaimSource.POWER_BUTTON and not reclaim.deleting:
-            for schedule in snapshot.schedules:
+                with steps.attempt(Step.FAIL_CLAIMS):
+                    message = f"the owner reclaimed the machine: {reason}"
+                    self._deps.claim_status.fail(claim, Reason.EMERGENCY_RECLAIM, message)
+        for schedule in snapshot.schedules if disable_schedules else ():
+            with steps.attempt(Step.DISABLE_SCHEDULE):
                 self._disabler.disable(schedule, request_id, reason)
-        job_pods_running = self._deps.jobs.stop_orphaned_pods(snapshot.slot)
-        timed_out = self._start_or_check_timeout(reclaim.uid)
-        if snapshot.node is not None and (timed_out or not remaining):
-            # A rescheduled pod cannot start while its volume is still attached here. Check this last, because it lists
-            # all VolumeAttachments in the cluster.
-            remaining += [
-                f"the VolumeAttachment of {volume}" for volume in self._volumes.awaiting_detach(snapshot.node)
-            ]
-        remaining_job_pods = ["a pod of a power Job"] if job_pods_running else []
-        cordon_reason = "Cordoned" if snapshot.node else "NoNode"
-        return EjectProgress(
-            done=timed_out or not (remaining_job_pods or remaining),
-            conditions=(
-                _progress_condition(ReclaimCondition.JOBS_STOPPED, remaining_job_pods, timed_out=timed_out),
-                new_condition(ReclaimCondition.CORDONED, snapshot.node is not None, cordon_reason),
-                _progress_condition(ReclaimCondition.PODS_GONE, remaining, timed_out=timed_out),
-            ),
+        job_pods = self._stop_job_pods(snapshot, steps)
+        timed_out = not wait or self._start_or_check_timeout(request_id)
+        if timed_out or not pods:
+            pods += self._attached_volumes(node, steps)
+        # Waiting does not help after a denial. The NoExecute taint then lets Kubernetes remove the pods.
+        done = timed_out or not (job_pods or pods or steps.has_transient_error)
+        if done:
+            node = self._taint(node, "NoExecute", steps)
+        conditions = (
+            _progress_condition(ReclaimCondition.JOBS_STOPPED, job_pods, steps, timed_out=timed_out),
+            _cordoned_condition(node, steps),
+            _progress_condition(ReclaimCondition.PODS_GONE, pods, steps, timed_out=timed_out),
         )
+        return EjectProgress(done, timed_out, conditions)
 
-    def delete_power_jobs(self, snapshot: SlotSnapshot) -> None:
+    @contextmanager
+    def eject_if_unrecorded(self, snapshot: SlotSnapshot) -> Iterator[None]:
+        """Wrap a write without which the node's request gets no NodeReclaim. If the write fails, eject anyway.
+
+        The error is still raised, so that the write is retried. Until then, the request blocks power commands.
+        """
+        try:
+            yield
+        except ApiError as error:
+            request = snapshot.reclaim_request
+            if request is not None and not is_stale_read(error) and not snapshot.namespace_conflict:
+                steps = StepRunner(self._deps.clock)
+                self.eject(
+                    snapshot,
+                    steps,
+                    request_id=request.identity,
+                    reason=request.reason,
+                    disable_schedules=True,
+                    wait=False,
+                )
+            raise
+
+    def keep_empty(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> list[Condition]:
+        """Keep Jobs and pods off an ejected machine, even if its node was recreated or manually uncordoned.
+
+        This also deletes the manager's own pod.
+
+        Returns:
+            New values for the conditions that the ejection did not fulfil.
+        """
+        self._delete_power_jobs(snapshot, steps)
+        node = self._taint(snapshot.node, "NoExecute", steps)
+        pods = self._delete_pods(node, steps, include_own_pod=True)
+        fulfilled = {entry.type for entry in reclaim.status.conditions if entry.status == "True"}
+        conditions = []
+        if ReclaimCondition.JOBS_STOPPED not in fulfilled:
+            job_pods = self._stop_job_pods(snapshot, steps)
+            conditions.append(_progress_condition(ReclaimCondition.JOBS_STOPPED, job_pods, steps, timed_out=True))
+        if node is not None or ReclaimCondition.CORDONED not in fulfilled:
+            conditions.append(_cordoned_condition(node, steps))
+        if ReclaimCondition.PODS_GONE not in fulfilled:
+            pods += self._attached_volumes(node, steps)
+            conditions.append(_progress_condition(ReclaimCondition.PODS_GONE, pods, steps, timed_out=True))
+        return conditions
+
+    def forget(self, request_id: str) -> None:
+        """Drop the timer of a finished ejection."""
+        with self._lock:
+            self._started_at.pop(request_id, None)
+
+    def _delete_power_jobs(self, snapshot: SlotSnapshot, steps: StepRunner) -> None:
         """Delete unfinished startup and shutdown Jobs, including any that a concurrent reconcile has just created."""
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN):
-            self._deps.jobs.delete(job)
+            with steps.attempt(Step.STOP_JOBS):
+                self._deps.jobs.delete(job)
 
-    def enforce_empty_node(self, snapshot: SlotSnapshot, *, include_own_pod: bool) -> None:
-        """Keep a reclaimed node cordoned and empty, even if it was recreated or manually uncordoned.
+    def _stop_job_pods(self, snapshot: SlotSnapshot, steps: StepRunner) -> list[str]:
+        """Delete the pods of deleted Jobs, and return what remains."""
+        with steps.attempt(Step.STOP_JOBS):
+            return ["a pod of a power Job"] if self._deps.jobs.stop_orphaned_pods(snapshot.slot) else []
+        return []
 
-        Args:
-            snapshot: The reclaimed slot.
-            include_own_pod: Also delete the manager's own pod. This is safe once the slot records the ejection.
-        """
-        if snapshot.node is None:
-            return
-        node, _ = self._deps.node_writer.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoExecute"))
+    def _taint(self, node: CoreNode | None, effect: str, steps: StepRunner) -> CoreNode | None:
+        """Cordon and taint the node, and return its latest known version."""
+        if node is not None:
+            with steps.attempt(Step.CORDON):
+                return self._deps.node_writer.apply(node, reclaim_patch(node, effect))
+        return node
+
+    def _delete_pods(self, node: CoreNode | None, steps: StepRunner, *, include_own_pod: bool) -> list[str]:
+        """Delete the node's pods, and return those that are known to remain."""
 
         def is_spared(pod: Pod) -> bool:
             return not include_own_pod and self._protection.is_own_pod(pod)
 
-        self._deps.evictor.eject(node, keep=is_spared, force_after=self._force_after)
+        if node is not None:
+            with steps.attempt(Step.DELETE_PODS):
+                return self._deps.evictor.eject(node, keep=is_spared, force_after=self._force_after)
+        return []
 
-    def forget(self, reclaim: NodeReclaim) -> None:
-        """Drop the timer of a finished ejection."""
-        with self._lock:
-            self._started_at.pop(reclaim.uid, None)
+    def _attached_volumes(self, node: CoreNode | None, steps: StepRunner) -> list[str]:
+        """Return the attachments that keep rescheduled pods from starting. This lists those of the whole cluster."""
+        if node is not None:
+            with steps.attempt(Step.CHECK_VOLUMES):
+                return [f"the VolumeAttachment of {volume}" for volume in self._volumes.awaiting_detach(node)]
+        return []
 
-    def _cordon_and_delete_pods(self, snapshot: SlotSnapshot) -> list[str]:
-        """Remove the agent's label and ConfigMap, cordon the node and delete its pods. Return the pods that remain."""
-        if snapshot.node is None:
-            return []
-        self._agent_config.sync(snapshot.node, patterns=())
-        # NoExecute would also evict the manager's own pod. `enforce_empty_node` sets it at the end of the ejection.
-        node, _ = self._deps.node_writer.try_apply(snapshot.node, reclaim_patch(snapshot.node, "NoSchedule"))
-        return self._deps.evictor.eject(node, keep=self._protection.is_own_pod, force_after=self._force_after)
-
-    def _start_or_check_timeout(self, reclaim_uid: str) -> bool:
-        """Return whether the wait has timed out. The first call for a reclaim starts its timer.
+    def _start_or_check_timeout(self, request_id: str) -> bool:
+        """Return whether the wait has timed out. The first call for a request starts its timer.
 
         The timer is in memory, so a new leader waits the full time again.
         """
         now = self._deps.clock.monotonic()
         with self._lock:
-            return now - self._started_at.setdefault(reclaim_uid, now) >= EJECT_TIMEOUT
+            return now - self._started_at.setdefault(request_id, now) >= EJECT_TIMEOUT
 
 
-def _progress_condition(condition_type: ReclaimCondition, remaining: list[str], *, timed_out: bool) -> Condition:
-    """Return a condition that is True if nothing remains and otherwise lists what remains."""
+def _cordoned_condition(node: CoreNode | None, steps: StepRunner) -> Condition:
+    if node is None:
+        return new_condition(ReclaimCondition.CORDONED, False, "NoNode")
+    if steps.failed(Step.CORDON) and reclaim_patch(node, "NoSchedule"):
+        return new_condition(ReclaimCondition.CORDONED, False, "StepFailed", steps.describe_failures(Step.CORDON))
+    return new_condition(ReclaimCondition.CORDONED, True, "Cordoned")
+
+
+def _progress_condition(
+    condition_type: ReclaimCondition, remaining: list[str], steps: StepRunner, *, timed_out: bool
+) -> Condition:
+    """Return a condition that is True if nothing remains, and otherwise lists what remains or which step failed."""
+    if failures := steps.describe_failures(*_STEPS_OF_CONDITION[condition_type]):
+        return new_condition(condition_type, False, "StepFailed", failures)
     if not remaining:
         return new_condition(condition_type, True, "Gone")
     text = ", ".join(remaining[:_MAX_LISTED])

@@ -1,7 +1,8 @@
 """Restores the slot and the node after the owner returns a reclaimed machine.
 
 The machine stays on without a claim for the return grace period, because the owner may still be using it. The node
-stays unschedulable until a claim needs it, but pods are no longer evicted from it.
+stays unschedulable until a claim needs it, but pods are no longer evicted from it. A node that is never powered off,
+such as a control plane node, is uncordoned immediately.
 
 A return can be repeated safely with the same start time (`since`). A later start time extends the grace period. The
 grace period is written first, because the next reconcile of the slot could otherwise power off the machine while the
@@ -11,14 +12,16 @@ owner is using it.
 from __future__ import annotations
 
 from datetime import timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
+from homelab_api.control_plane import is_control_plane
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, returning_patch
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.reclaim_request import last_handled_request, return_grace_end
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -29,19 +32,26 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client
 
+_SAME_RETURN_WINDOW: Final = timedelta(minutes=1)
+"""A retry within this time does not extend the grace period. That write would trigger the next retry immediately."""
+
 
 class Restorer:
     """Lets returned machines rejoin their pool.
 
     Args:
         grace_seconds: How long a returned machine stays on without a claim.
+        own_node: The node that runs this manager, or "" if unknown.
     """
 
-    def __init__(self, client: Client, node_writer: NodeWriter, jobs: JobClient, grace_seconds: float) -> None:
+    def __init__(
+        self, client: Client, node_writer: NodeWriter, jobs: JobClient, grace_seconds: float, own_node: str
+    ) -> None:
         self._client = client
         self._node_writer = node_writer
         self._jobs = jobs
         self._grace = timedelta(seconds=grace_seconds)
+        self._own_node = own_node
 
     def restore(self, snapshot: SlotSnapshot, since: datetime) -> None:
         """Apply the remaining writes of a return that started at `since`.
@@ -49,7 +59,7 @@ class Restorer:
         A machine that is confirmed off gets no return grace period, because its owner is not using it.
 
         Raises:
-            ConflictError: The slot has changed since it was read.
+            ApiError: A write failed, for example because the slot or the node has changed since it was read.
         """
         until = format_time(since + self._grace)
         already_set = snapshot.slot.metadata.annotations.get(names.ANNOTATION_RETURN_UNTIL) == until
@@ -62,18 +72,24 @@ class Restorer:
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_RECLAIM):
             # This is the leave Job. It would otherwise remove the machine from the cluster right after its return.
             self._jobs.delete(job)
-        if snapshot.node is not None:
-            # If the patch is rejected, the reclaim taint stays on the node, so `finish_missed_return` tries again.
-            self._node_writer.try_apply(snapshot.node, returning_patch(snapshot.node))
+        if (node := snapshot.node) is not None:
+            patch = cleanup_patch(node) if self._stays_on(node, snapshot.slot) else returning_patch(node)
+            self._node_writer.apply(node, patch)
+
+    def _stays_on(self, node: CoreNode, slot: Node) -> bool:
+        """Return whether the node is protected from shutdowns. Without a claim, it would stay cordoned forever."""
+        return not slot.spec.allow_control_plane and (is_control_plane(node) or node.name == self._own_node)
 
     def clean_up_node(self, node: CoreNode) -> None:
-        """Remove the operator's cordon and taints, and any reclaim request, from a node whose slot was deleted."""
-        # A rejected patch is ignored and not retried. The cordon and taints then stay on the node.
-        node, _ = self._node_writer.try_apply(node, cleanup_patch(node))
-        clear_request(self._client, node)
+        """Remove the operator's cordon and taints, and any reclaim request, from a node whose slot was deleted.
+
+        Raises:
+            ApiError: A write failed.
+        """
+        clear_request(self._client, self._node_writer.apply(node, cleanup_patch(node)))
 
     def finish_missed_return(self, snapshot: SlotSnapshot) -> bool:
-        """Finish returning a machine whose NodeReclaim was force-deleted.
+        """Finish returning a machine whose NodeReclaim was force-deleted, or whose node has become protected.
 
         Such a machine is no longer reclaimed, but its node still has the reclaim taint.
 
@@ -85,5 +101,9 @@ class Restorer:
             return False
         if not any(taint.key == names.TAINT_RECLAIMED for taint in node.spec.taints):
             return False
-        self.restore(snapshot, snapshot.now)
+        if snapshot.namespace_conflict and last_handled_request(snapshot.slot) is None:
+            return False  # The taint belongs to a reclaim of the other namespace's slot.
+        until = return_grace_end(snapshot.slot)
+        is_retry = until is not None and timedelta() <= snapshot.now + self._grace - until < _SAME_RETURN_WINDOW
+        self.restore(snapshot, until - self._grace if until is not None and is_retry else snapshot.now)
         return True

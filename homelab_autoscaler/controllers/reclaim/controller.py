@@ -28,9 +28,9 @@ from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim, ReclaimCondition,
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
-from homelab_autoscaler.reclaim.eject import Ejector
-from homelab_autoscaler.reclaim.leave_job import LeaveJobRunner
+from homelab_autoscaler.reclaim.leave_job import LeaveJobResult, LeaveJobRunner
 from homelab_autoscaler.reclaim.request import clear_request
+from homelab_autoscaler.reclaim.steps import Step, StepRunner
 from homelab_autoscaler.runtime import (
     DEDUPE_BY_REASON,
     ConflictError,
@@ -48,12 +48,15 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.reclaim.eject import EjectProgress
     from homelab_autoscaler.runtime import Request
 
 T = TypeVar("T")
 
 _POLL_INTERVAL: Final = 0.5
 """Seconds between reconciles during an ejection."""
+_LEFTOVER_POLL_INTERVAL: Final = 60.0
+"""Seconds between reconciles while pods or volumes remain after the ejection. They are not watched."""
 _MIN_REQUEUE_DELAY: Final = 0.01
 """Seconds to wait if the requeue time has already passed."""
 _CLAIM_WAIT: Final = timedelta(seconds=5)
@@ -79,7 +82,6 @@ class ReclaimReconciler:
 
     def __init__(self, deps: ControllerDependencies) -> None:
         self._deps = deps
-        self._ejector = Ejector(deps, deps.schedule_disabler, deps.agent_config, deps.reclaim_protection)
         self._leave_jobs = LeaveJobRunner(deps, deps.options.jobs)
         self._running_since: datetime | None = None  # The time of this process's first reconcile.
 
@@ -93,15 +95,28 @@ class ReclaimReconciler:
         if snapshot is None:
             self._finalize_without_slot(reclaim)
             return Result()
+        steps = StepRunner(self._deps.clock)
         if names.FINALIZER_RECLAIM not in reclaim.metadata.finalizers:
             if reclaim.deleting:
                 return Result()
             # Record the node's name, so that `_finalize_without_slot` can find the node if the slot is deleted.
             new_annotations = {names.ANNOTATION_RECLAIMED_NODE_NAME: snapshot.node_name}
-            reclaim = self._patch_finalizers(
-                reclaim, [*reclaim.metadata.finalizers, names.FINALIZER_RECLAIM], new_annotations
-            )
-        return self._run_stage(snapshot, reclaim)
+            with steps.attempt(Step.ADD_FINALIZER):
+                finalizers = [*reclaim.metadata.finalizers, names.FINALIZER_RECLAIM]
+                reclaim = self._patch_finalizers(reclaim, finalizers, new_annotations)
+            if steps.failed(Step.ADD_FINALIZER) and not self._still_exists(reclaim, steps):
+                return Result()
+        delays = (self._run_stage(snapshot, reclaim, steps).requeue_after, steps.retry_after)
+        return Result(requeue_after=min((delay for delay in delays if delay is not None), default=None))
+
+    def _still_exists(self, reclaim: NodeReclaim, steps: StepRunner) -> bool:
+        """Return False if the API server shows that the cached NodeReclaim has been deleted."""
+        with steps.attempt(Step.ADD_FINALIZER):
+            try:
+                return self._deps.client.get(NodeReclaim, reclaim.name, reclaim.namespace).uid == reclaim.uid
+            except NotFoundError:
+                return False
+        return True
 
     def _finalize_without_slot(self, reclaim: NodeReclaim) -> None:
         """Remove the finalizer of a deleted NodeReclaim whose slot no longer exists."""
@@ -113,26 +128,27 @@ class ReclaimReconciler:
             self._deps.returned_machine_restorer.clean_up_node(node)
         self._remove_finalizer(reclaim)
 
-    def _run_stage(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> Result:
+    def _run_stage(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> Result:
         """Run the current stage: eject the pods, keep the machine reclaimed, or return it."""
         if snapshot.node is not None:
             protection_reason = snapshot.namespace_conflict or self._deps.reclaim_protection.protection_reason(
                 snapshot.node, snapshot.slot
             )
             if protection_reason:
-                return self._handle_protected_node(snapshot, reclaim, protection_reason)
+                return self._handle_protected_node(snapshot, reclaim, steps, protection_reason)
         if snapshot.needs_ejection(reclaim):
-            return self._eject(snapshot, reclaim)
+            return self._eject(snapshot, reclaim, steps)
         if reclaim.deleting:
-            return self._return_machine(snapshot, reclaim)
-        return self._keep_reclaimed(snapshot, reclaim)
+            return self._return_machine(snapshot, reclaim, steps)
+        return self._keep_reclaimed(snapshot, reclaim, steps)
 
-    def _eject(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> Result:
+    def _eject(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> Result:
         """Advance the ejection, and record the request as handled on the slot when it is done."""
         if reclaim.deleting and snapshot.was_ejected(reclaim):
             # This NodeReclaim has done its ejection, so the owner must have made a new request during the return. The
             # new request blocks power commands by itself and gets its own NodeReclaim.
-            self._remove_finalizer(reclaim)
+            with self._deps.ejector.eject_if_unrecorded(snapshot):
+                self._remove_finalizer(reclaim)
             return Result()
         by_power_button = reclaim.spec.source is ReclaimSource.POWER_BUTTON
         if by_power_button and snapshot.reclaim_request is not None and not reclaim.deleting:
@@ -141,33 +157,57 @@ class ReclaimReconciler:
         request_key = _request_to_handle(snapshot, reclaim)
         # A NodeReclaim that was created without a request is identified by its own UID.
         request_id = request_key.identity if request_key.requested_at else reclaim.uid
-        progress = self._ejector.eject(snapshot, reclaim, request_id)
-        # Write the conditions before recording the request as handled. No reconcile computes them after that, so a
-        # crash would lose them.
-        self._update_status(reclaim, ReclaimPhase.EJECTING, snapshot, progress.conditions)
+        reason = reclaim.spec.reason or "no reason given"
+        # Schedules stay enabled if the owner only powered the machine on, because a window may end that kind of
+        # reclaim. They also stay enabled if the machine was returned, which deletes the NodeReclaim.
+        disable_schedules = not by_power_button and not reclaim.deleting
+        progress = self._deps.ejector.eject(
+            snapshot, steps, request_id=request_id, reason=reason, disable_schedules=disable_schedules
+        )
         if not progress.done:
+            self._update_status(reclaim, ReclaimPhase.EJECTING, snapshot, progress.conditions, steps)
             return Result(requeue_after=_POLL_INTERVAL)
-        # Add the NoExecute taint. Do not delete the operator's own pod until the slot records the ejection.
-        self._ejector.enforce_empty_node(snapshot, include_own_pod=False)
-        self._record_as_handled(snapshot, reclaim, request_key)
-        self._ejector.forget(reclaim)
-        self._update_status(reclaim, ReclaimPhase.HELD, snapshot, progress.conditions)
-        message = f"the owner reclaimed the machine: {reclaim.spec.reason or 'no reason given'}"
+        # A recorded request is removed from the node and never disables a schedule again.
+        if not steps.failed(Step.DISABLE_SCHEDULE):
+            with steps.attempt(Step.RECORD):
+                self._record_as_handled(snapshot, reclaim, request_key)
+        if steps.failed(Step.DISABLE_SCHEDULE, Step.RECORD):
+            return self._continue_unrecorded(snapshot, reclaim, steps, progress)
+        self._deps.ejector.forget(request_id)
+        # The node's annotations may already belong to a newer request, which must be kept.
+        on_node = read_reclaim_request(snapshot.node)
+        if snapshot.node is not None and on_node is not None and on_node.identity == request_key.identity:
+            with steps.attempt(Step.CLEAR_REQUEST):
+                clear_request(self._deps.client, snapshot.node)
+        self._update_status(reclaim, ReclaimPhase.HELD, snapshot, progress.conditions, steps)
+        message = f"the owner reclaimed the machine: {reason}"
         self._deps.recorder.event(snapshot.slot, "Warning", events.MACHINE_RECLAIMED, message)
         return Result(requeue_after=_POLL_INTERVAL)
 
+    def _continue_unrecorded(
+        self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner, progress: EjectProgress
+    ) -> Result:
+        """Run the steps that follow the ejection, although the request cannot be recorded as handled yet."""
+        if reclaim.deleting or (steps.has_transient_error and not progress.timed_out):
+            self._update_status(reclaim, ReclaimPhase.EJECTING, snapshot, progress.conditions, steps)
+            return Result()
+        leave = self._run_leave_job(snapshot, reclaim, steps)
+        self._update_status(reclaim, ReclaimPhase.HELD, snapshot, [*progress.conditions, *leave.conditions], steps)
+        return Result(requeue_after=_seconds_until(leave.requeue_at, snapshot.now))
+
     def _record_as_handled(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, request_key: _RequestKey) -> None:
-        """Write the slot's `last-reclaim` annotation, then remove the request's annotations from the node."""
+        """Write the slot's `last-reclaim` annotation."""
         # Without a request, the NodeReclaim's creation time is used as the request time.
         requested_at = request_key.requested_at or format_time(reclaim.metadata.creation_timestamp or snapshot.now)
         handled = HandledReclaimRequest(request_key.node_uid, requested_at, reclaim.uid).serialize()
         patch_slot_metadata(self._deps.client, snapshot.slot, {"annotations": {names.ANNOTATION_LAST_RECLAIM: handled}})
-        # The node's annotations may already belong to a newer request, which must be kept.
-        on_node = read_reclaim_request(snapshot.node)
-        if snapshot.node is not None and on_node is not None and on_node.identity == request_key.identity:
-            clear_request(self._deps.client, snapshot.node)
 
-    def _keep_reclaimed(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> Result:
+    def _run_leave_job(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> LeaveJobResult:
+        with steps.attempt(Step.LEAVE):
+            return self._leave_jobs.reconcile(snapshot, reclaim)
+        return LeaveJobResult()
+
+    def _keep_reclaimed(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> Result:
         """Keep pods and Jobs off the machine until its owner returns it.
 
         An owner who reclaimed the machine by pressing its power button returns it by powering it off.
@@ -176,11 +216,10 @@ class ReclaimReconciler:
             with contextlib.suppress(NotFoundError, ConflictError):
                 self._deps.client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
             return Result()
-        self._clear_handled_request(snapshot)
-        self._ejector.delete_power_jobs(snapshot)
-        self._ejector.enforce_empty_node(snapshot, include_own_pod=True)
-        progress = self._leave_jobs.reconcile(snapshot, reclaim)
-        self._update_status(reclaim, ReclaimPhase.HELD, snapshot, progress.conditions)
+        self._clear_handled_request(snapshot, steps)
+        conditions = self._deps.ejector.keep_empty(snapshot, reclaim, steps)
+        leave = self._run_leave_job(snapshot, reclaim, steps)
+        self._update_status(reclaim, ReclaimPhase.HELD, snapshot, [*conditions, *leave.conditions], steps)
         reclaimed_at = reclaim.metadata.creation_timestamp or snapshot.now
         if snapshot.now >= reclaimed_at + _REMINDER_INTERVAL:
             message = (
@@ -194,17 +233,19 @@ class ReclaimReconciler:
                 dedupe=DEDUPE_BY_REASON,
                 dedupe_window=_REMINDER_INTERVAL.total_seconds(),
             )
-        delays = [_REMINDER_INTERVAL.total_seconds()]
-        if progress.requeue_at is not None:
-            delays.append(max(_MIN_REQUEUE_DELAY, (progress.requeue_at - snapshot.now).total_seconds()))
-        return Result(requeue_after=min(delays))
+        has_leftovers = any(condition.reason == "GivenUp" for condition in conditions)
+        interval = _LEFTOVER_POLL_INTERVAL if has_leftovers else _REMINDER_INTERVAL.total_seconds()
+        return Result(requeue_after=min(interval, _seconds_until(leave.requeue_at, snapshot.now) or interval))
 
-    def _return_machine(self, snapshot: SlotSnapshot, reclaim: NodeReclaim) -> Result:
+    def _return_machine(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> Result:
         """Return the machine to its pool, as soon as it has a claim or after a short wait without one."""
         deleted_at = reclaim.metadata.deletion_timestamp or snapshot.now
-        self._deps.returned_machine_restorer.restore(snapshot, deleted_at)
-        self._clear_handled_request(snapshot)
-        self._update_status(reclaim, ReclaimPhase.RETURNING, snapshot, ())
+        with steps.attempt(Step.RESTORE):
+            self._deps.returned_machine_restorer.restore(snapshot, deleted_at)
+        self._clear_handled_request(snapshot, steps)
+        self._update_status(reclaim, ReclaimPhase.RETURNING, snapshot, (), steps)
+        if steps.failed(Step.RESTORE):
+            return Result()  # The NodeReclaim keeps blocking power commands, because the grace period may be missing.
         # A schedule cannot claim the machine while the operator is down, so that time does not count.
         waiting_since = max(deleted_at, self._running_since or deleted_at)
         remaining = (waiting_since + _CLAIM_WAIT - snapshot.now).total_seconds()
@@ -216,10 +257,13 @@ class ReclaimReconciler:
         )
         return Result()
 
-    def _handle_protected_node(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, protection_reason: str) -> Result:
+    def _handle_protected_node(
+        self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner, protection_reason: str
+    ) -> Result:
         """Eject nothing from a node that is protected or belongs to a slot in another namespace.
 
-        The NodeReclaim still blocks power commands for as long as it exists.
+        The NodeReclaim still blocks power commands for as long as it exists. If the node became protected after its
+        ejection, the slot controller restores it once the NodeReclaim is gone.
         """
         if reclaim.deleting:
             self._remove_finalizer(reclaim)
@@ -229,10 +273,10 @@ class ReclaimReconciler:
             "during the reclaim"
         )
         self._deps.recorder.event(snapshot.slot, "Warning", events.NODE_PROTECTED, message, dedupe=DEDUPE_BY_REASON)
-        self._update_status(reclaim, ReclaimPhase.HELD, snapshot, ())
+        self._update_status(reclaim, ReclaimPhase.HELD, snapshot, (), steps)
         return Result(requeue_after=self._deps.reclaim_protection.recheck_after(snapshot.node_name))
 
-    def _clear_handled_request(self, snapshot: SlotSnapshot) -> None:
+    def _clear_handled_request(self, snapshot: SlotSnapshot, steps: StepRunner) -> None:
         """Remove the node annotations of a request that has already been handled."""
         reclaim_request = read_reclaim_request(snapshot.node)
         if (
@@ -240,12 +284,20 @@ class ReclaimReconciler:
             and reclaim_request is not None
             and is_already_handled(reclaim_request, snapshot.slot)
         ):
-            clear_request(self._deps.client, snapshot.node)
+            with steps.attempt(Step.CLEAR_REQUEST):
+                clear_request(self._deps.client, snapshot.node)
 
     def _update_status(
-        self, reclaim: NodeReclaim, phase: ReclaimPhase, snapshot: SlotSnapshot, changes: Iterable[Condition]
+        self,
+        reclaim: NodeReclaim,
+        phase: ReclaimPhase,
+        snapshot: SlotSnapshot,
+        changes: Iterable[Condition],
+        steps: StepRunner,
     ) -> None:
-        if phase is ReclaimPhase.HELD:
+        if failures := steps.describe_failures():
+            ready = new_condition(ReclaimCondition.READY, False, "StepFailed", f"The operator {failures}.")
+        elif phase is ReclaimPhase.HELD:
             ready = new_condition(ReclaimCondition.READY, True, "InIntendedState", "The machine is reclaimed.")
         else:
             ready = new_condition(ReclaimCondition.READY, False, "Progressing", f"The phase is {phase}.")
@@ -256,7 +308,8 @@ class ReclaimReconciler:
             "conditions": [entry.to_json() for entry in merged],
             "observedGeneration": reclaim.metadata.generation,
         }
-        self._deps.client.patch_status(reclaim, status)
+        with steps.attempt(Step.UPDATE_STATUS):
+            self._deps.client.patch_status(reclaim, status)
 
     def _remove_finalizer(self, reclaim: NodeReclaim) -> None:
         self._patch_finalizers(
@@ -273,6 +326,10 @@ class ReclaimReconciler:
             **({"annotations": new_annotations} if new_annotations else {}),
         }
         return self._deps.client.patch(NodeReclaim, reclaim.name, reclaim.namespace, MergePatch({"metadata": metadata}))
+
+
+def _seconds_until(time: datetime | None, now: datetime) -> float | None:
+    return None if time is None else max(_MIN_REQUEUE_DELAY, (time - now).total_seconds())
 
 
 def return_hint(slot_name: str) -> str:

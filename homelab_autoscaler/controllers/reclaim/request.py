@@ -71,9 +71,11 @@ class ReclaimRequestReconciler:
             return Result()
         if not reclaim_request.has_timestamp:
             # The time identifies the request. Writing it triggers the next reconcile, which creates the NodeReclaim.
-            set_request_time(self._deps.client, node, self._deps.clock.now())
+            with self._deps.ejector.eject_if_unrecorded(snapshot):
+                set_request_time(self._deps.client, node, self._deps.clock.now())
             return Result()
-        return self._ensure_node_reclaim(snapshot, reclaim_request)
+        with self._deps.ejector.eject_if_unrecorded(snapshot):
+            return self._ensure_node_reclaim(snapshot, reclaim_request)
 
     def _reject(
         self, node: CoreNode, reclaim_request: ReclaimRequest, protection_reason: str, related: Sequence[KubeObject]

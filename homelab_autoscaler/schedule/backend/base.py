@@ -160,7 +160,7 @@ class ScheduleBackend(Protocol):
     def reclaim(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, now: datetime) -> BackendResult:
         """Start or continue taking the machine out of the cluster for its owner.
 
-        The reclaim request is stored in the status before any action is taken.
+        The reclaim request is stored in the status before the machine is removed.
         """
         ...
 

@@ -40,7 +40,7 @@ from homelab_autoscaler.schedule.backend.capi.node import (
     schedule_cleanup_patch,
 )
 from homelab_autoscaler.schedule.backend.capi.reclaim import CapiReclaimer
-from homelab_autoscaler.schedule.backend.capi.status import machine_ready_condition, status_refs
+from homelab_autoscaler.schedule.backend.capi.status import machine_ready_condition, status_refs, stored_refs
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -109,6 +109,7 @@ class CapiBackend:
         self._managed_by_slot = managed_by_slot
         self._reclaimer = CapiReclaimer(
             client=client,
+            clock=clock,
             node_writer=node_writer,
             evictor=evictor,
             deleter=self._deleter,
@@ -126,7 +127,13 @@ class CapiBackend:
         except ApiError as error:
             if error.refused and is_abandoned(scheduled_machine):
                 return ObservedCapiMachine()  # Report no objects, so that the deletion can finish without access.
-            raise
+            objects = self._finder.find_without_parts(scheduled_machine, error)
+            request = self._reclaimer.pending_request(scheduled_machine, objects.node)
+            if request is None:
+                raise
+            return ObservedCapiMachine(
+                exists=True, reclaim_request=request, refs=stored_refs(scheduled_machine), objects=objects
+            )
         capi_machine = objects.machine
         return ObservedCapiMachine(
             exists=bool(objects.owned),

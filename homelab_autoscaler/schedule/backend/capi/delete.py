@@ -26,7 +26,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Drain
 from homelab_autoscaler.lifecycle.node.patches import drain_patch, is_unschedulable
 from homelab_autoscaler.runtime import ApiError, MergePatch, NotFoundError
-from homelab_autoscaler.schedule.backend.base import BackendResult
+from homelab_autoscaler.schedule.backend.base import BackendResult, RemovalCause
 from homelab_autoscaler.schedule.backend.capi.lookup import POLL_INTERVAL, adopt_objects
 from homelab_autoscaler.schedule.backend.capi.node import with_uid_annotation
 from homelab_autoscaler.schedule.backend.capi.objects import SKIP_DETACH, SKIP_DRAIN, DeletionTimeouts
@@ -192,13 +192,16 @@ class MachineDeleter:
         # The operator cannot reach a node in another cluster. Cluster API drains it, using the timeout set here.
         capi_should_drain = objects.in_other_cluster and bool(removal.drain_timeout)
         self._prepare_for_deletion(
-            capi_machine, DeletionTimeouts(removal.drain_timeout), skip_drain=not capi_should_drain
+            capi_machine,
+            DeletionTimeouts(removal.drain_timeout),
+            skip_drain=not capi_should_drain,
+            is_urgent=removal.cause is RemovalCause.KILL_SWITCH,
         )
         self._delete(capi_machine)
         return BackendResult(done=False, requeue_at=now + POLL_INTERVAL)
 
     def _prepare_for_deletion(
-        self, capi_machine: Unstructured, timeouts: DeletionTimeouts, *, skip_drain: bool
+        self, capi_machine: Unstructured, timeouts: DeletionTimeouts, *, skip_drain: bool, is_urgent: bool
     ) -> None:
         """Set the Machine's timeouts and optionally skip Cluster API's drain, even if its deletion has started."""
         patch: JsonObject = {}
@@ -216,9 +219,9 @@ class MachineDeleter:
         try:
             self._client.patch(type(capi_machine), capi_machine.name, capi_machine.namespace, MergePatch(patch))
         except ApiError as error:
-            if not error.refused:
+            if not error.refused and not is_urgent:
                 raise
-            # A Machine that cannot be patched can still be deleted.
+            # A Machine that cannot be patched can still be deleted. The patch is repeated during the deletion.
             log.warning(
                 "cannot patch the Machine, its deletion may be delayed",
                 machine=capi_machine.name,

@@ -61,6 +61,7 @@ class CapiObjects:
         leftover_node: A node that an earlier Machine left behind and that still has the ScheduledMachine's UID. Cluster
             API does not delete the nodes of a Cluster whose control plane it does not know, and the kubelet may still
             be running.
+        lookup_error: Why the parts could not be read. Only a reclaim continues without them.
     """
 
     owned: tuple[tuple[MachinePart, Unstructured], ...] = ()
@@ -68,6 +69,7 @@ class CapiObjects:
     node: CoreNode | None = None
     node_name: str = ""
     leftover_node: CoreNode | None = None
+    lookup_error: ApiError | None = None
 
     def part(self, part: MachinePart) -> Unstructured | None:
         """Return the first owned object of the given part, or None."""
@@ -135,6 +137,10 @@ class CapiObjectFinder:
             node_name=current_node_name,
             leftover_node=self._find_leftover_node(scheduled_machine, current_node_name),
         )
+
+    def find_without_parts(self, scheduled_machine: ScheduledMachine, error: ApiError) -> CapiObjects:
+        """Return only the node that the status names, because `find` has failed with `error`."""
+        return CapiObjects(node=self._find_leftover_node(scheduled_machine, current_node_name=""), lookup_error=error)
 
     def _candidate_kinds(
         self, scheduled_machine: ScheduledMachine, part: MachinePart, capi_machine: Unstructured | None

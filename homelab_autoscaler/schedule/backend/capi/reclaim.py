@@ -4,6 +4,8 @@ The request is first copied to the ScheduledMachine's status, because the node a
 Then the pods are deleted, the schedule is disabled, and the Cluster API Machine is deleted without a drain. If the node
 still exists after that, it stays cordoned until the owner ends the reclaim, because its kubelet could accept pods.
 
+A step that fails does not stop the others. Only the Machine's deletion waits until the request is in the status.
+
 See docs/design/reclaim.md.
 """
 
@@ -13,9 +15,13 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from homelab_api.conditions import new_condition
+from homelab_api.fivespot.v1alpha1 import MachineCondition, MachineReason
+from homelab_api.meta import format_time
 from homelab_autoscaler.lifecycle.node.patches import reclaim_patch
 from homelab_autoscaler.reclaim.auto_return import new_capi_reclaim_status, with_disabled_generation
 from homelab_autoscaler.reclaim.request import clear_request, set_request_time
+from homelab_autoscaler.reclaim.steps import Step, StepRunner
 from homelab_autoscaler.schedule.backend.base import BackendResult, RemovalCause, RemovalRequest
 from homelab_autoscaler.schedule.backend.capi.node import with_uid_annotation
 from homelab_autoscaler.slot.reclaim_request import ReclaimRequest, read_reclaim_request
@@ -31,7 +37,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
     from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
     from homelab_autoscaler.reclaim.eject import ReclaimProtection
-    from homelab_autoscaler.runtime import Client
+    from homelab_autoscaler.runtime import Client, Clock
     from homelab_autoscaler.schedule.backend.capi.delete import MachineDeleter
     from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
 
@@ -62,6 +68,7 @@ class CapiReclaimer:
         self,
         *,
         client: Client,
+        clock: Clock,
         node_writer: NodeWriter,
         evictor: PodEvictor,
         deleter: MachineDeleter,
@@ -72,6 +79,7 @@ class CapiReclaimer:
         force_after: timedelta,
     ) -> None:
         self._client = client
+        self._clock = clock
         self._node_writer = node_writer
         self._evictor = evictor
         self._deleter = deleter
@@ -80,6 +88,7 @@ class CapiReclaimer:
         self._protection = protection
         self._managed_by_slot = managed_by_slot
         self._force_after = force_after
+        self._recording: set[str] = set()  # UIDs of ScheduledMachines whose request is not in the status yet.
 
     def pending_request(self, scheduled_machine: ScheduledMachine, node: CoreNode | None) -> ReclaimRequest | None:
         """Return the request to carry out, or None. New requests on protected or slot-managed nodes are ignored."""
@@ -92,42 +101,98 @@ class CapiReclaimer:
         """Advance the reclaim by one step. The result is `done` when the reclaim is complete."""
         known_nodes = [known for known in (objects.node, objects.leftover_node) if known is not None]
         node = next((known for known in known_nodes if known.uid == request.node_uid), None)
-        if not request.has_timestamp and node is not None:
-            # The timestamp tells this request apart from later ones, so set it before recording the request.
-            set_request_time(self._client, node, now)
-            return BackendResult(done=False, requeue_at=now)
-        if not _is_recorded(scheduled_machine, request):
-            return BackendResult(
-                done=False, requeue_at=now, reclaim=new_capi_reclaim_status(scheduled_machine, request, now)
-            )
-        if node is not None:
-            self._agent_config.sync(node, patterns=())  # Removes the agent's label and ConfigMap.
-            patch = with_uid_annotation(node, scheduled_machine, reclaim_patch(node, "NoSchedule"))
-            node, _ = self._node_writer.try_apply(node, patch)
-            self._evictor.eject(node, keep=self._protection.is_own_pod, force_after=self._force_after)
-            if objects.node is not None and objects.node.uid == node.uid:
-                objects = replace(objects, node=node)  # Pass on the patched node, so that the removal sees the cordon.
-        assert scheduled_machine.status.reclaim is not None
-        record = with_disabled_generation(scheduled_machine, scheduled_machine.status.reclaim)
+        steps = StepRunner(self._clock)
+        record = scheduled_machine.status.reclaim
+        if record is None or not _is_recorded(scheduled_machine, request):
+            return self._record(scheduled_machine, node, request, steps, now)
+        self._recording.discard(scheduled_machine.uid)
+        record = with_disabled_generation(scheduled_machine, record)
         # `disabled_generation` is set once the schedule shows that it was disabled. Never disable it a second time,
         # because a user returns the machine by enabling it.
-        if record.disabled_generation is None:
-            self._disabler.disable(scheduled_machine, request.identity, request.reason)
-        # A reclaim removes the Machine in the same way as the kill switch does.
-        without_drain = RemovalRequest(RemovalCause.KILL_SWITCH, drain_start=now, drain_timeout=timedelta())
-        result = self._deleter.remove(scheduled_machine, objects, without_drain, now)
+        self._eject(scheduled_machine, node, request, steps, disable_schedule=record.disabled_generation is None)
+        result = BackendResult(done=False)
+        with steps.attempt(Step.LEAVE):
+            if objects.lookup_error is not None:
+                raise objects.lookup_error
+            # A reclaim removes the Machine in the same way as the kill switch does. Its node needs no second cordon.
+            without_drain = RemovalRequest(RemovalCause.KILL_SWITCH, drain_start=now, drain_timeout=timedelta())
+            result = self._deleter.remove(scheduled_machine, replace(objects, node=None), without_drain, now)
+        removal_ended = result.done or bool(result.error) or steps.failed(Step.LEAVE)
+        if node is not None and removal_ended and not steps.failed(Step.DISABLE_SCHEDULE):
+            with steps.attempt(Step.CLEAR_REQUEST):
+                clear_request(self._client, node)
         if node is not None and node.name == self._protection.own_node:
             # Delete the manager's own pod now that all urgent writes are sent. The next leader finishes the reclaim.
-            self._evictor.eject(node, keep=lambda _: False, force_after=self._force_after)
-        if not result.done:
-            # Keep the schedule out of the Error phase. The conditions still report a denied removal.
-            return replace(result, error="", reclaim=record)
+            with steps.attempt(Step.DELETE_PODS):
+                self._evictor.eject(node, keep=lambda _: False, force_after=self._force_after)
+        # Nothing repeats these steps once the reclaim is complete.
+        if result.done and not steps.failed(Step.CORDON, Step.DISABLE_SCHEDULE, Step.CLEAR_REQUEST):
+            return BackendResult(reclaim=record.model_copy(update={"handled_at": now}))
+        return _unfinished(replace(result, reclaim=record), steps, now)
+
+    def _record(
+        self,
+        scheduled_machine: ScheduledMachine,
+        node: CoreNode | None,
+        request: ReclaimRequest,
+        steps: StepRunner,
+        now: datetime,
+    ) -> BackendResult:
+        """Return the record of a new request for the status. If an earlier record was not stored, also eject."""
+        if not request.has_timestamp and node is not None:
+            # The timestamp tells this request apart from later ones, so set it before recording the request.
+            with steps.attempt(Step.RECORD):
+                set_request_time(self._client, node, now)
+                return BackendResult(done=False, requeue_at=now)
+            if not steps.describe_failures():  # The node has changed since it was read.
+                return _unfinished(BackendResult(), steps, now)
+        if scheduled_machine.uid in self._recording:
+            self._eject(scheduled_machine, node, request, steps, disable_schedule=True)
+        self._recording.add(scheduled_machine.uid)
+        if not request.has_timestamp and node is not None:
+            request = replace(request, requested_at=format_time(now))
+        record = new_capi_reclaim_status(scheduled_machine, request, now)
+        return BackendResult(done=False, requeue_at=now, reclaim=record)
+
+    def _eject(
+        self,
+        scheduled_machine: ScheduledMachine,
+        node: CoreNode | None,
+        request: ReclaimRequest,
+        steps: StepRunner,
+        *,
+        disable_schedule: bool,
+    ) -> None:
+        """Remove the agent, cordon the node, delete its pods and disable the schedule."""
         if node is not None:
-            clear_request(self._client, node)
-        return BackendResult(reclaim=record.model_copy(update={"handled_at": now}))
+            with steps.attempt(Step.REMOVE_AGENT):
+                node = self._agent_config.remove(node)
+            with steps.attempt(Step.CORDON):
+                patch = with_uid_annotation(node, scheduled_machine, reclaim_patch(node, "NoSchedule"))
+                node = self._node_writer.apply(node, patch)
+            with steps.attempt(Step.DELETE_PODS):
+                self._evictor.eject(node, keep=self._protection.is_own_pod, force_after=self._force_after)
+        if disable_schedule:
+            with steps.attempt(Step.DISABLE_SCHEDULE):
+                self._disabler.disable(scheduled_machine, request.identity, request.reason)
+        if node is not None and steps.failed(Step.DELETE_PODS):
+            with steps.attempt(Step.CORDON):  # Let Kubernetes remove the pods instead.
+                self._node_writer.apply(node, reclaim_patch(node, "NoExecute"))
 
     def clear_handled_request(self, scheduled_machine: ScheduledMachine, node: CoreNode) -> None:
         """Remove the annotations of an already handled request from a node that is back in the cluster."""
         request = read_reclaim_request(node)
         if request is not None and _is_recorded(scheduled_machine, request):
             clear_request(self._client, node)
+
+
+def _unfinished(result: BackendResult, steps: StepRunner, now: datetime) -> BackendResult:
+    """Add the failed steps and their retry to the result. The schedule stays out of the Error phase."""
+    requeue_at, conditions = result.requeue_at, result.conditions
+    if steps.retry_after is not None:
+        retry_at = now + timedelta(seconds=steps.retry_after)
+        requeue_at = min(retry_at, requeue_at or retry_at)
+    if not conditions and (failures := steps.describe_failures()):
+        message = f"the operator {failures}"
+        conditions = (new_condition(MachineCondition.MACHINE_READY, False, MachineReason.MACHINE_NOT_READY, message),)
+    return replace(result, done=False, error="", requeue_at=requeue_at, conditions=conditions)

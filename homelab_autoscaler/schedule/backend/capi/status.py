@@ -58,6 +58,19 @@ def status_refs(scheduled_machine: ScheduledMachine, objects: CapiObjects) -> Ma
     )
 
 
+def stored_refs(scheduled_machine: ScheduledMachine) -> MachineRefs:
+    """Return the references that are in the status now."""
+    status = scheduled_machine.status
+    return MachineRefs(
+        node=status.node_ref,
+        provider_id=status.provider_id,
+        machine=status.machine_ref,
+        bootstrap=status.bootstrap_ref,
+        infrastructure=status.infrastructure_ref,
+        taints=tuple(status.applied_node_taints),
+    )
+
+
 def machine_ready_condition(scheduled_machine: ScheduledMachine, objects: CapiObjects, now: datetime) -> Condition:
     """Return the MachineReady condition."""
     stuck = stuck_objects(objects, now)
