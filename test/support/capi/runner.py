@@ -38,7 +38,7 @@ class FaultyCapiCluster(CapiCluster):
         """Wait like `until`, and restart the manager if the fault kills it."""
 
         def poll():
-            if self.injector.dead and self._start_count == 1:
+            if self.injector.dead and self.start_count == 1:
                 self.run(_RESTART_SECONDS)
                 self.restart()
             self.monitor.check_time(self.time.now())

@@ -179,7 +179,7 @@ class VirtualCluster:
         options = ControlPlaneOptions(server=server or ApiServerOptions(), simulators=simulators)
         self.plane = LocalControlPlane(options, self.time)
         self.reported: list[RecordedEvent] = []
-        self._start_count = 0
+        self.start_count = 0
         self._changed: asyncio.Event | None = None
         self._tasks: list[asyncio.Task[None]] = []
         self.operator: VirtualOperator | None = None
@@ -235,10 +235,10 @@ class VirtualCluster:
     def start(self, vacant_since: datetime | None = None) -> VirtualOperator:
         """Start the operator with empty caches. `vacant_since` is the time since which the Lease had no holder."""
         assert self.operator is None, "the operator is already running"
-        self._start_count += 1
+        self.start_count += 1
         clock = ServerClock(self.clock)
         client = self._client(_OPERATOR, clock)
-        leadership = FakeLeadership(f"manager-{self._start_count}", self._start_count, self.time.now(), vacant_since)
+        leadership = FakeLeadership(f"manager-{self.start_count}", self.start_count, self.time.now(), vacant_since)
         self.operator = VirtualOperator(
             self.plane.server.store, client, clock, self.settings, self.assembly, leadership, self.reported
         )

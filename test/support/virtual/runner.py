@@ -17,7 +17,7 @@ from capi.scenarios import CapiScenario
 from harness import monitors
 from harness.faults.injector import FaultInjector, NameNormalizer
 from harness.faults.oracle import compute_outcome
-from harness.monitors.base import RunHistory, TargetRead
+from harness.monitors.base import Prediction, RunHistory, TargetRead
 from harness.pool import PoolClient
 from harness.record import PowerChange, PowerCommand, RunRecord, change_from_write
 from harness.scenarios.lifecycle import wait_until_off
@@ -27,6 +27,7 @@ from homelab_api.core import Secret
 from homelab_autoscaler.provider.errors import CallError
 from virtual.cluster import NAMESPACE, VirtualCluster
 from virtual.drivers import redfish_slot_spec
+from virtual.dry_run import predict
 from virtual.operator import OperatorKilled
 
 if TYPE_CHECKING:
@@ -59,6 +60,7 @@ class FaultyCluster(VirtualCluster):
         self.names = NameNormalizer(NAMESPACE)
         self.injectors: list[FaultInjector] = []
         self.record = RunRecord(NAMESPACE)
+        self.predictions: list[Prediction] = []
         self._fault, self._at, self._armed = fault, at, armed
         self.observe: Callable[[WriteRequest], None] = lambda _: None
 
@@ -67,7 +69,7 @@ class FaultyCluster(VirtualCluster):
         if user.name != "system:serviceaccount:homelab:manager":
             return client
         is_first = not self.injectors
-        author = f"manager-{self._start_count}/{self._start_count}"
+        author = f"manager-{self.start_count}/{self.start_count}"
         injector = FaultInjector(
             client.transport,
             lambda: None,
@@ -93,9 +95,30 @@ class FaultyCluster(VirtualCluster):
 
     def _record_write(self, write: Any) -> None:
         change = change_from_write(write)
-        is_relevant = change is not None and (write.namespace == NAMESPACE or change.name == f"node-{MACHINE}")
+        is_relevant = change is not None and (write.namespace == NAMESPACE or change.name.startswith("node-"))
         if change is not None and is_relevant:
             self.record.add(change, is_activity=change.kind not in {"lease", "event"})
+
+    def predict_and_start(self) -> None:
+        """Record what a dry run predicts in the current state, and start the operator."""
+        self.predictions += predict(self)
+        self.start()
+
+    def history(self, **details: Any) -> RunHistory:
+        """Add the machines' commands and power changes to the record and return the run's history. Call it once."""
+        for entry in self.room.ledger.entries():
+            self.record.add(PowerCommand.of(entry))
+        for machine in self.room.fleet:
+            for changed_at, power in machine.history:
+                self.record.add(PowerChange(changed_at, machine.name, power.value))
+        return RunHistory(
+            entries=self.record.entries(),
+            settings=self.settings,
+            requests=[write for injector in self.injectors for write in injector.writes],
+            predictions=self.predictions,
+            logs=[event.message for event in self.reported],
+            **details,
+        )
 
     def operator_write_count(self) -> int:
         """Return the number of writes by all operator instances so far."""
@@ -222,24 +245,15 @@ class VirtualRunner:
                 failure = str(error)
                 if cluster.operator is not None:
                     cluster.operator.bugs.clear()
-            record = cluster.record
-            for entry in cluster.room.ledger.entries():
-                record.add(PowerCommand.of(entry))
-            for changed_at, power in cluster.simulated_machine(MACHINE).history:
-                record.add(PowerChange(changed_at, MACHINE, power.value))
-        history = RunHistory(
-            entries=record.entries(),
-            settings=cluster.settings,
-            requests=[write for injector in cluster.injectors for write in injector.writes],
-            targets=pool.targets,
-            logs=[event.message for event in cluster.reported],
-            fault_at=first_injector.fault_at,
-            ended_at=ended_at,
-            canary=CANARY_PASSWORD,
-            converged_within=timedelta(hours=2),
-        )
+            history = cluster.history(
+                targets=pool.targets,
+                fault_at=first_injector.fault_at,
+                ended_at=ended_at,
+                canary=CANARY_PASSWORD,
+                converged_within=timedelta(hours=2),
+            )
         return ScenarioRun(
-            outcome=None if failure else compute_outcome(record, cluster.names),
+            outcome=None if failure else compute_outcome(cluster.record, cluster.names),
             points=[write.point for write in first_injector.writes if write.point is not None],
             violations=monitors.check(history),
             failure=failure,

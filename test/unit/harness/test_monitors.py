@@ -589,7 +589,10 @@ def test_leaked_secret_is_detected_in_objects_requests_and_logs(leak):
 
 def test_every_monitor_has_violation_scenario():
     shown = {monitor for monitor, _ in VIOLATIONS.values()} | {NoSecretLeaks}
-    assert shown == set(MONITORS)
-    assert {monitor.guarantee for monitor in MONITORS} == {f"S{n}" for n in range(1, 12)} | {
-        f"L{n}" for n in range(1, 6)
-    } | {f"H{n}" for n in range(1, 5)} | {f"R{n}" for n in range(1, 6)}
+    in_decision_tests = {"S12", "S13", "S14", "S15", "S16", "S17", "R6"}
+    assert shown == {monitor for monitor in MONITORS if monitor.guarantee not in in_decision_tests}
+    assert {monitor.guarantee for monitor in MONITORS} | {"S14", "S15", "S17"} == {
+        f"{letter}{number}"
+        for letter, count in zip("SLHR", (17, 5, 4, 6), strict=True)
+        for number in range(1, count + 1)
+    }

@@ -64,6 +64,7 @@ class WriteRequest:
         status: The HTTP status of the response, or 0 without a response.
         version: The object's new resourceVersion, or "" if the object is gone or the write failed.
         author: The manager that sent it, as `<identity>/<transitions>`.
+        at: When it was sent.
     """
 
     method: str
@@ -73,6 +74,7 @@ class WriteRequest:
     status: int = 0
     version: str = ""
     author: str = ""
+    at: datetime | None = None
 
     def __str__(self) -> str:
         return f"{self.method} {self.path.partition('?')[0]}"
@@ -225,7 +227,7 @@ class FaultInjector:
             should_inject = point is not None and self._fault is not None and self._at in (self._write_count, point)
             if should_inject and self._fault in KILL_FAULTS:
                 self.dead = True
-        write = WriteRequest(method, target, body, point)
+        write = WriteRequest(method, target, body, point, at=self._now())
         if not should_inject:
             return self._forward(write, kwargs)
         return self._inject(write, kwargs)

@@ -11,6 +11,15 @@ from typing import TYPE_CHECKING, Final
 
 from harness.monitors.base import Monitor, ReplayState, RunHistory, TargetRead
 from harness.monitors.claims import CompletedWhenOff, DeletionsComplete, ReadyOrEndedInTime, ValidPhaseTransitions
+from harness.monitors.decisions import (
+    NoCommandWithoutReason,
+    NoPodPoweredOffUnevicted,
+    NoPowerCycleWhileRequested,
+    NoPowerOffForFailedClaim,
+    NoPowerOffUnderOwner,
+    NoReclaimWithoutPowerButton,
+)
+from harness.monitors.dry_run import DryRunPredictsRealRun
 from harness.monitors.power import (
     AllowedTargets,
     BoundedCommands,
@@ -44,6 +53,9 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     NoJobsWhileReclaimed,
     AllowedTargets,
     NoSecretLeaks,
+    NoPowerOffForFailedClaim,
+    NoPowerOffUnderOwner,
+    NoPodPoweredOffUnevicted,
     BecomesIdle,
     ReadyOrEndedInTime,
     DeletionsComplete,
@@ -58,7 +70,9 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     NoClaimWhileReclaimed,
     ScheduleToggledOncePerRequest,
     ReclaimRequestsProcessed,
+    NoReclaimWithoutPowerButton,
 )
+NOT_YET_IN_FAULT_PLANS: Final = (NoPowerCycleWhileRequested, NoCommandWithoutReason, DryRunPredictsRealRun)
 
 
 def check(history: RunHistory, monitor_types: Sequence[type[Monitor]] = MONITORS) -> list[str]:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from harness.faults.injector import WriteRequest
 from harness.monitors import RunHistory, TargetRead, check
+from harness.monitors.base import Prediction
 from harness.record import ObjectChange, PowerChange, PowerCommand
 from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID
@@ -38,6 +39,7 @@ class HistoryBuilder:
         self.entries: list[RecordEntry] = []
         self.requests: list[WriteRequest] = []
         self.targets: list[TargetRead] = []
+        self.predictions: list[Prediction] = []
         self.logs: list[str] = []
         self.fault_at: datetime | None = None
         self._objects: dict[tuple[str, str], JsonObject] = {}
@@ -138,12 +140,17 @@ class HistoryBuilder:
 
     def send(self, method: str, path: str, body: bytes, version: str = "") -> HistoryBuilder:
         """Record a request of the manager without a resulting object change. `version` is the one in its response."""
-        self.requests.append(WriteRequest(method, path, body, version=version, author=MANAGER))
+        self.requests.append(WriteRequest(method, path, body, version=version, author=MANAGER, at=self.now))
         return self
 
     def read_target(self, target: int, *, settled: bool = True) -> HistoryBuilder:
         """Record a target size that the provider returned."""
         self.targets.append(TargetRead(self.now, target, settled))
+        return self
+
+    def predict(self, text: str) -> HistoryBuilder:
+        """Record what a dry run reported for slot "m" at the time of the next entry."""
+        self.predictions.append(Prediction(self.now, "m", text))
         return self
 
     def fault(self) -> HistoryBuilder:
@@ -159,6 +166,7 @@ class HistoryBuilder:
             settings=Settings(),
             requests=self.requests,
             targets=self.targets,
+            predictions=self.predictions,
             logs=self.logs,
             fault_at=self.fault_at,
             ended_at=ended_at,

@@ -10,7 +10,15 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-from harness.monitors.base import Monitor, annotations, ended_by_reclaim, is_committed, is_deleting, requests_machine
+from harness.monitors.base import (
+    Monitor,
+    annotations,
+    ended_by_reclaim,
+    is_committed,
+    is_deleting,
+    parse_timestamp,
+    requests_machine,
+)
 from harness.record import ObjectChange, PowerChange
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTSIDE_WINDOW, ScheduledMachine
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
@@ -196,8 +204,8 @@ class OneClaimPerWindow(Monitor):
 class ClaimKeptDuringWindow(Monitor):
     """The operator does not delete a slot's claim while the window is open. Users and the autoscaler may.
 
-    The operator may delete a duplicate claim and the claim of a deleted slot. A claim can also fail, for example when
-    its startup fails or its machine disappears.
+    The operator may delete a duplicate claim, an expired claim and the claim of a deleted slot. A claim can also fail,
+    for example when its startup fails or its machine disappears.
     """
 
     guarantee = "H4"
@@ -216,13 +224,14 @@ class ClaimKeptDuringWindow(Monitor):
         slot_exists = ("slot", slot) in state.objects and not is_deleting(state.objects["slot", slot])
         other_claims = [claim for claim in state.claims(slot) if requests_machine(claim)]
         is_open = window is not None and window.open and entry.at >= window.since + _SLACK
-        if not is_open or not slot_exists or other_claims:
+        expires_at = parse_timestamp(entry.before["spec"].get("expiresAt"))
+        if not is_open or not slot_exists or other_claims or (expires_at is not None and expires_at <= entry.at):
             return
-        if state.author(entry) or (entry.deleted and _deleted_by_operator(entry.uid, state)):
+        if state.author(entry) or (entry.deleted and deleted_by_operator(entry.uid, state)):
             yield f"claim {entry.name} was ended by a manager while its window is open"
 
 
-def _deleted_by_operator(uid: str, state: ReplayState) -> bool:
+def deleted_by_operator(uid: str, state: ReplayState) -> bool:
     """Return whether a manager sent the DELETE. The response to an immediate deletion has no resourceVersion."""
     deletes = (write.json for write in state.history.requests if write.method == "DELETE" and write.status < 300)
     return any((body.get("preconditions") or {}).get("uid") == uid for body in deletes)

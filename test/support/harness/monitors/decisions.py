@@ -1,0 +1,223 @@
+"""Monitors that check the reason for each power command and each ejection against the ground truth."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from harness.monitors.base import (
+    Monitor,
+    annotations,
+    is_deleting,
+    job_slot,
+    job_type,
+    owner_uid,
+    phase,
+    unsuspended_job,
+)
+from harness.monitors.ground_truth import GroundTruthMonitor, group_of, is_frozen, node_of, node_ready
+from harness.monitors.power import MANUAL_SENDER
+from harness.record import ObjectChange, PowerCommand
+from homelab_api import names
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from datetime import datetime
+
+    from harness.monitors.base import ReplayState
+    from harness.record import RecordEntry
+    from homelab_api.meta import JsonObject
+
+_REACTION_TIME: Final = timedelta(seconds=5)
+"""How long the operator may need to notice a change on a busy test machine."""
+_REQUEST_KINDS: Final = frozenset({"claim", "schedule", "group", "reclaim"})
+
+
+def _powers_off(entry: RecordEntry, state: ReplayState) -> bool:
+    """Return whether the entry is a command from a Job that powers off a running machine."""
+    is_job_command = isinstance(entry, PowerCommand) and entry.sender != MANUAL_SENDER
+    return is_job_command and (entry.command, entry.result) == ("off", "accepted") and state.is_on(entry.machine)
+
+
+class NoPowerOffForFailedClaim(GroundTruthMonitor):
+    """A running machine that the operator did not power on is not powered off because its claim failed."""
+
+    guarantee = "S12"
+
+    def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if not _powers_off(entry, state) or self.is_power_off_ordered(entry.machine, state):
+            return
+        facts = self.facts[entry.machine]
+        if facts.failed_while_running and not facts.powered_on_by_operator and not facts.returned:
+            yield f"{entry.sender} powered {entry.machine} off after its claim failed, but no Job had powered it on"
+
+
+class NoPowerOffUnderOwner(GroundTruthMonitor):
+    """A machine that has an owner is powered off only if the operator powered it on.
+
+    The exceptions are the kill switch and a user who deletes the claim, the slot or the NodeReclaim.
+    """
+
+    guarantee = "S13"
+
+    def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if not _powers_off(entry, state) or self.is_power_off_ordered(entry.machine, state):
+            return
+        facts = self.facts[entry.machine]
+        if self.has_owner(entry.machine, state) and not facts.powered_on_by_operator and not facts.returned:
+            yield f"{entry.sender} powered {entry.machine} off although its owner powered it on"
+
+
+class UnsuspendMonitor(GroundTruthMonitor):
+    """Checks the moment at which a Job is unsuspended, which is the last at which the operator can decide.
+
+    The operator checks its reasons after it has created the Job. A Job is exempt if another client changed a request
+    after that and just before the unsuspend.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._changed_at: dict[str, datetime | None] = {}
+
+    @abstractmethod
+    def check_unsuspend(self, job: JsonObject, at: datetime, state: ReplayState) -> Iterator[str]:
+        """Yield the violations caused by unsuspending a Job."""
+
+    def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if not isinstance(entry, ObjectChange):
+            return
+        if entry.kind == "job" and entry.created:
+            self._changed_at[entry.uid] = None
+        elif entry.kind in _REQUEST_KINDS and not state.author(entry):
+            self._changed_at = dict.fromkeys(self._changed_at, entry.at)
+        if (job := unsuspended_job(entry)) is not None and state.author(entry):
+            changed_at = self._changed_at.pop(entry.uid, None)
+            if changed_at is None or entry.at > changed_at + _REACTION_TIME:
+                yield from self.check_unsuspend(job, entry.at, state)
+
+
+class NoPowerCycleWhileRequested(UnsuspendMonitor):
+    """A machine is not powered off and on again if it was requested the whole time.
+
+    A failed startup, the kill switch and a user who deletes the claim each interrupt the request.
+    """
+
+    guarantee = "S14"
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._requested_since_shutdown: set[str] = set()
+        self._powered_off: set[str] = set()
+
+    def check_unsuspend(self, job: JsonObject, at: datetime, state: ReplayState) -> Iterator[str]:
+        del at, state
+        if job_type(job) == names.JOB_TYPE_SHUTDOWN:
+            self._requested_since_shutdown.add(job_slot(job))
+        return iter(())
+
+    def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        yield from super().check(entry, state)
+        requested = {slot for slot in self._requested_since_shutdown if self.requester(slot, entry.at, state)}
+        self._requested_since_shutdown = requested
+        self._powered_off &= requested
+        if not isinstance(entry, PowerCommand) or entry.machine not in requested:
+            return
+        if _powers_off(entry, state):
+            self._powered_off.add(entry.machine)
+        elif entry.command == "on" and entry.sender != MANUAL_SENDER and entry.machine in self._powered_off:
+            requested.remove(entry.machine)
+            yield f"{entry.machine} was powered off and on again although it was requested the whole time"
+
+
+class NoCommandWithoutReason(UnsuspendMonitor):
+    """No Job is unsuspended after its reason has ended, or while its pool is frozen.
+
+    The reason for a startup is a claim that is active, has not expired and is allowed by the slot's schedule. The
+    reason for a shutdown is that nothing requests the running machine.
+    """
+
+    guarantee = "S15"
+
+    def check_unsuspend(self, job: JsonObject, at: datetime, state: ReplayState) -> Iterator[str]:
+        slot, name = job_slot(job), job["metadata"]["name"]
+        if job_type(job) not in {names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN}:
+            return
+        if is_frozen(slot, at, state):
+            yield f"Job {name} was unsuspended during a freeze"
+        elif job_type(job) == names.JOB_TYPE_STARTUP:
+            claim = next((claim for claim in state.claims(slot) if claim["metadata"]["uid"] == owner_uid(job)), None)
+            if why := self.why_claim_ended(claim, at, state) if claim else "it is gone":
+                yield f"Job {name} was unsuspended for a claim although {why}"
+        elif node_ready(slot, state) == "True" and (requester := self.requester(slot, at, state)):
+            yield f"Job {name} was unsuspended although {requester} requests machine {slot}"
+
+
+class NoPodPoweredOffUnevicted(Monitor):
+    """The operator tries to evict or delete every pod before it powers off a machine whose kubelet is running.
+
+    DaemonSet pods and mirror pods are exempt. So is a pod that arrived just before the command.
+    """
+
+    guarantee = "S16"
+
+    def __init__(self) -> None:
+        self._bound_at: dict[str, datetime] = {}
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if (
+            isinstance(entry, ObjectChange)
+            and entry.kind == "pod"
+            and (entry.after or {}).get("spec", {}).get("nodeName")
+        ):
+            self._bound_at.setdefault(entry.uid, entry.at)
+        if not _powers_off(entry, state) or state.power[entry.machine] != "up":
+            return
+        if node_ready(entry.machine, state) == "Unknown":
+            return
+        node = (node_of(entry.machine, state) or {})["metadata"]["name"]
+        for pod in state.all("pod"):
+            if pod["spec"].get("nodeName") != node or not _needs_eviction(pod):
+                continue
+            is_new = entry.at < self._bound_at[pod["metadata"]["uid"]] + _REACTION_TIME
+            if not is_new and not _removal_was_attempted(pod, entry.at, state):
+                yield f"{entry.sender} powered {entry.machine} off without evicting pod {pod['metadata']['name']}"
+
+
+def _needs_eviction(pod: JsonObject) -> bool:
+    owner_kinds = {owner.get("kind") for owner in pod["metadata"].get("ownerReferences") or []}
+    belongs_to_node = "DaemonSet" in owner_kinds or names.ANNOTATION_MIRROR_POD in annotations(pod)
+    return not belongs_to_node and not is_deleting(pod) and phase(pod) not in {"Succeeded", "Failed"}
+
+
+def _removal_was_attempted(pod: JsonObject, before: datetime, state: ReplayState) -> bool:
+    """Return whether the operator sent an eviction or a delete for the pod, even if it was rejected."""
+    path = f"/pods/{pod['metadata']['name']}"
+    attempts = {f"POST {path}/eviction", f"DELETE {path}"}
+    return any(
+        f"{write.method} {write.path[write.path.find('/pods/') :].partition('?')[0]}" in attempts
+        and b"dryRun" not in write.body
+        and (write.at is None or write.at <= before)
+        for write in state.history.requests
+    )
+
+
+class NoReclaimWithoutPowerButton(GroundTruthMonitor):
+    """The operator reclaims a machine for its owner only if the owner powered it on.
+
+    In a pool that adopts machines, a machine whose slot was never used is adopted instead, even after a freeze.
+    """
+
+    guarantee = "R6"
+
+    def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if not isinstance(entry, ObjectChange) or entry.kind != "reclaim" or not entry.created:
+            return
+        if (entry.after or {})["spec"].get("source") != "PowerButton" or not state.author(entry):
+            return
+        facts = self.facts[entry.name]
+        adopts = (group_of(entry.name, state) or {}).get("spec", {}).get("adoptRunningMachines")
+        if not facts.button_pressed:
+            yield f"machine {entry.name} was reclaimed for its owner although a Job powered it on"
+        elif adopts and not facts.was_used:
+            yield f"machine {entry.name} was reclaimed for its owner instead of being adopted"

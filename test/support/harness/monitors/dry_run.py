@@ -1,0 +1,73 @@
+"""The monitor that compares the predictions of a dry run with what the real operator does from the same state."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from harness.monitors.base import Monitor, job_slot, job_type, unsuspended_job
+from harness.record import ObjectChange
+from homelab_api import names
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from datetime import datetime
+
+    from harness.monitors.base import Prediction, ReplayState
+    from harness.record import RecordEntry
+
+_PHRASES: Final = {
+    "power on": r"power on machine",
+    "power off": r"power off machine",
+    "adopt": r"adopt the running machine",
+    "leave on": r"leave machine \S+ on",
+}
+"""The phrase with which a dry run announces each action."""
+_IMMEDIATELY: Final = timedelta(seconds=0.2)
+"""An action that begins this soon after the start follows from the state that the dry run saw."""
+_SOON: Final = timedelta(seconds=5)
+"""An action that was announced without a delay must begin within this time."""
+
+
+class DryRunPredictsRealRun(Monitor):
+    """A real operator does what a dry run announced in the same state, and does nothing that it did not announce."""
+
+    guarantee = "S17"
+
+    def __init__(self) -> None:
+        self._actions: dict[str, list[tuple[datetime, str]]] = defaultdict(list)
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        if state.history.predictions and isinstance(entry, ObjectChange) and state.author(entry):
+            for slot, action in _actions(entry, state):
+                self._actions[slot].append((entry.at, action))
+        return iter(())
+
+    def end(self, state: ReplayState) -> Iterator[str]:
+        for prediction in state.history.predictions:
+            announced = {action for action, phrase in _PHRASES.items() if re.search(phrase, prediction.text)}
+            said = f'at {prediction.at:%H:%M:%S}, a dry run reported "{prediction.text}" for {prediction.slot}'
+            for action in sorted(self._done_within(_IMMEDIATELY, prediction) - announced):
+                yield f"{said}, but the real run began to {action}"
+            if "(delayed" not in prediction.text:
+                for action in sorted(announced - self._done_within(_SOON, prediction)):
+                    yield f"{said}, but the real run did not {action}"
+
+    def _done_within(self, limit: timedelta, prediction: Prediction) -> set[str]:
+        return {action for at, action in self._actions[prediction.slot] if timedelta() <= at - prediction.at <= limit}
+
+
+def _actions(entry: ObjectChange, state: ReplayState) -> Iterator[tuple[str, str]]:
+    """Yield (slot, action) if this write of the operator is part of an action."""
+    body = entry.after or {}
+    if (job := unsuspended_job(entry)) is not None:
+        if job_type(job) == names.JOB_TYPE_STARTUP:
+            yield job_slot(job), "power on"
+        elif job_type(job) == names.JOB_TYPE_SHUTDOWN:
+            yield job_slot(job), "power off"
+    elif entry.kind == "claim" and entry.created and body["spec"].get("call") == "Adopt":
+        yield body["spec"]["slotRef"]["name"], "adopt"
+    elif entry.kind == "reclaim" and entry.created and body["spec"].get("source") == "PowerButton":
+        yield entry.name, "leave on"

@@ -1,0 +1,242 @@
+"""Works out who powered each machine on, what requests it, and how its last claim ended.
+
+The inputs are the machines' power ledger and what users, sources and the operator did to the API objects. The records
+that the operator keeps on a slot are never read, so a wrong record cannot hide a violation.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from harness.monitors.base import (
+    Monitor,
+    annotations,
+    conditions,
+    is_committed,
+    is_deleting,
+    parse_timestamp,
+    phase,
+    reclaims,
+    requests_machine,
+)
+from harness.monitors.power import MANUAL_SENDER
+from harness.monitors.schedules import WindowTracker, deleted_by_operator
+from harness.record import ObjectChange, PowerChange, PowerCommand
+from homelab_api import names
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from datetime import datetime
+
+    from harness.monitors.base import ReplayState
+    from harness.record import RecordEntry
+    from homelab_api.meta import JsonObject
+
+
+@dataclass
+class MachineFacts:
+    """What has happened to one machine.
+
+    Attributes:
+        powered_on_by_operator: A Job sent `on`, and the operator cannot know that the machine has been off since.
+        button_pressed: The machine's current run did not begin with a command from a Job.
+        shutdown_sent: A Job sent `off` after the last `on` from a Job.
+        had_owner: A ScheduledMachine that has since been deleted gave the machine an owner during this run.
+        returned: The owner returned the machine to its pool during this run.
+        power_off_ordered: A user deleted the last claim or the slot, or used the kill switch.
+        was_used: The slot has had a claim or a reclaim.
+        failed_startup: The last claim failed before it was ready.
+        failed_while_running: The last claim failed although its node was Ready.
+        open_ended_claim_lost: The last claim was a manual one without an end, and it lost its machine.
+        skipped_until: The end of the window in which a user deleted the claim, if no manual claim has followed.
+    """
+
+    powered_on_by_operator: bool = False
+    button_pressed: bool = True
+    shutdown_sent: bool = False
+    had_owner: bool = False
+    returned: bool = False
+    power_off_ordered: bool = False
+    was_used: bool = False
+    failed_startup: bool = False
+    failed_while_running: bool = False
+    open_ended_claim_lost: bool = False
+    skipped_until: datetime | None = None
+
+
+class GroundTruthMonitor(Monitor):
+    """A monitor that keeps the `MachineFacts` of every machine up to date. Subclasses implement `check`."""
+
+    def __init__(self) -> None:
+        self.facts: dict[str, MachineFacts] = defaultdict(MachineFacts)
+        self._windows = WindowTracker()
+
+    def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        """Yield the violations caused by an entry. The facts do not include the entry yet."""
+        raise NotImplementedError
+
+    def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        self._windows.all(entry.at, state)
+        yield from self.check(entry, state)
+        if isinstance(entry, PowerCommand):
+            self._on_command(entry, state)
+        elif isinstance(entry, PowerChange):
+            if entry.power == "off":
+                facts = self.facts[entry.machine]
+                facts.had_owner = facts.returned = facts.failed_while_running = False
+        elif entry.kind == "claim":
+            self._on_claim(entry, state)
+        elif entry.kind == "schedule":
+            self._on_schedule(entry, state)
+        elif entry.kind == "reclaim":
+            self._on_reclaim(entry, state)
+        elif entry.kind == "slot" and _starts_deletion(entry):
+            self.facts[entry.name].power_off_ordered = True
+
+    def _on_command(self, entry: PowerCommand, state: ReplayState) -> None:
+        facts = self.facts[entry.machine]
+        starts_machine = entry.command == "on" and entry.result == "accepted"
+        if entry.sender != MANUAL_SENDER:
+            facts.shutdown_sent = entry.command == "off"
+            facts.powered_on_by_operator |= entry.command == "on"
+            facts.button_pressed &= not starts_machine
+        elif starts_machine:
+            facts.button_pressed = True
+            # To the operator, powering a claimed machine off and on looks like a reboot.
+            if facts.shutdown_sent or not any(is_committed(claim) for claim in state.claims(entry.machine)):
+                facts.powered_on_by_operator = facts.power_off_ordered = facts.failed_startup = False
+
+    def _on_claim(self, entry: ObjectChange, state: ReplayState) -> None:
+        claim = entry.after or entry.before or {}
+        slot = claim["spec"]["slotRef"]["name"]
+        facts = self.facts[slot]
+        if entry.before is None:
+            facts.was_used = True
+            facts.power_off_ordered = facts.failed_startup = False
+            facts.failed_while_running = facts.open_ended_claim_lost = False
+            if claim["spec"].get("call") == "Manual":
+                facts.skipped_until = None
+        elif not requests_machine(entry.before):
+            return
+        elif _starts_deletion(entry) and _is_deleted_by_user(entry, state):
+            facts.power_off_ordered = True
+            window = self._windows.for_slot(slot, entry.at, state)
+            if window is not None and window.open:
+                facts.skipped_until = window.until or entry.at + timedelta(days=1)
+        elif phase(claim) == "failed" and claim["status"].get("reason") not in {"Superseded", "EmergencyReclaim"}:
+            facts.failed_startup = phase(entry.before) != "ready"
+            facts.failed_while_running = state.power.get(slot) == "up" and node_ready(slot, state) == "True"
+            is_open_ended = claim["spec"].get("call") == "Manual" and "expiresAt" not in claim["spec"]
+            facts.open_ended_claim_lost = is_open_ended and not facts.failed_startup
+
+    def _on_schedule(self, entry: ObjectChange, state: ReplayState) -> None:
+        spec = (entry.after or entry.before or {})["spec"]
+        slot = (spec.get("slotRef") or {}).get("name", "")
+        facts = self.facts[slot]
+        if spec.get("killSwitch"):
+            facts.power_off_ordered, facts.open_ended_claim_lost = True, False
+        if entry.deleted and spec.get("killIfCommands") and state.is_on(slot):
+            facts.had_owner = True
+
+    def _on_reclaim(self, entry: ObjectChange, state: ReplayState) -> None:
+        facts = self.facts[entry.name]
+        facts.was_used, facts.open_ended_claim_lost = True, False
+        if _starts_deletion(entry) and entry.before is not None:
+            ends_by_itself = entry.before["spec"].get("source") == "PowerButton" and _is_by_operator(entry, state)
+            facts.returned |= not ends_by_itself and state.is_on(entry.name)
+
+    def has_owner(self, slot: str, state: ReplayState) -> bool:
+        """Return whether the slot or its schedule sets `killIfCommands`."""
+        bodies = [state.objects.get(("slot", slot)), *_schedules(slot, state)]
+        return self.facts[slot].had_owner or any(body and body["spec"].get("killIfCommands") for body in bodies)
+
+    def is_power_off_ordered(self, slot: str, state: ReplayState) -> bool:
+        """Return whether a user wants the machine off, regardless of who powered it on and what requests it."""
+        return self.facts[slot].power_off_ordered or _has_kill_switch(slot, state)
+
+    def why_claim_ended(self, claim: JsonObject, at: datetime, state: ReplayState) -> str:
+        """Return why the claim should no longer power its machine on, or "" if it should."""
+        slot = claim["spec"]["slotRef"]["name"]
+        expires_at = parse_timestamp(claim["spec"].get("expiresAt"))
+        window = self._windows.for_slot(slot, at, state)
+        is_closed = window is not None and window.open is False and not window.machine.deleting
+        if not requests_machine(claim):
+            return "it has ended"
+        if expires_at is not None and expires_at <= at:
+            return "it has expired"
+        if _has_kill_switch(slot, state):
+            return "the kill switch is on"
+        if claim["spec"].get("call") == "Schedule" and (window is None or window.open is False):
+            return "its window has closed"
+        if is_closed and annotations(claim).get(ANNOTATION_OUTSIDE_WINDOW) != "true":
+            return "the slot's window has closed"
+        return ""
+
+    def requester(self, slot: str, at: datetime, state: ReplayState) -> str:
+        """Return what requires the machine to stay on, or "" if it may be powered off."""
+        facts = self.facts[slot]
+        if self.is_power_off_ordered(slot, state) or facts.failed_startup or reclaims(slot, state):
+            return ""
+        for claim in state.claims(slot):
+            if not self.why_claim_ended(claim, at, state):
+                return f"claim {claim['metadata']['name']}"
+        window = self._windows.for_slot(slot, at, state)
+        if window is None:
+            return "a manual claim without an end" if facts.open_ended_claim_lost else ""
+        is_skipped = facts.skipped_until is not None and at < facts.skipped_until
+        keeps_on = window.open and window.body["spec"].get("mode", "Always") == "Always" and not is_skipped
+        return f"schedule {window.machine.name}" if keeps_on else ""
+
+
+def node_of(slot: str, state: ReplayState) -> JsonObject | None:
+    """Return the Kubernetes Node of a slot, or None."""
+    body = state.objects.get(("slot", slot))
+    return state.objects.get(("node", body["spec"]["kubernetesNodeName"])) if body else None
+
+
+def node_ready(slot: str, state: ReplayState) -> str:
+    """Return the status of the Ready condition of a slot's Node. A missing Node counts as Unknown."""
+    return conditions(node_of(slot, state) or {}).get("Ready", "Unknown")
+
+
+def group_of(slot: str, state: ReplayState) -> JsonObject | None:
+    """Return the Group of a slot, or None."""
+    labels = state.objects.get(("slot", slot), {}).get("metadata", {}).get("labels") or {}
+    return state.objects.get(("group", labels.get(names.LABEL_GROUP, "")))
+
+
+def is_frozen(slot: str, at: datetime, state: ReplayState) -> bool:
+    """Return whether the slot's pool has a freeze annotation that has not ended."""
+    text = annotations(group_of(slot, state)).get(names.ANNOTATION_FREEZE)
+    if text is None:
+        return False
+    until = parse_timestamp(json.loads(text).get("until") if text.startswith("{") else text)
+    return until is None or at < until
+
+
+def _schedules(slot: str, state: ReplayState) -> list[JsonObject]:
+    return [body for body in state.all("schedule") if (body["spec"].get("slotRef") or {}).get("name") == slot]
+
+
+def _has_kill_switch(slot: str, state: ReplayState) -> bool:
+    return any(body["spec"].get("killSwitch") for body in _schedules(slot, state))
+
+
+def _starts_deletion(entry: ObjectChange) -> bool:
+    was_deleting = entry.before is None or is_deleting(entry.before)
+    return not was_deleting and (entry.after is None or is_deleting(entry.after))
+
+
+def _is_by_operator(deletion: ObjectChange, state: ReplayState) -> bool:
+    return bool(state.author(deletion)) or (deletion.deleted and deleted_by_operator(deletion.uid, state))
+
+
+def _is_deleted_by_user(deletion: ObjectChange, state: ReplayState) -> bool:
+    """Return whether a user deleted a claim. Tests that act as Cluster Autoscaler give its reason."""
+    reason = annotations(deletion.before).get(names.ANNOTATION_END_REASON, "DeletedByHand")
+    return reason not in {"NodeDeleted", "CancelledByDecreaseTargetSize"} and not _is_by_operator(deletion, state)

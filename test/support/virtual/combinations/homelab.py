@@ -1,0 +1,379 @@
+"""A random pool of machines, and the things that its users can do to it."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from typing import TYPE_CHECKING, Any, Final
+
+from homelab_api import names
+from homelab_api.core import CoreNode, Namespace
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim, Reason
+from homelab_api.v2alpha1.group import Drain, GroupSpec
+from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
+from homelab_autoscaler.claim.sources import MANUAL
+from homelab_autoscaler.cli.lookup import find_closed_schedule
+from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.freeze import FreezeAnnotation
+from kube_sandbox.apimachinery import resources
+from virtual.cluster import NAMESPACE, run_sync
+from virtual.operator import OperatorKilled
+
+if TYPE_CHECKING:
+    import random
+    from collections.abc import Callable
+    from datetime import datetime
+
+    from harness.faults.injector import WriteRequest
+
+    from homelab_api.v2alpha1 import NodeClaim
+    from virtual.runner import FaultyCluster
+
+BOOT_SECONDS: Final = (3, 3, 10, 20, 60, 150, 300)
+_COMMANDS: Final = {"killIfCommands": ["steam"]}
+_MIN_OFF_SECONDS: Final = 10
+"""A machine that wakes sooner may not have missed a heartbeat, so nothing in the cluster shows that it was asleep."""
+
+
+@dataclass
+class Machine:
+    """A machine's configuration.
+
+    Attributes:
+        owner: The object that sets `killIfCommands`: "slot", "schedule" or "" for a machine without an owner.
+        running: The machine is on before its slot is created.
+        slot: Fields of the slot's spec.
+    """
+
+    name: str
+    owner: str
+    running: bool
+    slot: dict[str, Any]
+
+
+class Homelab:
+    """One pool. Each action returns a description for the timeline, or "" if it is not possible now.
+
+    Attributes:
+        log: The time and description of each action so far.
+    """
+
+    def __init__(self, cluster: FaultyCluster, rng: random.Random) -> None:
+        self.cluster = cluster
+        self.log: list[tuple[datetime, str]] = []
+        self.machines: list[Machine] = []
+        self._rng = rng
+        self._numbers = itertools.count(1)
+        self._pdb_exists = False
+
+    def note(self, text: str) -> None:
+        """Add a line to the timeline."""
+        self.log.append((self.cluster.time.now(), text))
+
+    def build(self) -> None:
+        """Create the pool and its machines. A machine that is already running gets its slot from `create_slot`."""
+        rng, cluster = self._rng, self.cluster
+        sleeps, on_one_circuit = rng.random() < 0.25, rng.random() < 0.6
+        group = {
+            "adoptRunningMachines": rng.random() < 0.6,
+            "nodeObjects": "Keep" if sleeps else rng.choice(("Auto", "Keep", "Delete")),
+            "drain": {"timeout": "2m", "onTimeout": rng.choice(("Wait", "Force"))},
+            **({"manualPowerOn": {"keepFor": "5m"}} if rng.random() < 0.4 else {}),
+        }
+        cluster.apply_group(**_for_current_api(group))
+        cluster.client.create(Namespace.from_json({"metadata": {"name": names.AGENT_NAMESPACE}}))
+        self.note(f"pool: {group}")
+        for name in "abc"[: rng.choice((1, 1, 1, 2, 2, 3))]:
+            owner = rng.choice(("", "", "slot", "slot", "schedule"))
+            slot = {
+                **(_COMMANDS if owner == "slot" else {}),
+                **({"circuit": {"name": "desk"}} if on_one_circuit else {}),
+            }
+            machine = Machine(name, owner, rng.random() < 0.35, slot)
+            behaviour = {
+                "boot_seconds": rng.choice(BOOT_SECONDS),
+                "suspends": sleeps,
+                "announce_shutdown": rng.random() < 0.3,
+            }
+            cluster.add_machine(name, on=machine.running, slot=slot, create_slot=not machine.running, **behaviour)
+            self.machines.append(machine)
+            self.note(f"{name}: {machine}, {behaviour}")
+        running = [machine.name for machine in self.machines if machine.running]
+        cluster.until("the machines have joined", lambda: all(map(self.takes_pods, running)), step=10)
+
+    def create_slot(self, machine: Machine) -> str:
+        if self.cluster.slot(machine.name) is not None:
+            return ""
+        self.cluster.client.create_json(Node, self.cluster.slot_body(machine.name, **machine.slot), NAMESPACE)
+        return "its slot is created"
+
+    def claim(self, machine: Machine) -> str:
+        return self._claim(machine, None)
+
+    def claim_for_a_while(self, machine: Machine) -> str:
+        return self._claim(machine, timedelta(seconds=self._rng.choice((20, 90, 240, 600))))
+
+    def _claim(self, machine: Machine, duration: timedelta | None) -> str:
+        """Act like `claim --force`, which the webhook rejects under the kill switch or for a claimed slot."""
+        cluster, slot = self.cluster, self.cluster.slot(machine.name)
+        if slot is None or self.active_claim(machine) is not None:
+            return ""
+        closed = find_closed_schedule(cluster.client, slot, cluster.time.now())
+        if closed is not None and closed.kill_switch:
+            return ""
+        request = ClaimRequest(
+            MANUAL,
+            expires_at=duration and (cluster.time.now() + duration).replace(microsecond=0),
+            annotations={ANNOTATION_OUTSIDE_WINDOW: "true"} if closed else None,
+        )
+        with contextlib.suppress(SlotUnavailableError):
+            ClaimFactory(cluster.client, cluster.clock, cluster.settings).create(slot, request, read_at=None)
+            return f"a user claims it {f'for {duration}' if duration else 'without an end'}"
+        return ""
+
+    def unclaim(self, machine: Machine) -> str:
+        claim = self.active_claim(machine)
+        if claim is None or claim.deleting:
+            return ""
+        ClaimFactory(self.cluster.client, self.cluster.clock, self.cluster.settings).release(
+            claim, Reason.DELETED_BY_HAND
+        )
+        return "a user deletes its claim"
+
+    def scale_up(self, _: Machine) -> str:
+        granted = self.cluster.operator is not None and self.cluster.increase_size()
+        return "Cluster Autoscaler requests one machine of the pool" if granted else ""
+
+    def scale_down(self, machine: Machine) -> str:
+        claim, node = self.active_claim(machine), self.cluster.node(machine.name)
+        if claim is None or claim.deleting or claim.phase != "ready" or node is None or self._is_paused():
+            return ""
+        if names.ANNOTATION_SCALE_DOWN_DISABLED in node.metadata.annotations or self.cluster.operator is None:
+            return ""
+        self.cluster.delete_claim(claim, "NodeDeleted")
+        return "Cluster Autoscaler removes it"
+
+    def create_schedule(self, machine: Machine) -> str:
+        """Create two windows. The first may be open already, and the second may follow within a minute."""
+        rng, cluster = self._rng, self.cluster
+        if self.schedule(machine) is not None or cluster.slot(machine.name) is None:
+            return ""
+        steps = (rng.choice((-1, 1, 2)), rng.choice((2, 4, 8)), rng.choice((1, 2, 5)), rng.choice((3, 8, 20)))
+        times = [f"{cluster.time.now() + timedelta(minutes=offset):%H:%M}" for offset in itertools.accumulate(steps)]
+        spec = {
+            "mode": "OnDemand" if rng.random() < 0.15 else "Always",
+            "gracefulShutdownTimeout": rng.choice(("0s", "0s", "1m", "3m")),
+            "nodeDrainTimeout": "1m",
+            **(_COMMANDS if machine.owner == "schedule" else {}),
+        }
+        windows = [{"from": times[0], "to": times[1]}, {"from": times[2], "to": times[3]}]
+        cluster.apply_schedule(machine.name, machine.name, schedule={"windows": windows}, **spec)
+        return f"it gets the windows {times[0]}-{times[1]} and {times[2]}-{times[3]}, {spec}"
+
+    def delete_schedule(self, machine: Machine) -> str:
+        if (schedule := self.schedule(machine)) is None or schedule.deleting:
+            return ""
+        self.cluster.client.delete(ScheduledMachine, machine.name, NAMESPACE)
+        return "its schedule is deleted"
+
+    def toggle_schedule(self, machine: Machine) -> str:
+        if (schedule := self.schedule(machine)) is None:
+            return ""
+        enabled = not schedule.spec.schedule.enabled
+        self.cluster.apply_schedule(machine.name, schedule={"enabled": enabled})
+        return f"its schedule is {'enabled' if enabled else 'disabled'}"
+
+    def toggle_kill_switch(self, machine: Machine) -> str:
+        if (schedule := self.schedule(machine)) is None:
+            return ""
+        self.cluster.apply_schedule(machine.name, killSwitch=not schedule.spec.kill_switch)
+        return f"its kill switch is {'cleared' if schedule.spec.kill_switch else 'set'}"
+
+    def freeze(self, _: Machine) -> str:
+        now = self.cluster.time.now().replace(microsecond=0)
+        until = now + timedelta(seconds=self._rng.choice((45, 200, 500, 1000)))
+        self._annotate_group(FreezeAnnotation(until, since=now).serialize())
+        return f"the pool is frozen until {until:%H:%M:%S}"
+
+    def unfreeze(self, _: Machine) -> str:
+        if not self._is_frozen():
+            return ""
+        self._annotate_group(None)
+        return "the pool is unfrozen"
+
+    def toggle_dry_run(self, _: Machine) -> str:
+        cluster = self.cluster
+        cluster.kill_operator()
+        cluster.assembly = replace(cluster.assembly, dry_run=not cluster.assembly.dry_run)
+        self.start_operator()
+        return f"the operator restarts {'in' if cluster.assembly.dry_run else 'without'} dry-run mode"
+
+    def stop_operator(self, _: Machine) -> str:
+        if self.cluster.operator is None:
+            return ""
+        self.cluster.kill_operator()
+        return "the operator is killed"
+
+    def crash_operator_soon(self, _: Machine) -> str:
+        remaining = count = self._rng.randint(1, 14)
+
+        def on_write(_: WriteRequest) -> None:
+            nonlocal remaining
+            remaining -= 1
+            if not remaining:
+                self.cluster.injectors[-1].dead = True
+                self.note("the operator crashes")
+                raise OperatorKilled
+
+        self.cluster.observe = on_write
+        return f"the operator will crash after {count} more writes"
+
+    def start_operator(self) -> None:
+        """Start the operator. Before a real run, record what a dry run predicts."""
+        if self.cluster.assembly.dry_run:
+            self.cluster.start()
+        else:
+            self.cluster.predict_and_start()
+
+    def reclaim(self, machine: Machine) -> str:
+        if self.cluster.slot(machine.name) is None or self.node_reclaim(machine) is not None:
+            return ""
+        body = {"metadata": {"name": machine.name, "namespace": NAMESPACE}, "spec": {"slotRef": {"name": machine.name}}}
+        self.cluster.client.create_json(NodeReclaim, body, NAMESPACE)
+        return "a user reclaims it"
+
+    def start_game(self, machine: Machine) -> str:
+        """Write a reclaim request, as the agent does on the nodes that have its label."""
+        node = self.cluster.node(machine.name)
+        if node is None or names.LABEL_RECLAIM_AGENT not in node.metadata.labels:
+            return ""
+        if self.cluster.power(machine.name) != "up":
+            return ""
+        request = {
+            names.ANNOTATION_RECLAIM_REQUESTED: "true",
+            names.ANNOTATION_RECLAIM_REASON: "process-match: steam",
+            names.ANNOTATION_RECLAIM_REQUESTED_AT: format_time(self.cluster.time.now()),
+        }
+        self.cluster.annotate(node, request)
+        return "its agent requests a reclaim"
+
+    def return_machine(self, machine: Machine) -> str:
+        if (reclaim := self.node_reclaim(machine)) is None or reclaim.deleting:
+            return ""
+        schedule = self.schedule(machine)
+        if schedule is not None and ANNOTATION_RECLAIM_DISABLED in schedule.metadata.annotations:
+            body = {"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED: None}}}
+            body["spec"] = {"schedule": {"enabled": True}}
+            self.cluster.client.patch(ScheduledMachine, machine.name, NAMESPACE, MergePatch(body))
+        self.cluster.client.delete(NodeReclaim, machine.name, NAMESPACE)
+        return "a user returns it"
+
+    def leave(self, machine: Machine) -> str:
+        """End a reclaim: the owner powers the machine off, and returns it if that is not enough."""
+        if (reclaim := self.node_reclaim(machine)) is None:
+            return ""
+        return self.power_off(machine) if reclaim.spec.source == "PowerButton" else self.return_machine(machine)
+
+    def power_on(self, machine: Machine) -> str:
+        history = self.cluster.simulated_machine(machine.name).history
+        just_stopped = history and self.cluster.time.now() < history[-1][0] + timedelta(seconds=_MIN_OFF_SECONDS)
+        return "" if just_stopped else self._press_button(machine, "off", "a person powers it on")
+
+    def power_off(self, machine: Machine) -> str:
+        return self._press_button(machine, "up", "a person powers it off")
+
+    def _press_button(self, machine: Machine, required_power: str, description: str) -> str:
+        if self.cluster.power(machine.name) != required_power:
+            return ""
+        self.cluster.call_in_loop(self.cluster.simulated_machine(machine.name).press_button)
+        return description
+
+    def cordon(self, machine: Machine) -> str:
+        node = self.cluster.node(machine.name)
+        if node is None or node.spec.unschedulable:
+            return ""
+        self.cluster.client.patch(CoreNode, node.name, None, MergePatch({"spec": {"unschedulable": True}}))
+        return "an administrator cordons its node"
+
+    def uncordon(self, machine: Machine) -> str:
+        node = self.cluster.node(machine.name)
+        if node is None or not node.spec.unschedulable or names.ANNOTATION_CORDONED_BY in node.metadata.annotations:
+            return ""
+        self.cluster.client.patch(CoreNode, node.name, None, MergePatch({"spec": {"unschedulable": None}}))
+        return "the administrator uncordons its node"
+
+    def run_pod(self, machine: Machine) -> str:
+        if not self.takes_pods(machine.name):
+            return ""
+        name, is_protected = f"pod-{next(self._numbers)}", self._rng.random() < 0.4
+        self.cluster.create_pod(name, f"node-{machine.name}", {"app": "database" if is_protected else "web"})
+        if is_protected and not self._pdb_exists:
+            self._pdb_exists = True
+            self.cluster.create_pdb("database", {"app": "database"})
+        return f"{name} is scheduled on it{', with a PodDisruptionBudget' if is_protected else ''}"
+
+    def delete_pdb(self, _: Machine) -> str:
+        if not self._pdb_exists:
+            return ""
+        self._pdb_exists = False
+        target = resources.path(resources.POD_DISRUPTION_BUDGETS, NAMESPACE, "database")
+        run_sync(self.cluster.plane.server.local().delete(target))
+        return "the PodDisruptionBudget is deleted"
+
+    def active_claim(self, machine: Machine) -> NodeClaim | None:
+        claims = [claim for claim in self.cluster.claims() if claim.slot_name == machine.name and claim.active]
+        return min(claims, key=lambda claim: claim.deleting, default=None)
+
+    def schedule(self, machine: Machine) -> ScheduledMachine | None:
+        return self.cluster.scheduled_machine(machine.name)
+
+    def node_reclaim(self, machine: Machine) -> NodeReclaim | None:
+        return self.cluster.get(NodeReclaim, machine.name)
+
+    def takes_pods(self, machine: str) -> bool:
+        node = self.cluster.node(machine)
+        if node is None or node.spec.unschedulable or node.spec.taints:
+            return False
+        return self.cluster.power(machine) == "up" and self.cluster.condition(node, "Ready") is not None
+
+    def _annotate_group(self, freeze: str | None) -> None:
+        self.cluster.annotate(self.cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: freeze})
+
+    def _is_frozen(self) -> bool:
+        freeze = FreezeAnnotation.read(self.cluster.get(Group, "pool"))
+        return freeze is not None and freeze.is_active(self.cluster.time.now())
+
+    def _is_paused(self) -> bool:
+        return self.cluster.assembly.dry_run or self._is_frozen()
+
+
+def _for_current_api(group: dict[str, Any]) -> dict[str, Any]:
+    """Leave out the fields that the Group does not have yet."""
+    group = {**group, "drain": dict(group["drain"])}
+    if "node_objects" not in GroupSpec.model_fields:
+        group["deleteNodeObjects"] = group.pop("nodeObjects") != "Keep"
+    if "on_timeout" not in Drain.model_fields:
+        del group["drain"]["onTimeout"]
+    if "manual_power_on" not in GroupSpec.model_fields:
+        group.pop("manualPowerOn", None)
+    return group
+
+
+FEATURES: Final[dict[str, tuple[Callable[[Homelab, Machine], str], ...]]] = {
+    "manual claims": (Homelab.claim, Homelab.claim_for_a_while, Homelab.claim_for_a_while, Homelab.unclaim),
+    "autoscaler": (Homelab.scale_up, Homelab.scale_down, Homelab.scale_down),
+    "schedules": (Homelab.create_schedule,) * 4 + (Homelab.delete_schedule, Homelab.toggle_schedule),
+    "kill switch": (Homelab.create_schedule, Homelab.toggle_kill_switch),
+    "freeze": (Homelab.freeze, Homelab.unfreeze),
+    "dry run": (Homelab.toggle_dry_run,),
+    "restarts": (Homelab.stop_operator, Homelab.crash_operator_soon),
+    "reclaim": (Homelab.reclaim, Homelab.start_game, Homelab.return_machine, Homelab.return_machine),
+    "power button": (Homelab.power_on,) * 4 + (Homelab.power_off,),
+    "cordons": (Homelab.cordon, Homelab.uncordon),
+    "pods": (Homelab.run_pod, Homelab.run_pod, Homelab.delete_pdb),
+}
+"""The actions of each feature. An action that is listed more often is chosen more often."""

@@ -1,0 +1,198 @@
+"""Runs the random scenario of one seed and checks it."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import random
+import uuid
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+from unittest import mock
+
+import structlog
+from harness import monitors
+
+from homelab_api import names
+from virtual.combinations.homelab import FEATURES, Homelab
+from virtual.combinations.timeline import format_timeline
+from virtual.operator import OperatorKilled
+from virtual.runner import FaultyCluster
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from virtual.combinations.homelab import Machine
+
+_ACTION_COUNT: Final = 12
+_FEATURE_SHARE: Final = 0.55
+"""Each seed uses only some features. Otherwise a freeze, a dry run or a reclaim would block most of every run."""
+_PAUSES: Final = (0.5, 2, 12, 30, 30, 70, 70, 150, 150, 400, 800)
+"""Seconds between two actions."""
+_UNDISTURBED_SECONDS: Final = 6
+"""No action follows a start of the operator this soon, so that the run can be compared with the prediction."""
+_LIVENESS_SECONDS: Final = 3600
+_REMOVE_OBSTACLES: Final = (Homelab.create_slot, Homelab.unfreeze, Homelab.uncordon, Homelab.delete_pdb)
+_REMOVE_REQUESTS: Final = (Homelab.delete_schedule, Homelab.unclaim, Homelab.leave)
+_SETTINGS: Final = {"drain_interval": 10.0, "claim_record_wait": 0.0}
+"""A blocked drain polls less often to save time. Waiting inside a call would never end on virtual time."""
+_TIME_LIMITS: Final = (monitors.OffOutsideWindow, monitors.ReadyOrEndedInTime, monitors.NoStaleLocksOrCordons)
+"""These time limits do not hold during a freeze, a dry run or an outage. `wind_down` checks liveness instead."""
+
+
+@dataclass(frozen=True)
+class SeedResult:
+    """The result of one seed.
+
+    Attributes:
+        violations: One line per violation, starting with the ID of the guarantee.
+        timeline: What the users, the operator and the machines did.
+    """
+
+    violations: list[str]
+    timeline: str
+
+    @property
+    def guarantees(self) -> set[str]:
+        """The IDs of the violated guarantees."""
+        return {line.partition(":")[0] for line in self.violations}
+
+
+def run_seed(seed: int) -> SeedResult:
+    """Run a seed. The same seed and code always give the same result."""
+    failures = []
+    with FaultyCluster(None, 0, armed=False) as cluster, _reproducible(seed):
+        cluster.settings = cluster.settings.model_copy(update=_SETTINGS)
+        cluster.start_recording()
+        scenario = _Scenario(Homelab(cluster, random.Random(f"homelab {seed}")), random.Random(seed))
+        try:
+            scenario.play()
+            scenario.wind_down()
+        except AssertionError as error:
+            failures.append(f"stuck: {error}")
+            if cluster.operator is not None:
+                cluster.operator.bugs.clear()
+        history = cluster.history(ended_at=None if failures else cluster.time.now())
+    violations = monitors.check(
+        history,
+        [monitor for monitor in (*monitors.MONITORS, *monitors.NOT_YET_IN_FAULT_PLANS) if monitor not in _TIME_LIMITS],
+    )
+    return SeedResult(violations + failures, format_timeline(history, scenario.homelab.log))
+
+
+@contextlib.contextmanager
+def _reproducible(seed: int) -> Iterator[None]:
+    """Derive UIDs and generated names from the seed, because they decide the order of reconciles. Silence the log."""
+    rng = random.Random(f"names {seed}")
+    config = structlog.get_config()
+    structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
+    try:
+        with (
+            mock.patch("uuid.uuid4", side_effect=lambda: uuid.UUID(int=rng.getrandbits(128), version=4)),
+            mock.patch("secrets.choice", rng.choice),
+        ):
+            yield
+    finally:
+        structlog.configure(**config)
+
+
+class _Scenario:
+    """Chooses the actions and the pauses between them."""
+
+    def __init__(self, homelab: Homelab, rng: random.Random) -> None:
+        self.homelab = homelab
+        self._cluster = homelab.cluster
+        self._rng = rng
+
+    def play(self) -> None:
+        rng, homelab = self._rng, self.homelab
+        features = [name for name in FEATURES if rng.random() < _FEATURE_SHARE]
+        homelab.note(f"features: {', '.join(features)}")
+        homelab.build()
+        self._cluster.start()
+        actions = [Homelab.create_slot] * 4 + [action for name in features for action in FEATURES[name]]
+        for _ in range(_ACTION_COUNT):
+            was_down = self._cluster.operator is None
+            # Most actions are possible only in some states.
+            any(self._act(rng.choice(actions), rng.choice(homelab.machines)) for _ in range(20))
+            self._pause()
+            if was_down and self._cluster.operator is None:
+                self._start_operator()
+
+    def _act(self, action: Callable[[Homelab, Machine], str], machine: Machine) -> bool:
+        predictions = len(self._cluster.predictions)
+        try:
+            description = action(self.homelab, machine)
+        except OperatorKilled:
+            description = "the operator crashed during a call from Cluster Autoscaler"
+        if description:
+            self.homelab.note(f"{machine.name}: {description}")
+        if len(self._cluster.predictions) > predictions:
+            self._run(_UNDISTURBED_SECONDS)
+        return bool(description)
+
+    def _pause(self) -> None:
+        """Wait for a random time. Sometimes continue just after a machine's power changes, when races are likely."""
+        cluster, seconds = self._cluster, self._rng.choice(_PAUSES)
+        if self._rng.random() < 0.6:
+            self._run(seconds)
+            return
+        before, end = [machine.is_on for machine in cluster.room.fleet], cluster.seconds + seconds
+        while cluster.seconds < end and before == [machine.is_on for machine in cluster.room.fleet]:
+            self._run(5)
+        self._run(self._rng.choice((1, 11, 15)))
+
+    def _run(self, seconds: float) -> None:
+        """Advance time, and restart the operator if it has crashed in the meantime."""
+        self._cluster.run(seconds)
+        if self._cluster.operator is not None and self._cluster.is_operator_dead():
+            self._cluster.kill_operator()
+            self._start_operator()
+
+    def _start_operator(self) -> None:
+        self.homelab.note("the operator starts")
+        self.homelab.start_operator()
+        self._cluster.run(_UNDISTURBED_SECONDS)
+
+    def wind_down(self) -> None:
+        """Check liveness: without obstacles, every machine reaches its requested state. Without requests, it is off."""
+        homelab, cluster = self.homelab, self._cluster
+        cluster.observe = lambda _: None
+        if cluster.assembly.dry_run:
+            self._act(Homelab.toggle_dry_run, homelab.machines[0])
+        if cluster.operator is None:
+            self._start_operator()
+        self._until("every machine is in its requested state", self._is_as_requested, _REMOVE_OBSTACLES)
+        self._until("every machine is off", self._is_off, _REMOVE_OBSTACLES + _REMOVE_REQUESTS)
+
+    def _until(self, what: str, is_done: Callable[[Machine], bool], actions: tuple[Callable, ...]) -> None:
+        def step() -> bool:
+            acted = [self._act(action, machine) for machine in self.homelab.machines for action in actions]
+            return not any(acted) and all(map(is_done, self.homelab.machines))
+
+        self._cluster.until(what, step, within=_LIVENESS_SECONDS, step=60)
+
+    def _is_as_requested(self, machine: Machine) -> bool:
+        cluster, claim = self._cluster, self.homelab.active_claim(machine)
+        if self.homelab.node_reclaim(machine) is not None:
+            return claim is None or claim.phase == "pending"
+        if claim is not None:
+            return claim.phase == "ready" and not claim.deleting and self.homelab.takes_pods(machine.name)
+        return self._is_off(machine) and not _is_in_window(self.homelab.schedule(machine), cluster)
+
+    def _is_off(self, machine: Machine) -> bool:
+        cluster = self._cluster
+        busy = [
+            claim for claim in cluster.claims() if claim.slot_name == machine.name and (claim.active or claim.committed)
+        ]
+        slot = cluster.slot(machine.name)
+        is_locked = names.ANNOTATION_LOCK in slot.metadata.annotations
+        return cluster.power(machine.name) == "off" and slot.status.phase == "off" and not busy and not is_locked
+
+
+def _is_in_window(schedule, cluster) -> bool:
+    if schedule is None or not schedule.spec.schedule.enabled or schedule.spec.kill_switch:
+        return False
+    now = f"{cluster.time.now():%H:%M}"
+    windows = schedule.to_json()["spec"]["schedule"]["windows"]
+    return schedule.spec.mode == "Always" and any(window["from"] <= now < window["to"] for window in windows)

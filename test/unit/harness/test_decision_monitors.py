@@ -1,0 +1,241 @@
+"""The monitors that judge power commands against the ground truth detect violations and accept similar valid runs."""
+
+import pytest
+from harness.monitors.decisions import (
+    NoCommandWithoutReason,
+    NoPodPoweredOffUnevicted,
+    NoPowerCycleWhileRequested,
+    NoPowerOffForFailedClaim,
+    NoPowerOffUnderOwner,
+    NoReclaimWithoutPowerButton,
+)
+from harness.monitors.dry_run import DryRunPredictsRealRun
+from harness.monitors.history_builder import MANAGER, HistoryBuilder, timestamp_after
+from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
+
+from homelab_api import names
+
+OWNER = {"killIfCommands": ["steam"]}
+WOULD_POWER_OFF = "would drain node node-m and power off machine m because it has no claim"
+EVICTION = "/api/v1/namespaces/lab/pods/app/eviction"
+
+
+def with_owner():
+    return HistoryBuilder().put("slot", "m", by="", spec=OWNER)
+
+
+def comes_up(history):
+    ready = {"conditions": [{"type": "Ready", "status": "True"}]}
+    return history.power("up").put("node", "node-m", by="", status=ready)
+
+
+def press_button(history):
+    return comes_up(history.command("on", "hand"))
+
+
+def startup(history, claim="c", **spec):
+    job = f"{claim}-startup"
+    return history.claim(claim, committed=True, **spec).job(job, "startup", owner=claim).unsuspend(job)
+
+
+def boot(history, claim="c", **spec):
+    return use(comes_up(startup(history, claim, **spec).command("on", f"{claim}-startup")), claim)
+
+
+def use(history, claim="c"):
+    return history.claim(claim, "ready", committed=True)
+
+
+def release(history, reason="ScheduleEnded", by=MANAGER):
+    history.put("claim", "c", by=by, annotations={names.ANNOTATION_END_REASON: reason})
+    return history.put("claim", "c", by=by, deletionTimestamp=timestamp_after(0))
+
+
+def unclaim(history):
+    return release(history, "DeletedByHand", by="")
+
+
+def fail(history, reason="ReadinessGateTimeout"):
+    return history.put("claim", "c", status={"phase": "failed", "reason": reason})
+
+
+def shut_down(history, job="m-shutdown-1"):
+    return history.job(job, "shutdown").unsuspend(job).command("off", job).power("off")
+
+
+def reclaim_for_owner(history):
+    return history.put("reclaim", "m", spec={"slotRef": {"name": "m"}, "source": "PowerButton"})
+
+
+def freeze(history, seconds):
+    return history.put("group", "pool", by="", annotations={names.ANNOTATION_FREEZE: timestamp_after(seconds)})
+
+
+def in_window(**spec):
+    return HistoryBuilder().schedule(ALWAYS_OPEN, **spec)
+
+
+def with_pod(history, **metadata):
+    return history.put("pod", "app", by="", spec={"nodeName": "node-m"}, **metadata).wait(10)
+
+
+def adopting():
+    return with_owner().put("group", "pool", by="", spec={"adoptRunningMachines": True})
+
+
+def suspended_shutdown(text):
+    return HistoryBuilder().job("m-shutdown-1", "shutdown").predict(text)
+
+
+def detects(monitor, history):
+    found = history.check_with(monitor)
+    assert all(line.startswith(f"{monitor.guarantee}: ") for line in found)
+    return bool(found)
+
+
+def cases(violations, valid):
+    """Parametrize a test with a history and whether it is a violation."""
+    params = [
+        pytest.param(history, histories is violations, id=name)
+        for histories in (violations, valid)
+        for name, history in histories.items()
+    ]
+    return pytest.mark.parametrize(("history", "is_violation"), params)
+
+
+@pytest.mark.requirement("FAULT-137")
+@cases(
+    violations={"adoption fails": shut_down(fail(press_button(HistoryBuilder()).claim("c", "pending")))},
+    valid={
+        "own boot fails": shut_down(fail(boot(HistoryBuilder()))),
+        "adopted claim is released": shut_down(release(use(press_button(HistoryBuilder()).claim("c")))),
+        "machine returns after the failure": shut_down(press_button(fail(use(HistoryBuilder().claim("c"))))),
+    },
+)
+def test_power_off_after_failed_claim_is_detected(history, is_violation):
+    assert detects(NoPowerOffForFailedClaim, history) == is_violation
+
+
+@pytest.mark.requirement("FAULT-138")
+@cases(
+    violations={
+        "no claim": shut_down(press_button(with_owner())),
+        "window ends": shut_down(release(use(press_button(with_owner()).claim("c")))),
+        "autoscaler removes it": shut_down(release(use(press_button(with_owner()).claim("c")), "NodeDeleted", by="")),
+        "operator claims that a user deleted it": shut_down(
+            release(use(press_button(with_owner()).claim("c")), "DeletedByHand")
+        ),
+        "schedule with the owner is deleted": shut_down(press_button(in_window(**OWNER)).delete("schedule", "hours")),
+        "woken after a user's delete": shut_down(press_button(shut_down(unclaim(boot(with_owner())))), "m-shutdown-2"),
+        "operator ends the reclaim": shut_down(reclaim_for_owner(press_button(with_owner())).delete("reclaim", "m")),
+    },
+    valid={
+        "no owner": shut_down(press_button(HistoryBuilder())),
+        "operator powered it on": shut_down(release(boot(with_owner()))),
+        "rebooted during the claim": shut_down(release(press_button(boot(with_owner()).power("off")))),
+        "user deletes the claim": shut_down(unclaim(use(press_button(with_owner()).claim("c")))),
+        "kill switch": shut_down(press_button(in_window(killSwitch=True, **OWNER))),
+        "owner returns it": shut_down(reclaim_for_owner(press_button(with_owner())).delete("reclaim", "m", by="")),
+    },
+)
+def test_power_off_under_owner_is_detected(history, is_violation):
+    assert detects(NoPowerOffUnderOwner, history) == is_violation
+
+
+@pytest.mark.requirement("FAULT-139")
+@cases(
+    violations={
+        "claim expires in a window": boot(shut_down(release(boot(in_window()), "Expired")), "next"),
+        "claim without an end is lost": boot(
+            shut_down(fail(boot(HistoryBuilder(), call="Manual"), "MachineGone")), "next"
+        ),
+    },
+    valid={
+        "user deletes the claim": boot(shut_down(unclaim(boot(in_window()))), "next"),
+        "startup fails": boot(shut_down(fail(comes_up(startup(in_window())))), "next"),
+        "window only allows claims": boot(shut_down(release(boot(in_window(mode="OnDemand")))), "next"),
+        "window opens afterwards": boot(shut_down(release(boot(HistoryBuilder()))).schedule(ALWAYS_OPEN), "next"),
+    },
+)
+def test_power_cycle_of_requested_machine_is_detected(history, is_violation):
+    assert detects(NoPowerCycleWhileRequested, history) == is_violation
+
+
+@pytest.mark.requirement("FAULT-140")
+@cases(
+    violations={
+        "startup for an expired claim": startup(HistoryBuilder(), expiresAt=timestamp_after(3)),
+        "startup after the window": startup(HistoryBuilder().schedule(ALWAYS_CLOSED), call="Schedule"),
+        "startup under the kill switch": startup(in_window(killSwitch=True)),
+        "startup for a deleted claim": unclaim(HistoryBuilder().claim("c"))
+        .job("j", "startup", owner="c")
+        .unsuspend("j"),
+        "startup in a freeze": startup(freeze(HistoryBuilder(), 100)),
+        "shutdown in a window": shut_down(release(boot(in_window()))),
+        "window opens long before the unsuspend": release(boot(HistoryBuilder()))
+        .job("j", "shutdown")
+        .schedule(ALWAYS_OPEN)
+        .wait(10)
+        .unsuspend("j"),
+    },
+    valid={
+        "startup before the expiry": startup(HistoryBuilder(), expiresAt=timestamp_after(100)),
+        "startup after a freeze": startup(freeze(HistoryBuilder(), 1)),
+        "delete races with the unsuspend": unclaim(
+            HistoryBuilder().claim("c").job("j", "startup", owner="c")
+        ).unsuspend("j"),
+        "shutdown after a user's delete in a window": shut_down(unclaim(boot(in_window()))),
+    },
+)
+def test_job_whose_reason_has_ended_is_detected(history, is_violation):
+    assert detects(NoCommandWithoutReason, history) == is_violation
+
+
+@pytest.mark.requirement("FAULT-141")
+@cases(
+    violations={
+        "no eviction": shut_down(with_pod(boot(HistoryBuilder()))),
+        "eviction afterwards": shut_down(with_pod(boot(HistoryBuilder()))).send("POST", EVICTION, b"{}"),
+        "eviction as a dry run": shut_down(with_pod(boot(HistoryBuilder())).send("POST", EVICTION, b'{"dryRun":[]}')),
+    },
+    valid={
+        "eviction was rejected": shut_down(with_pod(boot(HistoryBuilder())).send("POST", EVICTION, b"{}")),
+        "pod is terminating": shut_down(with_pod(boot(HistoryBuilder()), deletionTimestamp=timestamp_after(0))),
+        "DaemonSet pod": shut_down(with_pod(boot(HistoryBuilder()), ownerReferences=[{"kind": "DaemonSet"}])),
+        "kubelet is not running": shut_down(with_pod(boot(HistoryBuilder())).power("booting")),
+    },
+)
+def test_pod_powered_off_without_eviction_is_detected(history, is_violation):
+    assert detects(NoPodPoweredOffUnevicted, history) == is_violation
+
+
+@pytest.mark.requirement("FAULT-142")
+@cases(
+    violations={
+        "not announced": suspended_shutdown("").unsuspend("m-shutdown-1"),
+        "not done": suspended_shutdown(WOULD_POWER_OFF).wait(10).unsuspend("m-shutdown-1"),
+        "done differently": adopting().predict("would leave machine m on").claim("c", call="Adopt"),
+    },
+    valid={
+        "announced and done": suspended_shutdown(WOULD_POWER_OFF).unsuspend("m-shutdown-1"),
+        "announced as delayed": suspended_shutdown(f"{WOULD_POWER_OFF} (delayed: the pool is frozen)"),
+        "done later": suspended_shutdown("").wait(10).unsuspend("m-shutdown-1"),
+    },
+)
+def test_wrong_prediction_of_dry_run_is_detected(history, is_violation):
+    assert detects(DryRunPredictsRealRun, history) == is_violation
+
+
+@pytest.mark.requirement("FAULT-143")
+@cases(
+    violations={
+        "operator powered it on": reclaim_for_owner(release(boot(with_owner()))),
+        "pool adopts machines": reclaim_for_owner(comes_up(adopting())),
+    },
+    valid={
+        "owner powered it on": reclaim_for_owner(press_button(with_owner())),
+        "slot was used before": reclaim_for_owner(press_button(shut_down(release(boot(adopting()))))),
+    },
+)
+def test_reclaim_without_power_button_is_detected(history, is_violation):
+    assert detects(NoReclaimWithoutPowerButton, history) == is_violation
