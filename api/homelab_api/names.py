@@ -120,6 +120,8 @@ ANNOTATION_RESTORED_AFTER_TEST: Final = ANNOTATION_POWER_CYCLE_TEST
 """On a claim: `true` if the operator created the claim to replace one that the test released."""
 ANNOTATION_PAUSED_TIMERS: Final = f"{GROUP}/stood-still"
 """JSON: until when a freeze paused the claim's timers, and how much of its startup time was left."""
+ANNOTATION_HANDOVER: Final = f"{GROUP}/handover-from"
+"""On a claim that takes over a running machine: the UID of the active claim that it replaces, or empty if none."""
 ANNOTATION_REQUEST_ID: Final = f"{GROUP}/request-id"
 """Random ID set by the creator, to recognize its own claim among claims of the same name after a lost response."""
 

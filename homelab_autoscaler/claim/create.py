@@ -9,6 +9,9 @@ through the API server:
    `status.lastClaim` yet.
 3. After creating a claim, the creator lists the slot's claims. If two are active, the newer one is deleted.
 
+A *successor* is the one claim that may be created next to an active claim, its *predecessor*. It is named from the
+predecessor's UID, so competing successors also collide.
+
 When `ClaimFactory.create` returns, the claim is stored and had no active competitor in that list. Claims applied
 directly by a user bypass this protocol. The validating webhook rejects duplicates among those, and the claim controller
 fails any duplicate that gets through. See docs/design/claims.md.
@@ -18,7 +21,7 @@ from __future__ import annotations
 
 import secrets
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, Literal, Protocol, TypeVar
 
@@ -26,7 +29,8 @@ from homelab_api import names
 from homelab_api.meta import KubeObject, ObjectMeta, format_duration
 from homelab_api.v2alpha1 import MAX_DRAIN_TIMEOUT, ClaimPhase, Node, NodeClaim, NodeClaimSpec, Reason, SlotRef
 from homelab_autoscaler.claim.lookup import ClaimReader, list_claims_for_slots
-from homelab_autoscaler.claim.names import next_claim_name, slot_labels
+from homelab_autoscaler.claim.names import claim_name, next_claim_name, slot_labels
+from homelab_autoscaler.claim.transitions import can_hand_over, demands_power_off
 from homelab_autoscaler.runtime.client.patch import MergePatch
 from homelab_autoscaler.runtime.errors import (
     AlreadyExistsError,
@@ -116,6 +120,8 @@ class ClaimRequest:
         expires_at: When the claim expires. None keeps it until it is released. The CRD allows this only for manual
             claims.
         annotations: Additional annotations for the claim.
+        handover_from: None for an ordinary claim. For a claim that takes over a running machine, the UID of the active
+            claim that it replaces, or "" if there is none.
     """
 
     source: ClaimSource
@@ -123,6 +129,12 @@ class ClaimRequest:
     ttl_seconds_after_finished: int | None = None
     expires_at: datetime | None = None
     annotations: Mapping[str, str] | None = None
+    handover_from: str | None = None
+
+    def succeeding(self, claims: Iterable[NodeClaim]) -> ClaimRequest:
+        """Return this request as a handover, if one of the slot's claims is released and allows that."""
+        predecessor = next(filter(can_hand_over, claims), None)
+        return replace(self, handover_from=predecessor.uid) if predecessor else self
 
 
 class ClaimFactory:
@@ -152,12 +164,15 @@ class ClaimFactory:
         )
         if request.ttl_seconds_after_finished is not None:
             spec = spec.model_copy(update={"ttl_seconds_after_finished": request.ttl_seconds_after_finished})
+        annotations = {**(request.annotations or {}), names.ANNOTATION_REQUEST_ID: secrets.token_hex(8)}
+        if request.handover_from is not None:
+            annotations[names.ANNOTATION_HANDOVER] = request.handover_from
         return NodeClaim(
             metadata=ObjectMeta(
-                name=next_claim_name(slot),
+                name=_name_for(slot, request),
                 namespace=slot.namespace,
                 labels=slot_labels(slot),
-                annotations={**(request.annotations or {}), names.ANNOTATION_REQUEST_ID: secrets.token_hex(8)},
+                annotations=annotations,
                 owner_references=[slot.owner_reference()],
             ),
             spec=spec,
@@ -195,11 +210,12 @@ class ClaimFactory:
         try:
             return self._create_with_retry(slot, request)
         except AlreadyExistsError:
-            slot = self._wait_for_free_name(slot)
+            if not request.handover_from:  # A successor's name does not depend on the slot's status.
+                slot = self._wait_for_free_name(slot)
         try:
             return self._create_with_retry(slot, request)
         except AlreadyExistsError:
-            raise self._name_conflict_error(slot) from None
+            raise self._name_conflict_error(slot, self._get_claim(_name_for(slot, request), slot.namespace)) from None
 
     def verify(self, new_claims: Sequence[NodeClaim]) -> dict[str, SlotTakenError]:
         """Check new claims for other active claims on the same slots, and delete the newer of each pair.
@@ -236,10 +252,13 @@ class ClaimFactory:
                 active_by_slot.setdefault(claim.slot_name, []).append(claim)
         rejections: dict[str, SlotTakenError] = {}
         for ours in new_claims:
-            for other in active_by_slot.get(ours.slot_name, []):
-                if other.uid == ours.uid:
+            active = active_by_slot.get(ours.slot_name, [])
+            # The claim controller may have superseded ours already. Deleting the other would then leave no claim.
+            is_ours_active = any(claim.uid == ours.uid for claim in active)
+            for other in active:
+                if other.uid == ours.uid or _is_predecessor(other, ours):
                     continue
-                if _which_is_newer(ours, other) == "other":
+                if is_ours_active and _which_is_newer(ours, other) == "other":
                     deleted = self._delete_if_unchanged(other)
                     if deleted:
                         continue
@@ -408,8 +427,7 @@ class ClaimFactory:
                 raise self._name_conflict_error(slot, holder)
             self._clock.sleep(min(_LAST_CLAIM_POLL_INTERVAL, self._settings.claim_record_wait))
 
-    def _name_conflict_error(self, slot: Node, holder: NodeClaim | None = None) -> SlotUnavailableError:
-        holder = holder or self._get_claim(next_claim_name(slot), slot.namespace)
+    def _name_conflict_error(self, slot: Node, holder: NodeClaim | None) -> SlotUnavailableError:
         if holder is None:
             return SlotUnavailableError(f'another client is changing the claims of slot "{slot.name}". Try again')
         return _slot_taken_error(slot.name, holder)
@@ -431,6 +449,15 @@ class ClaimFactory:
         return True
 
 
+def _name_for(slot: Node, request: ClaimRequest) -> str:
+    return claim_name(slot.name, slot.uid, request.handover_from) if request.handover_from else next_claim_name(slot)
+
+
+def _is_predecessor(other: NodeClaim, ours: NodeClaim) -> bool:
+    """Return whether `ours` was created to replace `other`, and no user or kill switch has deleted `other` since."""
+    return ours.metadata.annotations.get(names.ANNOTATION_HANDOVER) == other.uid and not demands_power_off(other)
+
+
 def _shortened_drain_timeout(claim: NodeClaim, requested: timedelta | None) -> timedelta | None:
     """Return the requested drain timeout if the claim has none or a longer one, otherwise None."""
     if requested is None:
@@ -449,7 +476,9 @@ def _is_release_done(claim: NodeClaim, drain_timeout: timedelta | None) -> bool:
 
 
 def _slot_taken_error(slot_name: str, holder: NodeClaim) -> SlotTakenError:
-    if holder.active:
+    if holder.active and holder.deleting:
+        detail = f'is shutting down, because its claim "{holder.name}" was released. Try again when the machine is off'
+    elif holder.active:
         detail = f'already has the active claim "{holder.name}" in phase "{holder.phase}"'
     else:
         detail = f'is still recording the result of its finished claim "{holder.name}". Try again in a few seconds'

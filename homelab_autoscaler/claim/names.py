@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from homelab_api.v2alpha1 import Node, NodeClaim
 
 LABEL_VALUE_LIMIT: Final = 63
@@ -35,6 +37,12 @@ def next_claim_name(slot: Node) -> str:
     """Return `claim_name` for the slot's current status."""
     last_claim = slot.status.last_claim
     return claim_name(slot.name, slot.uid, last_claim.uid if last_claim else "")
+
+
+def is_next_name_free(slot: Node, claims: Iterable[NodeClaim]) -> bool:
+    """Return whether the slot's finished claims are summarized, so that `ClaimFactory.create` need not wait."""
+    name = next_claim_name(slot)
+    return all(claim.name != name for claim in claims)
 
 
 def truncate_name(text: str, uid: str, limit: int) -> str:

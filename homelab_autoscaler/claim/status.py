@@ -324,7 +324,9 @@ def _event_reason_and_type(claim: NodeClaim) -> tuple[str, Literal["Normal", "Wa
             return CLAIM_READY, "Normal"
         case ClaimPhase.FAILED:
             if claim.status.reason is Reason.SUPERSEDED:
-                return CLAIM_SUPERSEDED, "Warning"
+                # A claim that had ended anyway was handed over. Any other was a duplicate.
+                had_ended = claim.deleting or claim.spec.expires_at is not None
+                return CLAIM_SUPERSEDED, "Normal" if had_ended else "Warning"
             return CLAIM_FAILED, "Warning"
         case _:  # Completed. No transition leads to pending.
             if claim.status.reason is Reason.CANCELLED_BY_DECREASE:

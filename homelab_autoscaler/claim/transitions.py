@@ -91,3 +91,13 @@ def end_reason(claim: NodeClaim) -> Reason:
     """
     value = claim.metadata.annotations.get(names.ANNOTATION_END_REASON, "")
     return Reason(value) if value in RELEASE_REASONS else Reason.DELETED_BY_HAND
+
+
+def demands_power_off(claim: NodeClaim) -> bool:
+    """Return whether the claim was deleted for one of the `POWER_OFF_REASONS`."""
+    return claim.deleting and end_reason(claim) in POWER_OFF_REASONS
+
+
+def can_hand_over(claim: NodeClaim) -> bool:
+    """Return whether the claim was released, but a new claim may still take over its machine without a power cycle."""
+    return claim.active and claim.deleting and not demands_power_off(claim) and not claim.status.shutdown_job_name

@@ -10,7 +10,7 @@ from homelab_api import names
 from homelab_api.conditions import Severity, merge_conditions, new_condition
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import ClaimPhase, Group, GroupCondition, GroupHealth, Node, NodeClaim, PowerState
+from homelab_api.v2alpha1 import ClaimPhase, Group, GroupCondition, GroupHealth, Node, NodeClaim, PowerState, Reason
 from homelab_autoscaler.controllers.api_denials import group_denial_key
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, is_persistent_error
@@ -256,8 +256,8 @@ def _pool_health(slots: Sequence[Node], claims: Sequence[NodeClaim]) -> GroupHea
     """
     if not slots:
         return GroupHealth.UNKNOWN
-    failed = [claim for claim in claims if claim.phase is ClaimPhase.FAILED and claim.committed]
-    if not failed:
+    failed = (claim for claim in claims if claim.phase is ClaimPhase.FAILED and claim.committed)
+    if all(claim.status.reason is Reason.SUPERSEDED for claim in failed):  # A handover is no failure of the machine.
         return GroupHealth.HEALTHY
     if any(claim.phase is ClaimPhase.READY for claim in claims if claim.wants_machine):
         return GroupHealth.DEGRADED

@@ -79,6 +79,10 @@ class EventMappers:
         """Map a NodeReclaim to its slot, which has the same name."""
         return [Request(reclaim.namespace, reclaim.name)]
 
+    def slot_of_schedule(self, machine: ScheduledMachine) -> list[Request]:
+        """Map a ScheduledMachine to its slot, if it has one."""
+        return [Request(machine.namespace, machine.spec.slot_ref.name)] if machine.spec.slot_ref else []
+
     def slots_of_group(self, group: Group) -> list[Request]:
         """Map a Group to its slots."""
         slots = self._slots.by_index(INDEX_GROUP, f"{group.namespace}/{group.name}")
@@ -137,6 +141,10 @@ class EventMappers:
     def schedules_of_slot(self, slot: Node) -> list[Request]:
         """Map a slot to the ScheduledMachines that name it."""
         return self._schedules_of([Request(slot.namespace, slot.name)])
+
+    def schedules_of_group(self, group: Group) -> list[Request]:
+        """Map a Group to the ScheduledMachines of its slots."""
+        return self._schedules_of(self.slots_of_group(group))
 
     def schedules_of_same_slot(self, machine: ScheduledMachine) -> list[Request]:
         """Map a ScheduledMachine to the others for its slot, so that one of them takes over after its deletion."""

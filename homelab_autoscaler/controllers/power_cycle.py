@@ -15,7 +15,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
-from homelab_autoscaler.claim.names import next_claim_name
+from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
@@ -69,7 +69,7 @@ class PowerCycleTestReconciler:
         claims = list(list_claims_for_slots(self._deps.client, slot.namespace, {slot.name}))
         if active := [claim for claim in claims if claim.active]:
             return any(claim.wants_machine for claim in active)
-        if any(claim.name == next_claim_name(slot) for claim in claims):
+        if not is_next_name_free(slot, claims):
             return False  # The finished claim still has the name. `create` would block this worker to wait for it.
         provision_time = snapshot.group.spec.max_node_provision_time if snapshot.group else None
         # The annotation stops `power test` from testing another machine of the pool until this claim is ready.

@@ -24,7 +24,7 @@ from homelab_api.fivespot.v1alpha1 import (
     Mode,
     ScheduledMachine,
 )
-from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.api_denials import schedule_denial_key
 from homelab_autoscaler.controllers.slot.conditions import find_config_error, find_older_slot
 from homelab_autoscaler.lifecycle import events
@@ -39,6 +39,7 @@ from homelab_autoscaler.runtime import (
     Result,
     ServerClock,
 )
+from homelab_autoscaler.runtime.controller.predicate import annotations_changed
 from homelab_autoscaler.schedule.backend.base import BackendResult
 from homelab_autoscaler.schedule.backend.capi.backend import CapiBackend
 from homelab_autoscaler.schedule.backend.not_installed import NotInstalledBackend
@@ -147,7 +148,9 @@ class ScheduledMachineReconciler:
 
     def _run_action(self, backend: ScheduleBackend, snapshot: ScheduleSnapshot) -> BackendResult:
         """Run the rule's action. A denial by the API server becomes a failed outcome with the server's message."""
-        if snapshot.must_store_shutdown_start:
+        # An abandoned object is gone after this reconcile. Its claim must be released now, or it would never end.
+        is_last_chance = _is_abandoned(snapshot.machine) and snapshot.machine.spec.slot_ref is not None
+        if snapshot.must_store_shutdown_start and not is_last_chance:
             # Act only in the next reconcile. This one stores the shutdown's start time in the status, so that the time
             # survives a restart.
             return BackendResult(done=False, requeue_at=snapshot.now)
@@ -280,6 +283,8 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         .watches(CoreNode, mappers.schedules_of_node, in_informer_thread=True)
         .watches(Job, mappers.schedules_of_job, namespace=namespace, in_informer_thread=True)
         .watches(NodeReclaim, mappers.schedules_of_reclaim, namespace=namespace, in_informer_thread=True)
+        # A freeze postpones the release of a claim. It is an annotation on the Group.
+        .watches(Group, mappers.schedules_of_group, predicate=annotations_changed, namespace=namespace)
         .with_options(workers=deps.options.workers)
         .complete(deps.with_denial_reporting(reconciler, "schedule", schedule_denial_key))
     )

@@ -37,6 +37,8 @@ from homelab_autoscaler.lifecycle.status import SlotStatusWriter
 if TYPE_CHECKING:
     from datetime import datetime
 
+    from homelab_autoscaler.claim.create import ClaimRequest
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Manager
     from homelab_autoscaler.settings import Settings
 
@@ -67,8 +69,11 @@ class ScheduleLookup(Protocol):
     def is_claim_due(self, slot: Node) -> bool:
         """Return whether a schedule is about to create a claim for the slot."""
 
-    def is_outside_window(self, slot: Node) -> bool:
-        """Return whether the slot follows an enabled, valid schedule and the time is outside its window."""
+    def due_request(self, snapshot: SlotSnapshot) -> ClaimRequest | None:
+        """Return the claim with which a schedule requests the machine now, or None."""
+
+    def objection_to(self, snapshot: SlotSnapshot, claim: NodeClaim) -> str:
+        """Return why a schedule releases this claim, or "" if none does."""
 
 
 class Dependencies:

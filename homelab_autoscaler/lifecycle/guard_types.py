@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 
     from homelab_api.core import Job
     from homelab_api.meta import Condition
+    from homelab_autoscaler.claim.create import ClaimRequest
     from homelab_autoscaler.lifecycle.lock import LockHeldError
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.startup.in_progress import ThrottleWait
@@ -91,9 +92,13 @@ class OperatorState:
         """Return whether any slot has this name as its `kubernetesNodeName`."""
         return True
 
-    def is_schedule_closed(self, _slot: Node, /) -> bool:
-        """Return whether the slot has a schedule whose window is closed."""
-        return False
+    def schedule_request(self, _snapshot: SlotSnapshot, /) -> ClaimRequest | None:
+        """Return the claim with which a schedule requests the machine now, or None."""
+        return None
+
+    def schedule_objection(self, _snapshot: SlotSnapshot, _claim: NodeClaim, /) -> str:
+        """Return why a schedule releases this claim, or "" if none does."""
+        return ""
 
     def denied_until(self, _snapshot: SlotSnapshot, /) -> datetime | None:
         """Return when a Job may be created again after the API server denied a request for the slot, or None."""

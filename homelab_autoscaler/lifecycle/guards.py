@@ -23,11 +23,11 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.control_plane import control_plane_marker
 from homelab_api.meta import format_duration, format_time
-from homelab_api.v2alpha1 import SlotCondition
+from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
-from homelab_autoscaler.claim.sources import SCHEDULE, source_of
 from homelab_autoscaler.lifecycle import conditions, events
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
+from homelab_autoscaler.lifecycle.handover import find_successor_request
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, detect_mass_failure
@@ -41,6 +41,7 @@ Guard = Callable[[GuardInput], Blocked | None]
 # Reasons that other modules react to.
 ADOPTING: Final = "Adopting"
 DEVICE_COOLDOWN: Final = "DeviceCooldown"
+HANDOVER: Final = "Handover"
 POWERED_ON_BY_OWNER: Final = "PoweredOnByOwner"
 
 
@@ -74,6 +75,8 @@ def no_longer_requested(inputs: GuardInput) -> Blocked | None:
         message = "the slot's claim has changed"
     elif inputs.operation is Operation.START_NODE and job and claim and claim.status.power_requested_at:
         message = "a power-on command was already sent for this claim"
+    elif inputs.operation is Operation.START_NODE and snapshot.slot.deleting:
+        message = "the slot is being deleted"
     elif next_event(snapshot.decision_input(ignore_job_uid=job_uid)) is not inputs.operation:
         message = "the operation is no longer needed"
     else:
@@ -133,14 +136,13 @@ def claim_not_admitted(inputs: GuardInput) -> Blocked | None:
 
 
 def schedule_closed(inputs: GuardInput) -> Blocked | None:
-    """Do not start a machine for a schedule whose window has closed. The schedule is about to release the claim."""
+    """Do not start a machine for a claim that a schedule is about to release, for example at the end of a window."""
     claim = inputs.snapshot.owning_claim
-    if claim is None or source_of(claim) is not SCHEDULE:
-        return None
-    if not inputs.operator.is_schedule_closed(inputs.snapshot.slot):
+    objection = inputs.operator.schedule_objection(inputs.snapshot, claim) if claim else ""
+    if not objection:
         return None
     until = inputs.after(inputs.settings.retry_interval)
-    return Blocked.without_condition("WindowClosed", "the schedule's window has closed", Effect.DELAY, until)
+    return Blocked.without_condition("ScheduleClosed", objection, Effect.DELAY, until)
 
 
 def node_renamed(inputs: GuardInput) -> Blocked | None:
@@ -166,6 +168,17 @@ def startup_throttled(inputs: GuardInput) -> Blocked | None:
     """
     wait = inputs.operator.request_startup(inputs.snapshot, inputs.suspended_job)
     return replace(Blocked.from_condition(wait.condition, wait.until), is_throttled=True) if wait else None
+
+
+def still_requested(inputs: GuardInput) -> Blocked | None:
+    """A machine that another source requests is handed over to a new claim instead of being shut down."""
+    request = find_successor_request(inputs.snapshot, inputs.operator)
+    if request is None:
+        return None
+    message = f"{request.source.description} requests the machine, so it stays on and gets a new claim"
+    if inputs.snapshot.power is PowerState.OFF:
+        message += " when its node is Ready"
+    return Blocked(HANDOVER, message, inputs.after(inputs.settings.retry_interval))
 
 
 def adoptable(inputs: GuardInput) -> Blocked | None:
@@ -336,6 +349,7 @@ SHUTDOWN_GUARDS: Final[tuple[Guard, ...]] = (
     reclaimed,
     invalid_slot,
     no_longer_requested,
+    still_requested,
     frozen,
     adoptable,
     never_used,

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 
     from homelab_api.core import Job
     from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_autoscaler.claim.create import ClaimRequest
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.lock import LockHeldError
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
@@ -42,9 +43,13 @@ class RunningOperatorState(OperatorState):
         """Look the Node name up in the cache."""
         return bool(self._deps.slots_for_node(node_name))
 
-    def is_schedule_closed(self, slot: Node, /) -> bool:
-        """Evaluate the cached schedule at the current time."""
-        return self._deps.schedules.is_outside_window(slot)
+    def schedule_request(self, snapshot: SlotSnapshot, /) -> ClaimRequest | None:
+        """Evaluate the snapshot's schedules."""
+        return self._deps.schedules.due_request(snapshot)
+
+    def schedule_objection(self, snapshot: SlotSnapshot, claim: NodeClaim, /) -> str:
+        """Evaluate the snapshot's schedules."""
+        return self._deps.schedules.objection_to(snapshot, claim)
 
     def denied_until(self, snapshot: SlotSnapshot, /) -> datetime | None:
         """Look up the denials that this process has seen."""

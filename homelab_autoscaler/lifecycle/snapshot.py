@@ -75,7 +75,7 @@ class SlotSnapshot:
         now: When the snapshot was taken.
         power_off_wait: Seconds for which a machine may still appear to be on after its shutdown Job ended.
         identity: Whether the Node belongs to this slot's physical machine.
-        schedules: The ScheduledMachines that refer to the slot. Uncached snapshots load them only when needed.
+        schedules: The ScheduledMachines that refer to the slot.
         dry_run: Whether the operator runs in dry-run mode.
     """
 
@@ -146,6 +146,10 @@ class SlotSnapshot:
         """The freeze or dry run that forbids powering, draining and cordoning the machine, or None."""
         return find_active_freeze(self.group, self.now, dry_run=self.dry_run)
 
+    def must_postpone_release(self, claim: NodeClaim) -> bool:
+        """Return whether a freeze forbids the claim's shutdown. The reason to release it may be gone afterwards."""
+        return self.freeze is not None and claim.wants_machine and claim.committed
+
     def timeout_start(self, since: datetime) -> datetime:
         """Return the effective start of a timeout of the owning claim that began at `since`.
 
@@ -188,13 +192,16 @@ class SlotSnapshot:
         """Whether the owning claim is pending for a Ready machine that the operator did not power on.
 
         Such a claim has no timeout, because its failure would power off a machine that may be running a user's pods.
-        The pending shutdown that the claim records for itself when it is committed does not count here.
+        The pending shutdown that the claim records for itself when it is committed does not count here, and neither
+        does one that it took over in a handover.
         """
         claim = self.owning_claim
         if claim is None or claim.phase is not ClaimPhase.PENDING or claim.deleting or self.power is PowerState.OFF:
             return False
         if self.identity.wrong_machine_message or self.namespace_conflict:
             return False  # The Ready Node is not this slot's machine.
+        if claim.is_successor and claim.status.power_requested_at is None:
+            return True
         if claim.status.power_requested_at is not None or claim.status.inherited_debt:
             return False
         record = PendingShutdown.read(self.slot)

@@ -19,7 +19,6 @@ from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, claim_if_respons
 from homelab_autoscaler.phase import find_owning_claim, observed_power
 from homelab_autoscaler.runtime import KindNotServedError, NotFoundError
 from homelab_autoscaler.slot.job_identity import job_slot_name
-from homelab_autoscaler.slot.reclaim_request import read_reclaim_request
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -195,8 +194,7 @@ class UncachedSnapshotReader:
         claim = claim_if_responsible(find_owning_claim(claims))
         node = self._get_or_none(CoreNode, recorded_node_name(claim, slot), namespace=None)
         jobs = list_slot_jobs(self._client, slot, recorded_job_names(slot, claims))
-        # A reclaim request on the Node counts only if the slot or one of its schedules sets `killIfCommands`.
-        needs_schedules = read_reclaim_request(node) is not None and not slot.spec.kill_if_commands
+        schedules = tuple(self._list_schedules(slot))
         return SlotSnapshot(
             slot=slot,
             group=self._get_or_none(Group, slot.group, namespace) if slot.group else None,
@@ -208,7 +206,7 @@ class UncachedSnapshotReader:
             now=self._clock.now(),
             power_off_wait=self._power_off_wait,
             identity=self._identity_checker.check(slot, node),
-            schedules=tuple(self._list_schedules(slot)) if needs_schedules else (),
+            schedules=schedules,
             dry_run=self._dry_run,
         )
 

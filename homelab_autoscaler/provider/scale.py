@@ -211,7 +211,8 @@ class Scaler:
                 raise _not_enough_slots_error(view, delta, len(new_claims) + len(batch), rejections)
             created: list[NodeClaim] = []
             for slot in batch:
-                claim = self._try_create_claim(slot, request, read_at, rejections)
+                slot_claims = [view.owning_claims[slot.name]] if slot.name in view.owning_claims else []
+                claim = self._try_create_claim(slot, request.succeeding(slot_claims), read_at, rejections)
                 if claim is not None:
                     created.append(claim)
                     new_claims.append(claim)

@@ -10,19 +10,29 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.fivespot.v1alpha1 import Mode
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTSIDE_WINDOW, Mode
+from homelab_api.v2alpha1 import Reason
+from homelab_autoscaler.claim.create import ClaimRequest
+from homelab_autoscaler.claim.sources import SCHEDULE, SOURCES
+from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SCHEDULED_SLOT
+from homelab_autoscaler.schedule.grace import skip_until
 from homelab_autoscaler.schedule.window import format_window_time
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from homelab_api.fivespot.v1alpha1 import ScheduledMachine
-    from homelab_api.v2alpha1 import Node
+    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Clock, Lister
     from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache
 
 _NO_CREATION_TIME: Final = datetime.min.replace(tzinfo=UTC)
+_USER_RELEASE_REASONS: Final = frozenset({Reason.DELETED_BY_HAND, Reason.ABANDONED})
+"""Reasons for a claim's end that mean a user deliberately released the machine."""
+_AUTOSCALER_RELEASE_REASONS: Final = frozenset({Reason.NODE_DELETED, Reason.CANCELLED_BY_DECREASE})
+"""Reasons for a claim's end that mean the autoscaler deliberately released the machine, if the claim was ready."""
 
 
 def effective_schedule(schedules: Iterable[ScheduledMachine]) -> ScheduledMachine | None:
@@ -98,8 +108,8 @@ class SlotSchedules:
         """
         schedules = tuple(schedules)  # They are iterated twice.
         schedule = effective_schedule(schedules)
-        skip_until = schedule.status.skip_until if schedule is not None else None
-        return self.requires_machine(schedules, now) and (skip_until is None or now >= skip_until)
+        skip_end = schedule.status.skip_until if schedule is not None else None
+        return self.requires_machine(schedules, now) and (skip_end is None or now >= skip_end)
 
     def next_change_at(self, schedules: Iterable[ScheduledMachine], now: datetime) -> datetime | None:
         """Return when the window next opens or closes, or None if it never does.
@@ -119,7 +129,7 @@ def schedules_for_slot(lister: Lister[ScheduledMachine], slot: Node) -> list[Sch
 
 
 class CachedScheduleLookup:
-    """Implements the lifecycle's `ScheduleLookup` protocol with the cached ScheduledMachines and the current time."""
+    """Implements the lifecycle's `ScheduleLookup` protocol from a snapshot, or else from the cache and the clock."""
 
     def __init__(self, lister: Lister[ScheduledMachine], states: ScheduleStateCache, clock: Clock) -> None:
         self._lister = lister
@@ -135,17 +145,77 @@ class CachedScheduleLookup:
         """Return whether a schedule is about to create a claim for the slot."""
         return self._slot_schedules.is_claim_due(schedules_for_slot(self._lister, slot), self._clock.now())
 
-    def is_outside_window(self, slot: Node) -> bool:
-        """Return whether the slot follows an enabled, valid schedule and the current time is outside its window.
+    def due_request(self, snapshot: SlotSnapshot) -> ClaimRequest | None:
+        """Return the claim with which a schedule requests the machine now, or None."""
+        schedule, now = effective_schedule(snapshot.schedules), snapshot.now
+        if schedule is None or not self._slot_schedules.is_claim_due(snapshot.schedules, now):
+            return None
+        released = released_at(schedule, snapshot, now)  # The skip may not be in the schedule's status yet.
+        if released is not None and skip_until(self._states.get(schedule, now), released, now) is not None:
+            return None
+        return schedule_request(schedule, snapshot)
 
-        Unlike `SlotSchedules.find_closed`, this ignores the kill switch and is False for a disabled or invalid
-        schedule.
-        """
-        schedule = effective_schedule(schedules_for_slot(self._lister, slot))
+    def objection_to(self, snapshot: SlotSnapshot, claim: NodeClaim) -> str:
+        """Return why a schedule releases this claim, or "" if none does. An invalid schedule releases nothing."""
+        for deleted in snapshot.schedules:
+            if deleted.deleting and was_created_for(claim, deleted):
+                return f'schedule "{deleted.name}" is being deleted'
+        schedule = effective_schedule(snapshot.schedules)
         if schedule is None:
-            return False
-        state = self._states.get(schedule, self._clock.now())
-        return state.enabled and state.calendar is not None and not state.in_window
+            return ""
+        state = self._states.get(schedule, snapshot.now)
+        is_closed = not state.enabled or (state.calendar is not None and not state.in_window)
+        return (
+            _closed_message(schedule, state) if state.kill_switch or (is_closed and not ignores_schedule(claim)) else ""
+        )
+
+
+def schedule_request(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot) -> ClaimRequest:
+    """Return the parameters of the schedule's claim."""
+    return ClaimRequest(
+        source=SCHEDULE,
+        max_node_provision_time=snapshot.group.spec.max_node_provision_time if snapshot.group else None,
+        annotations={ANNOTATION_MACHINE_UID: scheduled_machine.uid},
+    )
+
+
+def was_created_for(claim: NodeClaim, scheduled_machine: ScheduledMachine) -> bool:
+    """Return whether the claim was created for this ScheduledMachine."""
+    return claim.metadata.annotations.get(ANNOTATION_MACHINE_UID) == scheduled_machine.uid
+
+
+def ignores_schedule(claim: NodeClaim) -> bool:
+    """Return whether the claim is annotated to keep its machine on outside the schedule's windows."""
+    return claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true"
+
+
+def released_at(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetime) -> datetime | None:
+    """Return when a user or the autoscaler deliberately ended the claim in `status.claimRef`, or None.
+
+    The schedule then skips the rest of its window instead of claiming the machine again. A claim that ends after the
+    schedule's grace period has started (`shutdown_started_at`) does not count.
+    """
+    claim_ref = scheduled_machine.status.claim_ref
+    if claim_ref is None or scheduled_machine.status.shutdown_started_at is not None:
+        return None
+    claim = next((claim for claim in snapshot.claims if claim.uid == claim_ref.uid), None)
+    last = snapshot.slot.status.last_claim  # A summary that outlives the claim.
+    if claim is not None:
+        if claim.wants_machine:
+            return None
+        reason = claim.status.reason if claim.phase.terminal else end_reason(claim)
+        was_ready = claim.status.ready_at is not None
+        ended_at = claim.metadata.deletion_timestamp or claim.status.finished_at
+    elif last is not None and last.uid == claim_ref.uid:
+        reason = last.reason
+        was_ready = last.reached_ready
+        ended_at = last.withdrawn_at or last.finished_at
+    else:
+        # The claim was deleted before its startup began and left no record. Only its source (`call`) is known.
+        return now if claim_ref.call and SOURCES[claim_ref.call].early_deletion_is_deliberate else None
+    # The end of any other source's claim only means that this source no longer needs the machine.
+    scaled_down = was_ready and reason in _AUTOSCALER_RELEASE_REASONS and claim_ref.call is SCHEDULE.call
+    return ended_at if scaled_down or reason in _USER_RELEASE_REASONS else None
 
 
 def _next_opening(state: ScheduleState) -> datetime | None:

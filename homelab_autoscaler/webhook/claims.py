@@ -8,6 +8,7 @@ from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import NodeClaim
 from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.transitions import can_hand_over
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.webhook.rejection import reject
 
@@ -81,7 +82,7 @@ class ClaimValidator:
         if slot.deleting:
             yield FieldCause("spec.slotRef", f'Forbidden: slot "{slot.name}" is being deleted', "FieldValueForbidden")
         for other in self._claims_of_slot(claim.namespace, claim.slot_name):
-            if other.active and other.name != claim.name:
+            if other.active and other.name != claim.name and not can_hand_over(other):
                 yield FieldCause(
                     "spec.slotRef",
                     f'Forbidden: slot "{slot.name}" already has the active NodeClaim "{other.name}" in phase '

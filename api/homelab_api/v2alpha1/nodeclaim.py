@@ -181,6 +181,11 @@ class NodeClaim(TolerantObject):
         """Whether the claim is active, or is terminal but still committed because its machine may be on."""
         return self.active or self.committed
 
+    @property
+    def is_successor(self) -> bool:
+        """Whether the claim was created to take over a running machine in a handover."""
+        return names.ANNOTATION_HANDOVER in self.metadata.annotations
+
     def condition(self, condition_type: str) -> Condition | None:
         """Return the condition of the given type, or None."""
         return next((entry for entry in self.status.conditions if entry.type == condition_type), None)

@@ -109,7 +109,8 @@ def _create_claim(
     )
     factory = ClaimFactory(client, clock, read_settings(flag_values={}))
     try:
-        created = factory.create(slot, request, read_at=read_at)
+        claims = list_claims_for_slots(client, slot.namespace, {slot.name})
+        created = factory.create(slot, request.succeeding(claims), read_at=read_at)
     except SlotUnavailableError as error:
         raise CommandError(str(error)) from error
     if created.spec.expires_at != expires_at:
@@ -184,9 +185,7 @@ def _update_expiry(client: Client, existing: NodeClaim, expires_at: datetime, no
     except (NotFoundError, ConflictError):
         updated = None
     if updated is None or not updated.wants_machine:
-        raise CommandError(
-            f'nodeclaim "{existing.name}" has just ended. Run the command again once the machine is off.'
-        )
+        raise CommandError(f'nodeclaim "{existing.name}" has just ended. Run the command again.')
     typer.echo(f'nodeclaim "{existing.name}" updated; {_describe_expiry(expires_at, now)}')
 
 

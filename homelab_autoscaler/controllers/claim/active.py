@@ -18,6 +18,7 @@ from homelab_api.v2alpha1 import (
     ClaimCondition,
     ClaimPhase,
     NodeClaim,
+    PowerState,
     Reason,
     SlotCondition,
 )
@@ -32,6 +33,7 @@ from homelab_autoscaler.controllers.claim.cleanup import (
 )
 from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
 from homelab_autoscaler.controllers.slot import conditions
+from homelab_autoscaler.controllers.slot.next_claim import hand_over
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
 from homelab_autoscaler.phase import describe_deletion
@@ -80,14 +82,20 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
     if claim.deleting:
         return reconcile_deleting(deps, snapshot, claim)
     if claim.status.attempt == 0:  # Not assigned yet. The first attempt is 1.
+        if claim.is_successor and snapshot.extra_claims:  # The number follows from how the predecessor ends.
+            return deps.after_requeue_delay(snapshot.now)
         claim = _assign_attempt(deps, snapshot, claim)
     if _is_finalizer_missing(snapshot, claim):
         return _restore_finalizer(deps, claim, snapshot.now)
     claim = _pause_during_freeze(deps, snapshot, claim)
-    if is_expired(claim, snapshot.now):
-        _expire(deps, claim)
-        return None
-    claim = deps.claim_status.update_observed_generation(claim)
+    if is_expired(claim, snapshot.now) and not snapshot.must_postpone_release(claim):
+        _expire(deps, snapshot, claim)
+        return deps.after_requeue_delay(snapshot.now)
+    return _check_time_limits(deps, snapshot, deps.claim_status.update_observed_generation(claim))
+
+
+def _check_time_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
+    """Check the heartbeat of a ready claim, or the deadline of any other. Return when to requeue, or None."""
     if claim.phase is ClaimPhase.READY:
         if is_condition_true(claim, ClaimCondition.NO_DEADLINE):
             claim = deps.claim_status.set_conditions(claim, _DEADLINE_NOT_NEEDED)
@@ -131,28 +139,30 @@ def _update_no_deadline_condition(deps: ControllerDependencies, claim: NodeClaim
 
 
 def limit_requeue_to_expiry(
-    deps: ControllerDependencies, claim: NodeClaim, requeue_at: datetime | None, now: datetime
+    deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim, requeue_at: datetime | None
 ) -> datetime | None:
-    """Bring the requeue time forward to the claim's expiry if that is earlier.
+    """Bring the requeue time forward to the claim's expiry, or to the end of a freeze that postpones the expiry.
 
-    If `requeue_at` is None, the expiry is compared with the next periodic resync instead.
+    If `requeue_at` is None, that time is compared with the next periodic resync instead.
     """
     expires_at = claim.spec.expires_at
-    if expires_at is None or expires_at <= now or not claim.wants_machine:
+    if is_expired(claim, snapshot.now):
+        expires_at = snapshot.freeze.until if snapshot.freeze else None
+    if expires_at is None or not claim.wants_machine:
         return requeue_at
-    return min(expires_at, requeue_at or now + timedelta(seconds=deps.settings.idle_resync))
+    return min(expires_at, requeue_at or snapshot.now + timedelta(seconds=deps.settings.idle_resync))
 
 
-def _expire(deps: ControllerDependencies, claim: NodeClaim) -> None:
-    """End a claim that has passed its `spec.expiresAt` by deleting it, as if its creator had released it.
+def _expire(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
+    """End a claim that has passed its `spec.expiresAt`: hand its machine over, or else release the claim.
 
     A claim whose startup has not begun is completed instead of deleted. Its outcome then stays visible, and a
     schedule does not mistake it for a claim that a user deleted.
     """
-    if claim.committed or claim.phase is not ClaimPhase.PENDING:
+    if not claim.committed and claim.phase is ClaimPhase.PENDING:
+        complete_expired(deps, claim)
+    elif not hand_over(deps, snapshot):
         deps.claim_factory.expire(claim)
-        return
-    complete_expired(deps, claim)
 
 
 def _pause_during_freeze(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
@@ -225,7 +235,8 @@ def _find_exceeded_startup_limit(
     deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim
 ) -> _Failure | None:
     """Return a failure if the claim exceeded the attempt limit or its deadline, or None."""
-    if claim.phase is ClaimPhase.PENDING and claim.status.attempt > deps.settings.max_attempts:
+    needs_boot = claim.phase is ClaimPhase.PENDING and not (claim.is_successor and snapshot.power is PowerState.ON)
+    if needs_boot and claim.status.attempt > deps.settings.max_attempts:
         message = (
             f"{deps.settings.max_attempts} boots of machine {claim.slot_name} failed in a row. Fix the cause, then run "
             f"`homelab-autoscaler claim {claim.slot_name}` to try again"

@@ -53,7 +53,7 @@ class ClaimReconciler:
             requeue_at = None
         elif claim.active:
             requeue_at = reconcile_active(deps, snapshot, claim)
-            requeue_at = limit_requeue_to_expiry(deps, claim, requeue_at, now)
+            requeue_at = limit_requeue_to_expiry(deps, snapshot, claim, requeue_at)
         else:
             requeue_at = reconcile_finished(deps, snapshot, claim)
         if requeue_at is None:

@@ -16,6 +16,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from homelab_api.core import CoreNode, Job
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.slot import cleanup, finalizer, operations, pending_shutdown, progress, status
@@ -152,6 +153,7 @@ def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorRec
         .watches(CoreNode, mappers.slots_affected_by_node, in_informer_thread=True)
         .watches(Job, mappers.slot_of_job_or_probe, namespace=namespace, in_informer_thread=True)
         .watches(NodeReclaim, mappers.slot_of_reclaim, namespace=namespace, in_informer_thread=True)
+        .watches(ScheduledMachine, mappers.slot_of_schedule, namespace=deps.options.schedule_namespace)
         .watches(Group, mappers.slots_of_group, namespace=namespace)
         .with_options(workers=deps.options.workers)
         .complete(deps.with_denial_reporting(SlotReconciler(deps, monitor), "slot", slot_denial_key))

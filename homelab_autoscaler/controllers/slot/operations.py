@@ -15,11 +15,12 @@ from homelab_api import names
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.sources import ADOPTION
+from homelab_autoscaler.controllers.slot.next_claim import hand_over
 from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import conditions, events
 from homelab_autoscaler.lifecycle.fsm import NodeFSM
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
-from homelab_autoscaler.lifecycle.guards import ADOPTING, POWERED_ON_BY_OWNER
+from homelab_autoscaler.lifecycle.guards import ADOPTING, HANDOVER, POWERED_ON_BY_OWNER
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.lock import LockHeldError, LockKind, read_lock
 from homelab_autoscaler.lifecycle.monitor import end_if_finished, needs_monitor
@@ -187,10 +188,12 @@ def _interrupt_drain(deps: ControllerDependencies, snapshot: SlotSnapshot, block
 
 
 def _act_instead_of_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot, blocked: Blocked) -> StepResult:
-    """Adopt or reclaim the machine if a guard blocked its shutdown for that purpose. Either keeps it powered on.
+    """Hand over, adopt or reclaim the machine if a guard blocked its shutdown for that purpose. It stays powered on.
 
     A machine that its owner powered on is not reclaimed if a schedule is about to claim it.
     """
+    if blocked.reason == HANDOVER:
+        hand_over(deps, snapshot)
     if blocked.reason == ADOPTING:
         return _adopt(deps, snapshot)
     if blocked.reason == POWERED_ON_BY_OWNER and not deps.schedules.is_claim_due(snapshot.slot):

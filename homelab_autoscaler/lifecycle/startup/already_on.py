@@ -67,6 +67,11 @@ def shutdown_possible_until(deps: Dependencies, snapshot: SlotSnapshot, claim: N
         # The owner has just returned the machine, and no power command is sent during a reclaim. Only the shutdowns
         # that the slot recorded before the reclaim can matter.
         wait_from = list(snapshot.shutdown_record.start_times)
+    elif claim.is_successor and not snapshot.shutdown_record.in_progress:
+        # The operator has followed this machine throughout. Each shutdown Job was counted before it could run.
+        record = snapshot.shutdown_record
+        attempts = (other.status.last_shutdown_attempt_at for other in snapshot.claims)
+        wait_from = [at for at in (record.ended_at, record.last_attempt_at, *attempts) if at is not None]
     else:
         job_ends = (job_ended_at(job) for job in snapshot.jobs)
         wait_from = [end for end in job_ends if end is not None]

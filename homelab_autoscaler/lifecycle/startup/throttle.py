@@ -161,10 +161,9 @@ class StartupThrottle:
         expires_at = now + timedelta(seconds=self._settings.requeue_delay)
         for slot in self._cached.slots.list():
             group = self._groups.get(slot.group, slot.namespace) if slot.group else None
-            # This adds claims in any phase. `_enqueue` then drops those that are not waiting.
             for claim in self._cached.claims_of(slot):
                 request = _startup_request(slot, group, claim)
-                if request.has_limits:
+                if request.has_limits and claim.is_starting_up:
                     self._queue[request.slot] = _QueueEntry(request, expires_at)
 
     def _is_still_waiting(self, queued: _QueueEntry, now: datetime) -> bool:

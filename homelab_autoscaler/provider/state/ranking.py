@@ -26,21 +26,23 @@ class SlotRank(NamedTuple):
     """The sort key of a free slot. The slot with the lowest key is claimed first. See `slot_rank`."""
 
     must_wait: bool
+    must_boot: bool
     hourly_rate: Decimal
     last_used: datetime
     name: str
 
 
-def slot_rank(slot: Node, node: CoreNode | None, now: datetime, settings: Settings) -> SlotRank:
-    """Return the sort key of a free slot: cheapest first, then least recently used.
+def slot_rank(slot: Node, node: CoreNode | None, now: datetime, settings: Settings, *, is_running: bool) -> SlotRank:
+    """Return the sort key of a free slot: a draining machine first, then the cheapest, then the least recently used.
 
     A slot comes last if it is locked, or if its Kubernetes Node (`node`) is being deleted. It can be claimed, but
     its startup has to wait and may miss its deadline.
     """
     last_claim = slot.status.last_claim
     last_used = (last_claim.finished_at or last_claim.requested_at) if last_claim else None
-    must_wait = locked_until(slot, now, settings) is not None or (node is not None and node.deleting)
-    return SlotRank(must_wait, hourly_rate(slot), last_used or _NEVER_USED, slot.name)
+    is_locked = not is_running and locked_until(slot, now, settings) is not None  # A new claim ends the drain's lock.
+    must_wait = is_locked or (node is not None and node.deleting)
+    return SlotRank(must_wait, not is_running, hourly_rate(slot), last_used or _NEVER_USED, slot.name)
 
 
 def locked_until(slot: Node, now: datetime, settings: Settings) -> datetime | None:

@@ -15,8 +15,6 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1alpha1 import (
-    ANNOTATION_MACHINE_UID,
-    ANNOTATION_OUTSIDE_WINDOW,
     ClaimRef,
     MachineCondition,
     MachineReason,
@@ -28,9 +26,8 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, NodeReclaim, PowerState, Reason, ReclaimSource
 from homelab_autoscaler.claim.attempts import exhausted_until
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
-from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
-from homelab_autoscaler.claim.sources import SCHEDULE, SOURCES
-from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.claim.create import ClaimFactory, SlotUnavailableError
+from homelab_autoscaler.claim.sources import SCHEDULE
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME, INDEX_SCHEDULED_SLOT
 from homelab_autoscaler.reclaim.auto_return import (
@@ -51,7 +48,13 @@ from homelab_autoscaler.schedule.backend.base import (
     RemovalRequest,
     creation_backoff,
 )
-from homelab_autoscaler.schedule.slot_schedule import effective_schedule
+from homelab_autoscaler.schedule.slot_schedule import (
+    effective_schedule,
+    ignores_schedule,
+    released_at,
+    schedule_request,
+    was_created_for,
+)
 from homelab_autoscaler.schedule.stagger import StartupStagger
 from homelab_autoscaler.slot.reclaim_request import last_handled_request
 
@@ -65,10 +68,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.reclaim.manual_power_on import ManualPowerOn
 
 _REQUEUE_DELAY: Final = timedelta(seconds=1)
-_USER_RELEASE_REASONS: Final = frozenset({Reason.DELETED_BY_HAND, Reason.ABANDONED})
-"""Reasons for a claim's end that mean a user deliberately released the machine."""
-_AUTOSCALER_RELEASE_REASONS: Final = frozenset({Reason.NODE_DELETED, Reason.CANCELLED_BY_DECREASE})
-"""Reasons for a claim's end that mean the autoscaler deliberately released the machine, if the claim was ready."""
 _OBSTACLE_REASONS: Final = {
     ObstacleKind.DELETING: MachineReason.INVALID_SLOT,
     ObstacleKind.SHARED_NODE: MachineReason.INVALID_SLOT,
@@ -108,13 +107,13 @@ class SlotBackend:
             return ObservedMachine(conditions=(_slot_not_found(scheduled_machine),))
         conflict = self._slot_conflict(scheduled_machine)
         owning_claim = snapshot.owning_claim
-        if owning_claim is not None and owning_claim.active and _ignores_schedule(owning_claim):
+        if owning_claim is not None and owning_claim.active and ignores_schedule(owning_claim):
             owning_claim = None  # The schedule does not manage this claim, so it observes no machine.
         if conflict is not None or owning_claim is None:
             return ObservedMachine(
                 reclaimed=snapshot.is_reclaimed,
                 returning=snapshot.is_returning,
-                released_at=None if conflict else _released_at(scheduled_machine, snapshot, now),
+                released_at=None if conflict else released_at(scheduled_machine, snapshot, now),
                 conditions=(
                     conflict or _machine_ready(False, MachineReason.NO_MACHINE, "the machine has no active claim"),
                 ),
@@ -127,8 +126,8 @@ class SlotBackend:
             in_intended_state=requested and snapshot.in_intended_state,
             reclaimed=snapshot.is_reclaimed,
             returning=snapshot.is_returning,
-            requested_at=owning_claim.spec.requested_at if _was_created_for(owning_claim, scheduled_machine) else None,
-            released_at=_released_at(scheduled_machine, snapshot, now),
+            requested_at=owning_claim.spec.requested_at if was_created_for(owning_claim, scheduled_machine) else None,
+            released_at=released_at(scheduled_machine, snapshot, now),
             refs=_status_refs(snapshot, owning_claim) if requested else MachineRefs(),
             conditions=(_claim_condition(snapshot, owning_claim),),
         )
@@ -147,11 +146,7 @@ class SlotBackend:
         if start_at > now:
             text = f"scheduled boots are staggered, and this one starts at {format_time(start_at)}"
             return _waiting(MachineReason.SLOT_BUSY, text, start_at)
-        request = ClaimRequest(
-            source=SCHEDULE,
-            max_node_provision_time=snapshot.group.spec.max_node_provision_time if snapshot.group else None,
-            annotations={ANNOTATION_MACHINE_UID: scheduled_machine.uid},
-        )
+        request = schedule_request(scheduled_machine, snapshot)
         try:
             claim = self._factory.create(snapshot.slot, request, read_at=read_at)
         except SlotUnavailableError as error:
@@ -231,6 +226,9 @@ class SlotBackend:
         snapshot = self._read_slot(scheduled_machine)
         if snapshot is None:
             return BackendResult()
+        # A deletion cannot be taken back, so there is no reason to keep the ScheduledMachine until the freeze ends.
+        if removal.cause is not RemovalCause.DELETION and any(map(snapshot.must_postpone_release, snapshot.claims)):
+            return BackendResult(done=False, requeue_at=snapshot.freeze.until if snapshot.freeze else None)
         if removal.cause is RemovalCause.WINDOW and _was_powered_on_by_owner(snapshot, scheduled_machine):
             self._manual_power_on.reclaim_for_owner(
                 snapshot.slot, "the machine was already on before its window opened"
@@ -319,9 +317,9 @@ def _should_delete(claim: NodeClaim, scheduled_machine: ScheduledMachine, cause:
         case RemovalCause.KILL_SWITCH:
             return claim.active
         case RemovalCause.DELETION:
-            return claim.wants_machine and _was_created_for(claim, scheduled_machine)
+            return claim.wants_machine and was_created_for(claim, scheduled_machine)
         case RemovalCause.WINDOW:
-            return claim.wants_machine and not _ignores_schedule(claim)
+            return claim.wants_machine and not ignores_schedule(claim)
 
 
 def _was_powered_on_by_owner(snapshot: SlotSnapshot, scheduled_machine: ScheduledMachine) -> bool:
@@ -336,16 +334,6 @@ def _was_powered_on_by_owner(snapshot: SlotSnapshot, scheduled_machine: Schedule
     if owning_claim is None or not _should_delete(owning_claim, scheduled_machine, RemovalCause.WINDOW):
         return False
     return owning_claim.status.power_requested_at is None and not owning_claim.status.inherited_debt
-
-
-def _was_created_for(claim: NodeClaim, scheduled_machine: ScheduledMachine) -> bool:
-    """Return whether the claim was created for this ScheduledMachine."""
-    return claim.metadata.annotations.get(ANNOTATION_MACHINE_UID) == scheduled_machine.uid
-
-
-def _ignores_schedule(claim: NodeClaim) -> bool:
-    """Return whether the claim is annotated to keep its machine on outside the schedule's windows."""
-    return claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true"
 
 
 def _status_refs(snapshot: SlotSnapshot, claim: NodeClaim) -> MachineRefs:
@@ -372,34 +360,6 @@ def _claim_condition(snapshot: SlotSnapshot, owning_claim: NodeClaim) -> Conditi
     return _machine_ready(True, MachineReason.MACHINE_READY, f"the machine is ready (claim {owning_claim.name})")
 
 
-def _released_at(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetime) -> datetime | None:
-    """Return when a user or the autoscaler deliberately ended the claim in `status.claimRef`, or None.
-
-    The schedule then skips the rest of its window instead of claiming the machine again. A claim that ends after the
-    schedule's grace period has started (`shutdown_started_at`) does not count.
-    """
-    claim_ref = scheduled_machine.status.claim_ref
-    if claim_ref is None or scheduled_machine.status.shutdown_started_at is not None:
-        return None
-    claim = next((claim for claim in snapshot.claims if claim.uid == claim_ref.uid), None)
-    last = snapshot.slot.status.last_claim  # A summary that outlives the claim.
-    if claim is not None:
-        if claim.wants_machine:
-            return None
-        reason = claim.status.reason if claim.phase.terminal else end_reason(claim)
-        was_ready = claim.status.ready_at is not None
-        ended_at = claim.metadata.deletion_timestamp or claim.status.finished_at
-    elif last is not None and last.uid == claim_ref.uid:
-        reason = last.reason
-        was_ready = last.reached_ready
-        ended_at = last.withdrawn_at or last.finished_at
-    else:
-        # The claim was deleted before its startup began and left no record. Only its source (`call`) is known.
-        return now if claim_ref.call and SOURCES[claim_ref.call].early_deletion_is_deliberate else None
-    deliberate = reason in _USER_RELEASE_REASONS or (was_ready and reason in _AUTOSCALER_RELEASE_REASONS)
-    return ended_at if deliberate else None
-
-
 def _failure_backoff(slot: Node, now: datetime) -> BackendResult | None:
     """Return a waiting result while a schedule's failed startup is in exponential backoff, otherwise None."""
     last = slot.status.last_claim
@@ -407,8 +367,8 @@ def _failure_backoff(slot: Node, now: datetime) -> BackendResult | None:
         return None
     if last.call is not SCHEDULE.call or last.phase is not ClaimPhase.FAILED:
         return None
-    if last.reason is Reason.EMERGENCY_RECLAIM:
-        return None  # A reclaim is not a startup failure.
+    if last.reason in {Reason.EMERGENCY_RECLAIM, Reason.SUPERSEDED}:
+        return None  # Neither is a startup failure.
     retry_at = last.finished_at + creation_backoff(last.attempt)
     if not now < retry_at <= now + MAX_BACKOFF:
         return None  # The backoff is over, or the clock has been set back.

@@ -257,6 +257,14 @@ def check_startup_throttled(cluster, operation):
     assert len(unsuspended_jobs(cluster, operation)) == 1, "only the Job of the first machine"
 
 
+def check_still_requested(cluster, operation):
+    trigger = prepare_operation(cluster, operation)
+    cluster.apply_schedule(schedule={"windows": [{"from": "00:00", "to": "24:00"}]})
+    trigger()
+    cluster.run(10)
+    assert created_jobs(cluster, operation) == []
+
+
 def check_adoptable(cluster, _operation):
     """A running machine in a pool with `adoptRunningMachines` gets a claim instead of a shutdown."""
     cluster.apply_group(adoptRunningMachines=True)
@@ -380,6 +388,7 @@ SCENARIOS = {
     guards.schedule_closed: check_schedule_closed,
     guards.node_renamed: check_node_renamed,
     guards.startup_throttled: check_startup_throttled,
+    guards.still_requested: check_still_requested,
     guards.adoptable: check_adoptable,
     guards.never_used: check_never_used,
     guards.powered_on_by_owner: check_powered_on_by_owner,

@@ -95,10 +95,11 @@ class PoolClient:
         }
         return self.client.create_json(Node, body, self.namespace)
 
-    def create_claim(self, slot: str, call: Call = Call.INCREASE_SIZE) -> NodeClaim:
+    def create_claim(self, slot: str, call: Call = Call.INCREASE_SIZE, expires_at: datetime | None = None) -> NodeClaim:
         factory = ClaimFactory(self.client, self.clock, self.settings)
         slot_object = self.client.get(Node, slot, self.namespace)
-        return factory.create(slot_object, ClaimRequest(SOURCES[call]), read_at=self.clock.monotonic())
+        request = ClaimRequest(SOURCES[call], expires_at=expires_at)
+        return factory.create(slot_object, request, read_at=self.clock.monotonic())
 
     def create_manual_claim(self, slot: str, name: str, **metadata) -> NodeClaim:
         """Create a claim as a user would: with a chosen name and no labels or owner."""

@@ -20,6 +20,7 @@ from harness.monitors.base import (
     requests_machine,
 )
 from harness.record import ObjectChange, PowerChange
+from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTSIDE_WINDOW, ScheduledMachine
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.schedule.grace import DEFAULT_TIMEOUT, drain_timeout
@@ -183,7 +184,7 @@ class NoClaimLeftBehind(Monitor):
 class OneClaimPerWindow(Monitor):
     """A schedule creates a new claim only after its previous claim has ended and released the machine.
 
-    A previous claim that ended because of a reclaim may still have its finalizer.
+    A previous claim that ended because of a reclaim may still have its finalizer. So may the predecessor in a handover.
     """
 
     guarantee = "H3"
@@ -197,7 +198,8 @@ class OneClaimPerWindow(Monitor):
         for other in state.claims(entry.after["spec"]["slotRef"]["name"]):
             if other is entry.after or _schedule_uid(other) != schedule:
                 continue
-            if requests_machine(other) or (is_committed(other) and not ended_by_reclaim(other)):
+            may_keep_finalizer = ended_by_reclaim(other) or names.ANNOTATION_HANDOVER in annotations(entry.after)
+            if requests_machine(other) or (is_committed(other) and not may_keep_finalizer):
                 yield f"claim {entry.name} was created while {other['metadata']['name']} had the machine"
 
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from harness.scenarios.lifecycle import Scenario, wait_until_off, wait_until_ready
 from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN, LONG_OVERRIDE, ScheduleClient
+from homelab_api.v2alpha1 import Call
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -51,9 +52,20 @@ def window_reopens_during_grace(pool: PoolClient, machine: str) -> None:
 
 
 def window_reopens_during_drain(pool: PoolClient, machine: str) -> None:
-    """The window reopens during the drain. The machine powers off and is claimed again."""
+    """The window reopens during the drain. The machine is handed over to a new claim and stays on."""
+    ScheduleClient(pool).change(nodeDrainTimeout="1h")
     _start_blocked_drain(pool, machine)
+    pool.settle()
     ScheduleClient(pool).set_override(None)
+    _wait_until_active(pool)
+
+
+def claim_expires_during_window(pool: PoolClient, machine: str) -> None:
+    """A manual claim expires after a window has opened. The machine is handed over to the schedule and stays on."""
+    claim = pool.create_claim(machine, Call.MANUAL, expires_at=pool.now() + timedelta(minutes=4))
+    pool.until("ready", lambda: pool.phase(claim) == "ready")
+    ScheduleClient(pool).define(machine, ALWAYS_OPEN)
+    pool.until("superseded", lambda: pool.phase(claim) != "ready")
     _wait_until_active(pool)
 
 
@@ -269,6 +281,7 @@ SCHEDULE_SCENARIOS: Final = (
     Scenario(window_closes, before=_start_with_override, wait_for_end=_off_in_phase("Inactive")),
     _with_open_window(window_reopens_during_grace, wait_for_end=_off_in_phase("Inactive")),
     _with_open_window(window_reopens_during_drain, wait_for_end=wait_until_active_and_ready),
+    Scenario(claim_expires_during_window, wait_for_end=wait_until_active_and_ready, virtual_only=True),
     Scenario(window_closes_before_boot, wait_for_end=wait_until_active_and_ready),
     Scenario(two_windows_in_one_day, wait_for_end=_off_in_phase("Inactive"), virtual_only=True),
     Scenario(
