@@ -143,6 +143,14 @@ spec:
             summary: Machine {{ $labels.slot }} stays on because its drain is blocked
             description: A PodDisruptionBudget is a common cause. Run "homelab-autoscaler explain {{ $labels.slot }}" to see what blocks the drain.
             runbook_url: docs/reference/reasons.md#drainblocked
+        - alert: HomelabAutoscalerStartupPaused
+          expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="StartupPaused"}) == 1
+          for: 1h
+          labels: {severity: warning}
+          annotations:
+            summary: The node of machine {{ $labels.slot }} has been cordoned since it booted
+            description: The machine is powered off 24 hours after the cordon. Finish the upgrade or maintenance, then uncordon the node.
+            runbook_url: docs/reference/reasons.md#startuppaused
         - alert: HomelabAutoscalerMassFailure
           expr: max by (group) (homelab_autoscaler_group_condition{condition="MassFailure",status="True"}) == 1
           labels: {severity: critical}

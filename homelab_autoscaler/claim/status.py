@@ -178,10 +178,12 @@ class ClaimStatusWriter:
         """Record that the startup Job was removed before it ran, so that the startup can be retried.
 
         The claim stays in the booting phase, because phases never go backwards. `awaits_startup_retry` recognizes this
-        state. A claim that is no longer booting is left unchanged. After `_MAX_TRIES` conflicts, this method gives up
-        without raising.
+        state. A claim that is no longer booting is left unchanged.
+
+        Raises:
+            ConflictError: Every try hit a conflict. The caller must not go on as if the claim had been reset.
         """
-        for _ in range(_MAX_TRIES):
+        for tries_left in reversed(range(_MAX_TRIES)):
             try:
                 current = self._client.get(NodeClaim, claim.name, claim.namespace)
             except NotFoundError:
@@ -194,7 +196,9 @@ class ClaimStatusWriter:
             try:
                 self._write(current, fields_to_remove, [not_committed] if has_condition else [])
             except ConflictError:
-                continue
+                if tries_left:
+                    continue
+                raise
             return
 
     def record_startup_retry(self, claim: NodeClaim, job_name: str, node_name: str) -> NodeClaim:
@@ -272,9 +276,9 @@ class ClaimStatusWriter:
 
 
 def cleared_wait_conditions(claim: NodeClaim) -> list[Condition]:
-    """Return the changes that set the claim's Locked and Waiting conditions to False, if they are True now."""
+    """Return the changes that set the conditions that report a delay of the claim to False, if they are True now."""
     cleared = []
-    for condition_type in (ClaimCondition.LOCKED, ClaimCondition.WAITING):
+    for condition_type in (ClaimCondition.LOCKED, ClaimCondition.WAITING, ClaimCondition.STARTUP_PAUSED):
         current = claim.condition(condition_type)
         if current is not None and current.status == "True":
             cleared.append(

@@ -14,7 +14,8 @@ from homelab_api.conditions import new_condition
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import ClaimCondition, Reason, SlotCondition
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.phase import is_cordoned_by_operator
+from homelab_autoscaler.lifecycle.pause import MAX_CORDON_PAUSE
+from homelab_autoscaler.phase import has_foreign_cordon
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
 _CLAIM_CONDITION_TYPES: Final = {
     SlotCondition.JOB_FAILED.value: ClaimCondition.JOB_FAILED.value,
     SlotCondition.LOCKED.value: ClaimCondition.LOCKED.value,
+    SlotCondition.STARTUP_PAUSED.value: ClaimCondition.STARTUP_PAUSED.value,
     SlotCondition.WAITING.value: ClaimCondition.WAITING.value,
 }
 
@@ -87,7 +89,7 @@ def node_unusable(node: CoreNode, problem: str) -> Condition:
     """Return the condition for a claim that found its machine running and waits until the node can accept pods."""
     if node.deleting:
         fix = "let the deletion of the Node finish, then restart the kubelet"
-    elif node.spec.unschedulable and not is_cordoned_by_operator(node):
+    elif has_foreign_cordon(node):
         fix = f"run `kubectl uncordon {node.name}`"
     else:
         fix = f"find out why the taint has not been removed: `kubectl describe node {node.name}`"
@@ -96,6 +98,24 @@ def node_unusable(node: CoreNode, problem: str) -> Condition:
         f"timeout. To continue, {fix}."
     )
     return new_condition(SlotCondition.WAITING, True, "NodeUnusable", message)
+
+
+def node_not_ready(node_name: str) -> Condition:
+    """Return the condition for a claim whose machine is running or rebooting, although its Node is not Ready."""
+    message = (
+        f"Node {node_name} is not Ready, but the machine is running or rebooting, so it is not powered on. The claim "
+        f"waits until the kubelet has been gone for one boot window. Check `kubectl describe node {node_name}`."
+    )
+    return new_condition(SlotCondition.WAITING, True, "NodeNotReady", message)
+
+
+def startup_paused(node_name: str) -> Condition:
+    """Return the condition for a startup whose timers are paused by a cordon that the operator did not set."""
+    message = (
+        f"A user or another controller has cordoned node {node_name}, for example to upgrade it. The machine stays on "
+        f"for up to {format_duration(MAX_CORDON_PAUSE)}. When the work is done, run `kubectl uncordon {node_name}`."
+    )
+    return new_condition(SlotCondition.STARTUP_PAUSED, True, "NodeCordoned", message)
 
 
 def predecessor_starting(job_name: str) -> Condition:

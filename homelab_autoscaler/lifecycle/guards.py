@@ -29,6 +29,7 @@ from homelab_autoscaler.lifecycle import conditions, events
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.handover import find_successor_request
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
+from homelab_autoscaler.lifecycle.pause import ClaimPause, cordon_pause_end
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, detect_mass_failure
 from homelab_autoscaler.phase import Operation, next_event
@@ -143,6 +144,15 @@ def schedule_closed(inputs: GuardInput) -> Blocked | None:
         return None
     until = inputs.after(inputs.settings.retry_interval)
     return Blocked.without_condition("ScheduleClosed", objection, Effect.DELAY, until)
+
+
+def already_running(inputs: GuardInput) -> Blocked | None:
+    """Do not start a machine that is running or rebooting, although its Node is not Ready."""
+    snapshot = inputs.snapshot
+    if not snapshot.claim_found_machine_running and cordon_pause_end(snapshot) is None:
+        return None
+    pause = ClaimPause.read_active(snapshot.owning_claim, snapshot.now)
+    return Blocked.from_condition(conditions.node_not_ready(snapshot.node_name), pause.until if pause else None)
 
 
 def node_renamed(inputs: GuardInput) -> Blocked | None:
@@ -336,6 +346,7 @@ STARTUP_GUARDS: Final[tuple[Guard, ...]] = (
     no_longer_requested,
     claim_expired,
     frozen,
+    already_running,
     claim_not_admitted,
     schedule_closed,
     node_renamed,

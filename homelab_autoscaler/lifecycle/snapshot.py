@@ -22,6 +22,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.claim.transitions import end_reason
+from homelab_autoscaler.lifecycle import pause
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
@@ -39,7 +40,7 @@ from homelab_autoscaler.phase import (
     superseded_claims,
     unusable_reason,
 )
-from homelab_autoscaler.slot.freeze import ActiveFreeze, find_active_freeze, timer_start_after_freeze
+from homelab_autoscaler.slot.freeze import ActiveFreeze, find_active_freeze
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
 from homelab_autoscaler.slot.reclaim_request import (
@@ -151,13 +152,8 @@ class SlotSnapshot:
         return self.freeze is not None and claim.wants_machine and claim.committed
 
     def timeout_start(self, since: datetime) -> datetime:
-        """Return the effective start of a timeout of the owning claim that began at `since`.
-
-        A timeout cannot expire during a freeze and restarts when the freeze ends.
-        """
-        if self.freeze is not None:
-            return max(since, self.now)
-        return timer_start_after_freeze(since, self.owning_claim, self.group, self.now)
+        """Return the effective start of a timeout that began at `since`. It cannot expire during a pause."""
+        return pause.timeout_start(self, since)
 
     # The Node and its kubelet
 
@@ -189,30 +185,15 @@ class SlotSnapshot:
 
     @cached_property
     def claim_found_machine_running(self) -> bool:
-        """Whether the owning claim is pending for a Ready machine that the operator did not power on.
-
-        Such a claim has no timeout, because its failure would power off a machine that may be running a user's pods.
-        The pending shutdown that the claim records for itself when it is committed does not count here, and neither
-        does one that it took over in a handover.
-        """
-        claim = self.owning_claim
-        if claim is None or claim.phase is not ClaimPhase.PENDING or claim.deleting or self.power is PowerState.OFF:
-            return False
-        if self.identity.wrong_machine_message or self.namespace_conflict:
-            return False  # The Ready Node is not this slot's machine.
-        if claim.is_successor and claim.status.power_requested_at is None:
-            return True
-        if claim.status.power_requested_at is not None or claim.status.inherited_debt:
-            return False
-        record = PendingShutdown.read(self.slot)
-        if record is not None and record.is_pending and (record.claim_uid != claim.uid or record.carried_over):
-            return False
-        return not any(self.claim_needs_shutdown(other) for other in self.claims if other.uid != claim.uid)
+        """Whether the owning claim is pending for a running machine that the operator did not power on."""
+        return pause.found_machine_running(self)
 
     @property
     def unusable_node_wait(self) -> str | None:
         """Why a claim that found its machine running has to wait for the Node, or None if it does not."""
-        return self.gate_blocker(self.node) if self.node is not None and self.claim_found_machine_running else None
+        if not self.claim_found_machine_running:
+            return None
+        return self.gate_blocker(self.node) if self.node is not None else self.unusable_reason
 
     @property
     def namespace_conflict(self) -> str:

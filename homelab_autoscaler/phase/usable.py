@@ -46,6 +46,11 @@ def is_cordoned_by_operator(node: CoreNode) -> bool:
     return node.spec.unschedulable and node.metadata.annotations.get(names.ANNOTATION_CORDONED_BY) in _OWN_CORDON_VALUES
 
 
+def has_foreign_cordon(node: CoreNode) -> bool:
+    """Return whether a user or another controller cordoned the node."""
+    return node.spec.unschedulable and not is_cordoned_by_operator(node)
+
+
 def describe_deletion(node: CoreNode) -> str | None:
     """Return a message that explains why a deleted node still exists, or None if it is not being deleted.
 

@@ -129,6 +129,7 @@ class DriverContext:
 
     Attributes:
         command_sent: Whether a command may have reached a device.
+        was_already_on: Whether a power-on succeeded without sending a command.
         reported_state: The power state that the last device reported.
         probe_incomplete: Whether a probe had to leave something unchecked.
         meter: The latest reading of a power meter.
@@ -141,6 +142,7 @@ class DriverContext:
         self.job_name = job_name
         self.clock = clock
         self.command_sent = False
+        self.was_already_on = False
         self.reported_state = DeviceState.UNKNOWN
         self.probe_incomplete = False
         self.meter = MeterReading()

@@ -35,6 +35,8 @@ UNREACHABLE_CODE: Final = 15
 """`driver.ExitCode.UNREACHABLE`: the machine did not respond to any attempt."""
 INCOMPLETE_MARKER: Final = " [not fully checked]"
 """Part of the termination message of a probe that found no problem but had to leave something unchecked."""
+ALREADY_ON_MARKER: Final = " [no command needed]"
+"""Part of the termination message of a power-on that sent no command, because the device was already on."""
 SECRETS_PATH: Final = "/var/run/homelab/secrets"
 MESSAGE_PATH: Final = "/dev/termination-log"
 _ADDRESS_FIELDS: Final = ("address", "host", "node")

@@ -37,6 +37,7 @@ from homelab_autoscaler.power.meter import MeterReading
 from homelab_autoscaler.power.redaction import RedactedStream
 from homelab_autoscaler.power.relay import RelaySwitcher
 from homelab_autoscaler.power.request import (
+    ALREADY_ON_MARKER,
     ENV_MESSAGE,
     ENV_REQUEST,
     ENV_SECRETS,
@@ -111,6 +112,7 @@ def execute_request(request: PowerRequest, context: DriverContext) -> tuple[Exit
             # An earlier step may have changed the power state, whatever the error of this step is.
             return ExitCode.UNCONFIRMED, str(error)
         return error.code, str(error)
+    context.was_already_on = request.action is Action.ON and not context.command_sent
     return ExitCode.DONE, text
 
 
@@ -222,6 +224,7 @@ def termination_message(code: ExitCode, text: str, context: DriverContext) -> st
     text = context.redactor.excerpt(text, _MAX_MESSAGE_LENGTH)
     line = "".join(character if character.isprintable() else " " for character in f"{label}: {text}")
     marker = INCOMPLETE_MARKER if code is ExitCode.DONE and context.probe_incomplete else ""
+    marker += ALREADY_ON_MARKER if context.was_already_on else ""
     suffix = marker + context.meter.message_suffix()
     return line[: _MAX_MESSAGE_LENGTH - len(suffix)] + suffix
 

@@ -68,6 +68,7 @@ CASES = {
     **{name: slot_case(name, 15) for name in ("PowerUnknown", "InvalidSlot", "UnknownGroup", "RequestDenied")},
     **{name: slot_case(name, 5) for name in ("WrongMachine", "Protected")},
     "DrainBlocked": slot_case("DrainBlocked", 60),
+    "StartupPaused": slot_case("StartupPaused", 60),
     "MassFailure": pool_case("MassFailure", 0, 'status="True"', 'status="False"'),
     "ClusterAutoscalerDisconnected": pool_case(
         "AutoscalerConnected", 5, 'reason="Disconnected"', 'reason="NeverCalled"'

@@ -203,6 +203,7 @@ class ClaimCondition(ConditionType):
     NEEDS_HUMAN = "NeedsHuman", Polarity.PROBLEM_IF_TRUE
     PROTECTED = "Protected", Polarity.PROBLEM_IF_TRUE
     LOCKED = "Locked", Polarity.NOTICE_IF_TRUE, "LockUnreadable"
+    STARTUP_PAUSED = "StartupPaused", Polarity.NOTICE_IF_TRUE
     WAITING = "Waiting", Polarity.NOTICE_IF_TRUE, "JobCannotStart", "JobNameTaken"
     REQUEST_DENIED = "RequestDenied", Polarity.PROBLEM_IF_TRUE
     JOB_FAILED = "JobFailed", Polarity.PROBLEM_IF_TRUE
@@ -235,6 +236,7 @@ class SlotCondition(ConditionType):
     KUBELET_ALIVE = "KubeletAlive", Polarity.NOTICE_IF_TRUE
     DRAIN_BLOCKED = "DrainBlocked", Polarity.NOTICE_IF_TRUE, "PodsNotEvicted", "CordonDenied"
     LOCKED = "Locked", Polarity.NOTICE_IF_TRUE, "LockUnreadable"
+    STARTUP_PAUSED = "StartupPaused", Polarity.NOTICE_IF_TRUE
     WAITING = "Waiting", Polarity.NOTICE_IF_TRUE, "JobCannotStart", "JobNameTaken"
     ANNOTATION_UNREADABLE = "AnnotationUnreadable", Polarity.PROBLEM_IF_TRUE
     REQUEST_DENIED = "RequestDenied", Polarity.PROBLEM_IF_TRUE

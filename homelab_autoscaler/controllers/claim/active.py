@@ -1,4 +1,4 @@
-"""The checks for an active claim: immediate failures, attempts, finalizer, freezes, expiry, heartbeat and deadline.
+"""The checks for an active claim: immediate failures, attempts, finalizer, pauses, expiry, heartbeat and deadline.
 
 A claim has two time limits. It fails if it is not ready by its *deadline* (`spec.deadlineAt`). It stops requesting its
 machine at its *expiry* (`spec.expiresAt`).
@@ -18,12 +18,11 @@ from homelab_api.v2alpha1 import (
     ClaimCondition,
     ClaimPhase,
     NodeClaim,
-    PowerState,
     Reason,
     SlotCondition,
 )
 from homelab_autoscaler.claim.attempts import next_attempt
-from homelab_autoscaler.claim.deadlines import boot_window, is_expired, is_past_deadline
+from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
 from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.controllers.claim.cleanup import (
     claims_to_summarize,
@@ -35,10 +34,10 @@ from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.next_claim import hand_over
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
+from homelab_autoscaler.lifecycle.pause import ClaimPause, updated_claim_pause
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import MergePatch
-from homelab_autoscaler.slot.freeze import updated_claim_pause
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 if TYPE_CHECKING:
@@ -58,7 +57,13 @@ _DEADLINE_SUSPENDED: Final = new_condition(
     ClaimCondition.NO_DEADLINE,
     True,
     "MachineAlreadyRunning",
-    "The machine was already running, so the claim has no deadline while the node is Ready.",
+    "The machine was already running, so the claim has no deadline while the node is running.",
+)
+_DEADLINE_PAUSED: Final = new_condition(
+    ClaimCondition.NO_DEADLINE,
+    True,
+    "TimersPaused",
+    "A freeze or dry run without an end time has paused the claim. It gets its remaining time back afterwards.",
 )
 _DEADLINE_SET: Final = new_condition(ClaimCondition.NO_DEADLINE, False, "DeadlineSet", "spec.deadlineAt is set")
 _DEADLINE_NOT_NEEDED: Final = new_condition(
@@ -87,7 +92,7 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
         claim = _assign_attempt(deps, snapshot, claim)
     if _is_finalizer_missing(snapshot, claim):
         return _restore_finalizer(deps, claim, snapshot.now)
-    claim = _pause_during_freeze(deps, snapshot, claim)
+    claim = _record_pause(deps, snapshot, claim)
     if is_expired(claim, snapshot.now) and not snapshot.must_postpone_release(claim):
         _expire(deps, snapshot, claim)
         return deps.after_requeue_delay(snapshot.now)
@@ -101,41 +106,25 @@ def _check_time_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
             claim = deps.claim_status.set_conditions(claim, _DEADLINE_NOT_NEEDED)
         claim = deps.claim_status.clear_deadline(claim)
         return check_heartbeat(deps, snapshot, claim)
-    claim = _suspend_or_resume_deadline(deps, snapshot, claim)
     failure = _find_exceeded_startup_limit(deps, snapshot, claim)
     if failure is not None:
         deps.claim_status.fail(claim, failure.reason, failure.message)
-    else:
-        _update_no_deadline_condition(deps, claim)
-    return claim.spec.deadline_at
+        return None
+    _update_no_deadline_condition(deps, snapshot, claim)
+    pause = ClaimPause.read_active(claim, snapshot.now)
+    return pause.until if pause is not None else claim.spec.deadline_at
 
 
-def _suspend_or_resume_deadline(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
-    """Remove the deadline of a claim that waits for a running machine. Set a new one if the node stops being Ready.
-
-    The NoDeadline condition records that the operator removed the deadline, so it is written first.
-    """
-    if snapshot.claim_found_machine_running:
-        # With a usable node, only another process's lock may make the claim miss its deadline.
-        is_overdue = is_past_deadline(claim, snapshot.now) and deps.locks.conflict(snapshot.slot) is None
-        if claim.spec.deadline_at is not None and (snapshot.unusable_node_wait or is_overdue):
-            return deps.claim_status.clear_deadline(deps.claim_status.set_conditions(claim, _DEADLINE_SUSPENDED))
-    elif _is_deadline_suspended(claim) and snapshot.freeze is None:
-        return deps.claim_status.set_deadline(claim, snapshot.now + boot_window(claim, snapshot.slot, deps.settings))
-    return claim
-
-
-def _is_deadline_suspended(claim: NodeClaim) -> bool:
-    condition = claim.condition(ClaimCondition.NO_DEADLINE)
-    return condition is not None and condition.reason == _DEADLINE_SUSPENDED.reason
-
-
-def _update_no_deadline_condition(deps: ControllerDependencies, claim: NodeClaim) -> None:
+def _update_no_deadline_condition(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
     """Report whether the claim lacks a deadline, in which case a startup that never begins never times out."""
-    if claim.spec.deadline_at is None:
-        deps.claim_status.set_conditions(claim, _DEADLINE_SUSPENDED if _is_deadline_suspended(claim) else _NO_DEADLINE)
-    elif is_condition_true(claim, ClaimCondition.NO_DEADLINE):
-        deps.claim_status.set_conditions(claim, _DEADLINE_SET)
+    pause = ClaimPause.read_active(claim, snapshot.now)
+    if claim.spec.deadline_at is not None:
+        if is_condition_true(claim, ClaimCondition.NO_DEADLINE):
+            deps.claim_status.set_conditions(claim, _DEADLINE_SET)
+    elif pause is None or pause.remaining is None:
+        deps.claim_status.set_conditions(claim, _NO_DEADLINE)
+    else:
+        deps.claim_status.set_conditions(claim, _DEADLINE_SUSPENDED if pause.node_wait else _DEADLINE_PAUSED)
 
 
 def limit_requeue_to_expiry(
@@ -165,12 +154,12 @@ def _expire(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeCla
         deps.claim_factory.expire(claim)
 
 
-def _pause_during_freeze(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
-    """While the pool's power operations are frozen, record that on the claim and postpone its deadline.
+def _record_pause(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
+    """Record on the claim that a pause of its timers has begun, changed or ended, and move its deadline.
 
     Both are one write, so a crash cannot postpone the deadline twice for the same pause.
     """
-    pause = updated_claim_pause(claim, snapshot.group, snapshot.freeze, snapshot.now)
+    pause = updated_claim_pause(snapshot, claim, deps.settings)
     if pause is None:
         return claim
     metadata = {
@@ -178,8 +167,8 @@ def _pause_during_freeze(deps: ControllerDependencies, snapshot: SlotSnapshot, c
         "annotations": {names.ANNOTATION_PAUSED_TIMERS: pause.serialize()},
     }
     body: JsonObject = {"metadata": metadata}
-    if pause.deadline is not None and claim.is_starting_up:
-        body["spec"] = {"deadlineAt": format_time(pause.deadline)}
+    if pause.remaining is not None and claim.is_starting_up:
+        body["spec"] = {"deadlineAt": format_time(pause.deadline) if pause.deadline else None}
     return deps.client.patch(NodeClaim, claim.name, claim.namespace, MergePatch(body))
 
 
@@ -215,7 +204,11 @@ def _find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot
         slots_with_same_node = deps.slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
         config_error = conditions.find_config_error(snapshot, slots_with_same_node, deps.options.pod_policy)
         if config_error is not None and config_error.type == SlotCondition.INVALID_SLOT:
-            return _Failure(Reason.INVALID_SLOT, config_error.message)
+            # A failed claim would get a running machine powered off as soon as the slot is corrected.
+            keeps_machine_on = (
+                snapshot.claim_found_machine_running and config_error.reason != conditions.NODE_NAME_TAKEN
+            )
+            return None if keeps_machine_on else _Failure(Reason.INVALID_SLOT, config_error.message)
     return None
 
 
@@ -235,14 +228,15 @@ def _find_exceeded_startup_limit(
     deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim
 ) -> _Failure | None:
     """Return a failure if the claim exceeded the attempt limit or its deadline, or None."""
-    needs_boot = claim.phase is ClaimPhase.PENDING and not (claim.is_successor and snapshot.power is PowerState.ON)
-    if needs_boot and claim.status.attempt > deps.settings.max_attempts:
+    if snapshot.claim_found_machine_running:
+        return None
+    if claim.phase is ClaimPhase.PENDING and claim.status.attempt > deps.settings.max_attempts:
         message = (
             f"{deps.settings.max_attempts} boots of machine {claim.slot_name} failed in a row. Fix the cause, then run "
             f"`homelab-autoscaler claim {claim.slot_name}` to try again"
         )
         return _Failure(Reason.ATTEMPT_LIMIT_EXCEEDED, message)
-    if is_past_deadline(claim, snapshot.now):
+    if is_past_deadline(claim, snapshot.now) and ClaimPause.read_active(claim, snapshot.now) is None:
         return _describe_missed_deadline(deps, snapshot, claim)
     return None
 

@@ -66,7 +66,7 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     lost_at = heartbeat_lost_at(claim)
     if lost_at is None:
         return None if is_node_ready else next_poll
-    # This is `lost_at`, unless the pool was frozen. The timer cannot expire during a freeze and restarts after it.
+    # This is `lost_at`, unless the claim's timers were paused. The timer restarts after a pause.
     timer_started_at = snapshot.timeout_start(lost_at)
     deadline = timer_started_at + boot_window(claim, snapshot.slot, deps.settings)
     if snapshot.now < deadline:

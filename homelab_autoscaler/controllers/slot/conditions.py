@@ -34,6 +34,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, Clock, EventRecorder
     from homelab_autoscaler.settings import Settings
 
+NODE_NAME_TAKEN: Final = "NodeNameTaken"
+"""The reason of the InvalidSlot condition if the Node belongs to another slot."""
 _NO_CREATION_TIME: Final = datetime.min.replace(tzinfo=UTC)
 
 
@@ -82,7 +84,7 @@ def _invalid_slot_condition(
         return new_condition(
             SlotCondition.INVALID_SLOT,
             True,
-            "NodeNameTaken",
+            NODE_NAME_TAKEN,
             f'spec.kubernetesNodeName: "{slot.spec.kubernetes_node_name}" is already used by the older slot '
             f"{older_slot.namespace}/{older_slot.name}. A node can have only one slot, so change or delete one of them",
         )
@@ -92,7 +94,7 @@ def _invalid_slot_condition(
             f"delete one of them. If the other slot no longer exists, run `kubectl label node {snapshot.node_name} "
             f"{names.LABEL_NAMESPACE}-`"
         )
-        return new_condition(SlotCondition.INVALID_SLOT, True, "NodeNameTaken", message)
+        return new_condition(SlotCondition.INVALID_SLOT, True, NODE_NAME_TAKEN, message)
     taint_conflict = next(conflicting_taints(slot, group), None)
     if taint_conflict is not None:
         path, problem = taint_conflict

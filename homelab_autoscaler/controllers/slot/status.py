@@ -30,6 +30,7 @@ _MANAGED_CONDITIONS: Final = (
     SlotCondition.ANNOTATION_UNREADABLE,
     SlotCondition.LOCKED,
     SlotCondition.WAITING,
+    SlotCondition.STARTUP_PAUSED,
     SlotCondition.SHUTDOWN_PENDING,
     SlotCondition.JOB_FAILED,
     SlotCondition.JOB_LOST,

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_autoscaler.lifecycle.jobs.client import is_controlled_by, job_timeout_start, runs_power_driver
-from homelab_autoscaler.power.request import CONTAINER, NOTHING_SENT_CODES, UNREACHABLE_CODE, Action
+from homelab_autoscaler.power.request import ALREADY_ON_MARKER, CONTAINER, NOTHING_SENT_CODES, UNREACHABLE_CODE, Action
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 
@@ -408,6 +408,11 @@ class DriverExit:
         """The power state that the device reported (on or off), or None."""
         prefix, _, _ = self.message.partition(":")  # A driver starts its message with "on:" or "off:".
         return Action(prefix) if self.code == 0 and prefix in {Action.ON, Action.OFF} else None
+
+    @property
+    def was_already_on(self) -> bool:
+        """Whether a power-on sent no command, because the device was already on."""
+        return self.code == 0 and ALREADY_ON_MARKER in self.message
 
     @property
     def unreachable(self) -> bool:

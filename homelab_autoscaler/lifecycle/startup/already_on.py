@@ -24,6 +24,7 @@ from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.startup import launch, readiness
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
 from homelab_autoscaler.lifecycle.transition import OperationEnd, TransitionContext
+from homelab_autoscaler.runtime import NotFoundError
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
@@ -88,19 +89,26 @@ def _commit(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Non
     Raises:
         LockHeldError: Another operation holds the slot lock.
     """
+    # The snapshot may be stale. Do not commit a claim that was released or replaced in the meantime.
+    try:
+        fresh_claim = deps.client.get(NodeClaim, claim.name, claim.namespace)
+    except NotFoundError:
+        return
+    if fresh_claim.uid != claim.uid or not fresh_claim.wants_machine:
+        return
     ctx = TransitionContext(deps, snapshot)
+    ctx.claim = fresh_claim
+    # If the claim ends before it has its finalizer, `cancel.py` then takes back the lock and the pending shutdown.
+    ctx.job_may_exist = False
     try:
         launch.lock_slot_and_record_pending_shutdown(ctx)
     except LockHeldError as error:
         deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, str(error))
         raise
-    # The snapshot may be stale. Do not commit a claim that was released or replaced in the meantime.
-    fresh_claim = deps.client.get(NodeClaim, claim.name, claim.namespace)
-    if fresh_claim.uid == claim.uid and fresh_claim.wants_machine:
-        message = f"machine {snapshot.slot.name} was already on"
-        ctx.claim = fresh_claim
-        launch.add_claim_finalizer(ctx)
-        deps.claim_status.set_machine_committed(ctx.claim, message, power_requested=False)
+    launch.add_claim_finalizer(ctx)
+    deps.unlaunched.discard(snapshot.key)
+    message = f"machine {snapshot.slot.name} was already on"
+    deps.claim_status.set_machine_committed(ctx.require_claim(), message, power_requested=False)
 
 
 def _sample_heartbeat_before(deps: Dependencies, snapshot: SlotSnapshot, until: datetime) -> datetime:

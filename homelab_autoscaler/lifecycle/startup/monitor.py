@@ -20,7 +20,7 @@ from homelab_autoscaler.claim.deadlines import awaits_startup_retry
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_timeout_start
-from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
+from homelab_autoscaler.lifecycle.jobs.pods import DriverExit, RunStatus
 from homelab_autoscaler.lifecycle.jobs.spec import startup_job_name
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
@@ -116,14 +116,14 @@ def _run_readiness_gate(
         # The Job belonged to a superseded claim. Do not let the time before this claim count towards its timeouts.
         ended_at = max(ended_at, claim.status.started_at)
         requested_at = max(requested_at, claim.status.started_at)
-    start = GateStart(at=ended_at, power_requested_at=requested_at, driver_message=lambda: _driver_message(deps, job))
+    start = GateStart(at=ended_at, power_requested_at=requested_at, driver_exit=lambda: _driver_exit(deps, job))
     return readiness.check(deps, snapshot, claim, group, start)
 
 
-def _driver_message(deps: Dependencies, job: Job) -> str:
-    """Return the power driver's termination message, or "" for a script or if the pod is gone."""
+def _driver_exit(deps: Dependencies, job: Job) -> DriverExit | None:
+    """Return the power driver's result, or None for a script or if the pod is gone."""
     deps.pods.observe(job)
-    return deps.pods.driver_message(job)
+    return deps.pods.driver_exit(job)
 
 
 def _report_missing_job(deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> NodeClaim:
@@ -160,7 +160,8 @@ def _wait_for_predecessor(deps: Dependencies, snapshot: SlotSnapshot, job: Job) 
     """
     deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
     timeout = deps.settings.effective_job_timeout(snapshot.slot.spec.startup_timeout)
-    deadline = job_timeout_start(job, snapshot.now) + timedelta(seconds=timeout + deps.settings.monitor_poll)
+    started_at = snapshot.timeout_start(job_timeout_start(job, snapshot.now))
+    deadline = started_at + timedelta(seconds=timeout + deps.settings.monitor_poll)
     if snapshot.now >= deadline:
         deps.jobs.delete(job)
     return max(deadline, deps.after_requeue_delay(snapshot.now))
@@ -197,7 +198,7 @@ def _enforce_job_timeout(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job
 ) -> OperationEnd | datetime:
     """Delete the Job and end the startup if the Job is overdue. Otherwise return when to check again."""
-    started_at = snapshot.timeout_start(job_timeout_start(job, snapshot.now))  # A freeze restarts the timeout.
+    started_at = snapshot.timeout_start(job_timeout_start(job, snapshot.now))  # A pause restarts the timeout.
     timeout = timedelta(seconds=deps.settings.effective_job_timeout(snapshot.slot.spec.startup_timeout))
     # The Job controller normally enforces the deadline. Give it one more poll interval to do so.
     deadline = started_at + timeout + timedelta(seconds=deps.settings.monitor_poll)

@@ -5,7 +5,7 @@ and then waits until it can accept pods. Timeouts count from timestamps on API o
 
 If the pool's `maxNodeProvisionTime` exceeds the sum of all startup timeouts, both waits are extended by the difference.
 Otherwise a slow machine would be powered off repeatedly, long before its claim's deadline. The gate never times out
-for a claim that found its machine running.
+for a claim that found its machine running, or while `lifecycle/pause.py` pauses the claim's timers.
 
 The gate is the last part of a startup, so its result uses the events of the state machine that end a startup:
 `JOB_COMPLETED` and `JOB_TIMEOUT`. This also applies if there is no Job.
@@ -36,8 +36,10 @@ from homelab_autoscaler.lifecycle.node.patches import (
     ready_patch,
     undrain_patch,
 )
+from homelab_autoscaler.lifecycle.pause import cordon_pause_end
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.phase import unusable_reason
+from homelab_autoscaler.power.request import ALREADY_ON_MARKER
 from homelab_autoscaler.runtime import NotFoundError
 
 if TYPE_CHECKING:
@@ -46,6 +48,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
     from homelab_api.v2alpha1 import Group, Node
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
+    from homelab_autoscaler.lifecycle.jobs.pods import DriverExit
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 log = structlog.get_logger(__name__)
@@ -65,13 +68,12 @@ class GateStart:
         at: When the startup Job ended, or when the claim got the machine if there is no Job.
         power_requested_at: When the startup Job started. None if the Job is missing or the machine was already on.
             There is then no registration timeout, and only the claim's deadline applies.
-        driver_message: Returns the power driver's termination message, or "" for a script. Called only if the Node does
-            not register.
+        driver_exit: Returns the power driver's result, or None for a script. Called only if the Node does not register.
     """
 
     at: datetime
     power_requested_at: datetime | None = None
-    driver_message: Callable[[], str] = lambda: ""
+    driver_exit: Callable[[], DriverExit | None] = lambda: None
 
 
 def check(
@@ -86,7 +88,7 @@ def check(
         ConflictError: The Node or the claim changed since it was read. The next step decides again.
     """
     deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
-    start = _exclude_freeze(snapshot, start)
+    start = _exclude_pauses(snapshot, start)
     node = snapshot.node
     extra_seconds = deps.settings.extra_provision_time(group.spec.max_node_provision_time)
     if node is None:
@@ -123,7 +125,8 @@ def check(
         return _timeout(
             claim, f"the node still cannot accept pods {format_duration(timeout)} after it registered: {problem}"
         )
-    if snapshot.claim_found_machine_running and deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
+    is_node_wait = snapshot.claim_found_machine_running or cordon_pause_end(snapshot) is not None
+    if is_node_wait and deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
         deps.locks.clear_stale(snapshot.slot)  # The wait may last for days, and no power command is involved.
     if patch_error:  # No watch event reports the end of a denial, so poll.
         return min(deadline, deps.after_retry_interval(snapshot.now))
@@ -163,7 +166,7 @@ def _wait_for_registration(
         f"node {snapshot.node_name} did not register within {format_duration(timeout)}. Check that the machine boots "
         "and that its kubelet joins the cluster under that name"
     )
-    return _timeout(claim, f"{message}{_registration_hints(snapshot.slot, start.driver_message())}")
+    return _timeout(claim, f"{message}{_registration_hints(snapshot.slot, start.driver_exit())}")
 
 
 def _open_gate(
@@ -263,16 +266,17 @@ def fail_claim(ctx: TransitionContext) -> None:
     ctx.deps.recorder.event(ctx.slot, "Warning", events.READINESS_GATE_TIMEOUT, f"claim {claim.name}: {message}")
 
 
-def _exclude_freeze(snapshot: SlotSnapshot, start: GateStart) -> GateStart:
-    """Move the gate's start times forward so that a freeze does not count towards its timeouts."""
+def _exclude_pauses(snapshot: SlotSnapshot, start: GateStart) -> GateStart:
+    """Move the gate's start times forward so that a pause does not count towards its timeouts."""
     requested_at = snapshot.timeout_start(start.power_requested_at) if start.power_requested_at is not None else None
     return replace(start, at=snapshot.timeout_start(start.at), power_requested_at=requested_at)
 
 
-def _registration_hints(slot: Node, driver_message: str) -> str:
+def _registration_hints(slot: Node, driver_exit: DriverExit | None) -> str:
     """Return hints on why the Node did not register, to append to the message. "" for a script."""
-    hints = f". The power driver reported: {driver_message}" if driver_message else ""
-    if "already" in driver_message:  # The device reported that the machine was already on.
+    message = driver_exit.message.replace(ALREADY_ON_MARKER, "") if driver_exit else ""
+    hints = f". The power driver reported: {message}" if message else ""
+    if driver_exit is not None and driver_exit.was_already_on:
         hints += ". The machine may be hung"
     if slot.spec.power is not None and slot.spec.power.sleep is Sleep.RESTART:
         hints += ". With spec.power.sleep: restart, the machine must restart its kubelet when it wakes"

@@ -202,6 +202,17 @@ def check_device_cooling_down(cluster, operation):
     cluster.until("the pause ends", lambda: unsuspended_jobs(cluster, operation) != before, within=10)
 
 
+def check_already_running(cluster, operation):
+    """A machine whose kubelet runs gets no power-on command, even if its Node is not Ready."""
+    cluster.add_machine(on=True, **FAST)
+    cluster.run(10)
+    cluster.call_in_loop(lambda: cluster.simulated_machine("m").kubelet.agent.set_ready(ready=False))
+    cluster.run(1)
+    cluster.create_claim()
+    cluster.run(3)
+    assert created_jobs(cluster, operation) == []
+
+
 def check_claim_expired(cluster, operation):
     """An expired claim starts no machine."""
     cluster.add_machine()
@@ -383,6 +394,7 @@ SCENARIOS = {
     guards.api_denied: check_api_denied,
     guards.locked: check_locked,
     guards.device_cooling_down: check_device_cooling_down,
+    guards.already_running: check_already_running,
     guards.claim_expired: check_claim_expired,
     guards.claim_not_admitted: check_claim_not_admitted,
     guards.schedule_closed: check_schedule_closed,

@@ -4,6 +4,8 @@ from dataclasses import replace
 from datetime import timedelta
 
 import pytest
+from virtual.request_hooks import RequestHook
+from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
 from homelab_api.core import CoreNode
@@ -11,6 +13,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, Node
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.lock import read_lock
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 pytestmark = pytest.mark.requirement("CLAIM-239")
 
@@ -194,6 +197,8 @@ def test_claim_still_waits_after_eight_days(cluster, pause):
 def test_machine_that_loses_power_while_claim_waits_gets_a_startup_with_a_new_deadline(cluster):
     claim = waiting_claim(cluster)
     cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+    cluster.run(cluster.settings.boot_window())
+    assert (cluster.phase(claim), cluster.jobs()) == ("pending", []), "the machine may be rebooting"
     cluster.until("booting", lambda: cluster.phase(claim) == "booting", within=120)
     cluster.run(1)
     assert cluster.refetch(claim).spec.deadline_at > cluster.time.now() + timedelta(minutes=12)
@@ -213,9 +218,10 @@ def test_deleting_waiting_claim_drains_node_and_powers_machine_off(cluster, call
 
 
 def test_claim_times_out_when_machine_has_pending_shutdown_of_earlier_claim(cluster):
+    cluster.apply_group(nodeReadinessTaints=[STARTUP_TAINT])
     cluster.add_machine()
     first = cluster.claim_and_wait_until_ready()
-    set_cordon(cluster, cordoned=True)
+    cluster.set_taints(STARTUP_TAINT)
     cluster.kill_operator()
     cluster.client.patch(type(first), first.name, "lab", MergePatch({"metadata": {"finalizers": None}}))
     cluster.delete_claim(first)
@@ -224,3 +230,75 @@ def test_claim_times_out_when_machine_has_pending_shutdown_of_earlier_claim(clus
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=PAST_ALL_TIMEOUTS)
     assert cluster.reason(claim) == "ReadinessGateTimeout"
     cluster.until("off", lambda: cluster.power() == "off")
+
+
+@pytest.mark.requirement("PAUSE-7")
+@pytest.mark.matrix
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("boot_seconds", [300, 3, 60])
+@pytest.mark.parametrize("call", [Call.ADOPT, Call.MANUAL, Call.SCHEDULE])
+def test_claim_keeps_waiting_while_machine_reboots(cluster, call, boot_seconds, restarts):
+    start_machine_without_slot(cluster)
+    claim = create_slot_and_claim(cluster, call)
+    cluster.run(30)
+    cluster.set_behaviour("m", boot_seconds=boot_seconds)
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
+    cluster.run(boot_seconds / 2)
+    if restarts:
+        cluster.restart()
+    cluster.run(900)
+    assert (cluster.phase(claim), cluster.commands(), cluster.jobs()) == ("pending", [], [])
+    assert cluster.node().spec.unschedulable
+    set_cordon(cluster, cordoned=False)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=90)
+
+
+@pytest.mark.requirement("PAUSE-8")
+@pytest.mark.matrix
+@pytest.mark.parametrize("not_ready_first", [True, False])
+def test_claim_waits_while_kubelet_runs_but_node_is_not_ready(cluster, not_ready_first):
+    start_machine_without_slot(cluster)
+    agent = cluster.simulated_machine("m").kubelet.agent
+    cluster.call_in_loop(lambda: agent.set_ready(ready=not not_ready_first))
+    cluster.run(5)
+    claim = create_slot_and_claim(cluster, Call.MANUAL)
+    cluster.run(30)
+    cluster.call_in_loop(lambda: agent.set_ready(ready=False))
+    cluster.run(PAST_ALL_TIMEOUTS)
+    assert cluster.node().condition("Ready").status == "False"
+    assert (cluster.phase(claim), cluster.commands(), cluster.jobs()) == ("pending", [], [])
+    assert cluster.condition(cluster.refetch(claim), "Waiting").reason == "NodeNotReady"
+
+
+@pytest.mark.requirement("PAUSE-8")
+@pytest.mark.matrix
+@pytest.mark.parametrize("obstacle", ["foreign lock", "invalid slot"])
+def test_claim_for_running_machine_outlasts_obstacle(cluster, obstacle):
+    start_machine_without_slot(cluster, cordoned=False)
+    cluster.apply_group(nodeReadinessTaints=[STARTUP_TAINT])
+    cluster.kill_operator()
+    taints = [STARTUP_TAINT] if obstacle == "invalid slot" else []
+    cluster.client.create_json(Node, cluster.slot_body("m", nodeTaints=taints), "lab")
+    if obstacle == "foreign lock":
+        add_foreign_lock(cluster, "firmware-update", 900)
+    claim = cluster.create_claim(call=Call.ADOPT)
+    cluster.start()
+    cluster.run(850)
+    assert cluster.phase(claim) == "pending"
+    cluster.apply_group(nodeReadinessTaints=[])
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=120)
+    assert cluster.commands() == []
+
+
+def test_claim_deleted_just_after_slot_was_locked_leaves_no_lock_or_pending_shutdown(cluster):
+    start_machine_without_slot(cluster, cordoned=False)
+    set_pause(cluster, "freeze", paused=True)
+    cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
+    claim = cluster.create_claim(call=Call.ADOPT)
+    hook = RequestHook(
+        cluster, lambda _, __, body: names.ANNOTATION_LOCK.encode() in body, action=lambda: cluster.delete_claim(claim)
+    )
+    cluster.run(10)
+    assert hook.triggered
+    assert read_lock(cluster.slot()) is None
+    assert not PendingShutdown.read(cluster.slot()).is_pending

@@ -15,6 +15,7 @@ from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler import zones
 from homelab_autoscaler.install.pool import slot_manifest
 from homelab_autoscaler.lifecycle.node.identity import recorded_identity
+from homelab_autoscaler.lifecycle.pause import ClaimPause
 from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.pod_policy import PodPolicy
@@ -25,7 +26,7 @@ from homelab_autoscaler.runtime.webhook.admission import UnreadableObjectError, 
 from homelab_autoscaler.schedule.backend.capi.node import applied_taints as recorded_taints
 from homelab_autoscaler.schedule.parser import validate_spec
 from homelab_autoscaler.slot import annotation_values
-from homelab_autoscaler.slot.freeze import ClaimPause, FreezeAnnotation
+from homelab_autoscaler.slot.freeze import FreezeAnnotation
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from homelab_autoscaler.slot.power_cycle_annotation import PowerCycleTestAnnotation
 from homelab_autoscaler.slot.reclaim_request import last_handled_request

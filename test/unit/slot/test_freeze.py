@@ -9,16 +9,10 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards import first_blocker
+from homelab_autoscaler.lifecycle.pause import ClaimPause, updated_claim_pause
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.slot.freeze import (
-    ClaimPause,
-    FreezeAnnotation,
-    FreezeCause,
-    find_active_freeze,
-    timer_start_after_freeze,
-    updated_claim_pause,
-)
+from homelab_autoscaler.slot.freeze import FreezeAnnotation, FreezeCause, find_active_freeze
 
 
 @pytest.fixture
@@ -102,95 +96,93 @@ def test_uncached_check_rejects_every_job_in_frozen_pool(make, make_frozen_pool,
     assert rejection_reason(make_frozen_pool(0, 60), at=60) == ""
 
 
-def deadline_pause(claim, group, now):
-    return updated_claim_pause(claim, group, find_active_freeze(group, now), now)
+def deadline_pause(make, claim, group, at):
+    return updated_claim_pause(make.snapshot(claim, group=group, at=at), claim, Settings())
+
+
+def timeout_start(make, since, claim, group, at):
+    return make.snapshot(*filter(None, [claim]), group=group, at=at).timeout_start(make.at(since))
 
 
 @pytest.mark.requirement("FREEZE-4")
 def test_deadline_resumes_with_remaining_time_after_freeze(make, make_frozen_pool):
     """A deadline at 600 has 500 s left when the freeze starts at 100, so it moves to 1000 + 500."""
-    found = deadline_pause(pending_claim(make, 600), make_frozen_pool(100, 1000), make.at(130))
+    found = deadline_pause(make, pending_claim(make, 600), make_frozen_pool(100, 1000), 130)
     assert found == ClaimPause(make.at(1000), timedelta(seconds=500))
     assert found.deadline == make.at(1500)
     after = pending_claim(make, 1500, found)
     for now in (140, 999, 1001, 1499):
-        assert deadline_pause(after, make_frozen_pool(100, 1000), make.at(now)) is None, "written once"
+        assert deadline_pause(make, after, make_frozen_pool(100, 1000), now) is None, "written once"
 
 
 def test_claim_created_during_freeze_gets_full_time_afterwards(make, make_frozen_pool):
-    found = deadline_pause(pending_claim(make, 900, created=200), make_frozen_pool(100, 1000), make.at(201))
+    found = deadline_pause(make, pending_claim(make, 900, created=200), make_frozen_pool(100, 1000), 201)
     assert found == ClaimPause(make.at(1000), timedelta(seconds=700))
 
 
 def test_early_unfreeze_moves_deadline_earlier(make, make_pool, make_frozen_pool):
     claim = pending_claim(make, 1500, ClaimPause(make.at(1000), timedelta(seconds=500)))
     for group in (make_pool(), make_frozen_pool(100, 400)):
-        assert deadline_pause(claim, group, make.at(400)) == ClaimPause(make.at(400), timedelta(seconds=500))
+        assert deadline_pause(make, claim, group, 400) == ClaimPause(make.at(400), timedelta(seconds=500))
 
 
 def test_extending_freeze_preserves_remaining_time(make, make_frozen_pool):
     claim = pending_claim(make, 1500, ClaimPause(make.at(1000), timedelta(seconds=500)))
-    assert deadline_pause(claim, make_frozen_pool(100, 3000), make.at(900)) == ClaimPause(
+    assert deadline_pause(make, claim, make_frozen_pool(100, 3000), 900) == ClaimPause(
         make.at(3000), timedelta(seconds=500)
     )
-    assert deadline_pause(claim, make_frozen_pool(100, 3000), make.at(1200)) == ClaimPause(
+    assert deadline_pause(make, claim, make_frozen_pool(100, 3000), 1200) == ClaimPause(
         make.at(3000), timedelta(seconds=500)
     )
 
 
 def test_deadline_keeps_running_between_two_freezes(make, make_frozen_pool):
     claim = pending_claim(make, 1500, ClaimPause(make.at(1000), timedelta(seconds=500)))
-    assert deadline_pause(claim, make_frozen_pool(1200, 3000), make.at(1201)) == ClaimPause(
+    assert deadline_pause(make, claim, make_frozen_pool(1200, 3000), 1201) == ClaimPause(
         make.at(3000), timedelta(seconds=300)
     )
 
 
 def test_freeze_noticed_only_after_its_end_still_extends_deadline(make, make_frozen_pool):
-    assert deadline_pause(pending_claim(make, 600), make_frozen_pool(100, 1000), make.at(1200)).deadline == make.at(
-        1500
+    assert deadline_pause(make, pending_claim(make, 600), make_frozen_pool(100, 1000), 1200).deadline == make.at(1500)
+    assert deadline_pause(make, pending_claim(make, 1600, created=1000), make_frozen_pool(100, 1000), 1200) is None, (
+        "the claim was created after the freeze"
     )
-    assert (
-        deadline_pause(pending_claim(make, 1600, created=1000), make_frozen_pool(100, 1000), make.at(1200)) is None
-    ), "the claim was created after the freeze"
-    assert deadline_pause(pending_claim(make, 1700, created=1100), make_frozen_pool(100, 1000), make.at(1200)) is None
+    assert deadline_pause(make, pending_claim(make, 1700, created=1100), make_frozen_pool(100, 1000), 1200) is None
 
 
 def test_deadline_missed_before_freeze_is_not_extended(make, make_frozen_pool):
-    assert deadline_pause(pending_claim(make, 90), make_frozen_pool(100, 1000), make.at(130)) is None
+    assert deadline_pause(make, pending_claim(make, 90), make_frozen_pool(100, 1000), 130) is None
 
 
 def test_freeze_adds_no_deadline_to_claim_without_one(make, make_frozen_pool):
-    found = deadline_pause(pending_claim(make, None), make_frozen_pool(100, 1000), make.at(130))
+    found = deadline_pause(make, pending_claim(make, None), make_frozen_pool(100, 1000), 130)
     assert (found.until, found.deadline) == (make.at(1000), None)
 
 
 def test_open_ended_freeze_is_recorded_once_and_ends_with_annotation(make, make_pool):
-    found = deadline_pause(pending_claim(make, 600), make_pool("?"), make.at(100))
+    found = deadline_pause(make, pending_claim(make, 600), make_pool("?"), 100)
     claim = pending_claim(make, 999, found)
-    assert deadline_pause(claim, make_pool("?"), make.at(86400)) is None
-    assert deadline_pause(claim, make_pool(), make.at(86400)) == ClaimPause(make.at(86400), timedelta(seconds=500))
+    assert deadline_pause(make, claim, make_pool("?"), 86400) is None
+    assert deadline_pause(make, claim, make_pool(), 86400) == ClaimPause(make.at(86400), timedelta(seconds=500))
 
 
 @pytest.mark.parametrize("value", ["", "x", "[]", "{}", '{"until": 3}', '{"until": "2026-03-04T18:00:00"}'])
 def test_invalid_pause_annotation_on_claim_is_ignored(make, make_frozen_pool, value):
     claim = make.claim(annotations={names.ANNOTATION_PAUSED_TIMERS: value})
     assert ClaimPause.read(claim) is None
-    assert deadline_pause(claim, make_frozen_pool(100, 1000), make.at(130)).until == make.at(1000)
+    assert deadline_pause(make, claim, make_frozen_pool(100, 1000), 130).until == make.at(1000)
 
 
 def test_timeout_counts_from_end_of_latest_freeze(make, make_pool, make_frozen_pool):
     claim = pending_claim(make, 1500, ClaimPause(make.at(300)))
-    assert timer_start_after_freeze(make.at(0), claim, make_pool(), make.at(400)) == make.at(300)
-    assert timer_start_after_freeze(make.at(0), claim, make_pool(), make.at(200)) == make.at(200), (
-        "the freeze has just ended early"
-    )
-    assert timer_start_after_freeze(make.at(0), claim, make_frozen_pool(0, 350), make.at(400)) == make.at(350)
-    assert timer_start_after_freeze(make.at(390), claim, make_frozen_pool(0, 350), make.at(400)) == make.at(390)
-    assert timer_start_after_freeze(make.at(0), None, None, make.at(400)) == make.at(0)
+    assert timeout_start(make, 0, claim, make_pool(), 400) == make.at(300)
+    assert timeout_start(make, 0, claim, make_pool(), 200) == make.at(200), "the freeze has just ended early"
+    assert timeout_start(make, 0, claim, make_frozen_pool(0, 350), 400) == make.at(350)
+    assert timeout_start(make, 390, claim, make_frozen_pool(0, 350), 400) == make.at(390)
+    assert timeout_start(make, 0, None, None, 400) == make.at(0)
 
 
-def test_unreadable_freeze_after_an_earlier_freeze_pauses_the_deadline_for_seven_days(make, make_pool):
+def test_unreadable_freeze_after_an_earlier_freeze_pauses_the_deadline_without_an_end(make, make_pool):
     claim = pending_claim(make, 1500, ClaimPause(make.at(1000), timedelta(seconds=500)))
-    assert deadline_pause(claim, make_pool("?"), make.at(1200)) == ClaimPause(
-        make.at(1200 + 7 * 86400), timedelta(seconds=300)
-    )
+    assert deadline_pause(make, claim, make_pool("?"), 1200) == ClaimPause(None, timedelta(seconds=300))

@@ -1,0 +1,257 @@
+"""Pauses the timers of a claim, so that the claim does not fail while it cannot make progress.
+
+| Cause | The pause ends |
+|---|---|
+| A freeze or a dry run | with the freeze or dry run |
+| A user or another controller has cordoned the Ready Node | with the cordon, or after `MAX_CORDON_PAUSE` |
+| The claim found its machine running, and the Node cannot accept pods | when the Node can accept pods |
+
+The last two causes are *node waits*. A node wait survives a reboot that takes at most one boot window.
+
+The startup deadline continues with the time that it had left. The claim's other timeouts restart. A single write stores
+the remaining time on the claim and moves the deadline past the pause, or removes the deadline if the end of the pause
+is unknown. A crash or an operator outage therefore loses nothing.
+
+See docs/design/claims.md.
+"""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.meta import format_duration, format_time
+from homelab_api.v2alpha1 import ClaimPhase, PowerState
+from homelab_autoscaler.claim.deadlines import boot_window, is_past_deadline
+from homelab_autoscaler.phase import has_foreign_cordon
+from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.freeze import FreezeAnnotation
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+
+if TYPE_CHECKING:
+    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
+
+MAX_CORDON_PAUSE: Final = timedelta(hours=24)
+_MIN_REMAINING: Final = timedelta(minutes=1)
+"""The time that a claim has left at least, if the start of the pause is unknown. The operator may have been down."""
+_UNKNOWN_END: Final = "unknown"
+
+
+@dataclass(frozen=True, slots=True)
+class NodeWait:
+    """A claim's wait for a Node that is running but cannot accept pods.
+
+    Attributes:
+        since: When the operator first saw the wait.
+        reboot_until: While the Node is down, the time by which it must be back. Otherwise None.
+    """
+
+    since: datetime
+    reboot_until: datetime | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class ClaimPause:
+    """The annotation that records the current or latest pause of a claim's timers.
+
+    Attributes:
+        until: When the timers resume, or None if that is not known yet.
+        remaining: The time that was left until the startup deadline, or None if no deadline applies.
+        node_wait: The node wait. It is kept after its time limit, so that it does not begin again.
+    """
+
+    until: datetime | None
+    remaining: timedelta | None = None
+    node_wait: NodeWait | None = None
+
+    @classmethod
+    def read(cls, claim: NodeClaim) -> ClaimPause | None:
+        """Return the pause recorded on the claim, or None if it is absent or unreadable."""
+        try:
+            body = annotation_values.parse_json(claim.metadata.annotations.get(names.ANNOTATION_PAUSED_TIMERS, "{}"))
+        except ValueError:
+            return None
+        if not isinstance(body, dict):
+            return None
+        until, since, reboot_until = (
+            annotation_values.read_time(body.get(key)) for key in ("until", "nodeWaitSince", "rebootUntil")
+        )
+        if until is None and body.get("until") != _UNKNOWN_END:
+            return None
+        remaining = annotation_values.read_duration(body.get("remaining"))
+        return cls(until, remaining, NodeWait(since, reboot_until) if since else None)
+
+    @classmethod
+    def read_active(cls, claim: NodeClaim | None, now: datetime) -> ClaimPause | None:
+        """Return the pause recorded on the claim, unless it has ended."""
+        pause = cls.read(claim) if claim is not None else None
+        return pause if pause is not None and (pause.until is None or now < pause.until) else None
+
+    def serialize(self) -> str:
+        """Return the annotation value."""
+        body = {"until": format_time(self.until) if self.until else _UNKNOWN_END}
+        if self.remaining is not None:
+            body["remaining"] = format_duration(self.remaining)
+        if self.node_wait is not None:
+            body["nodeWaitSince"] = format_time(self.node_wait.since)
+            if self.node_wait.reboot_until is not None:
+                body["rebootUntil"] = format_time(self.node_wait.reboot_until)
+        return json.dumps(body)
+
+    @property
+    def deadline(self) -> datetime | None:
+        """The startup deadline after the pause. None if no deadline applies or the end of the pause is unknown."""
+        return self.until + self.remaining if self.until is not None and self.remaining is not None else None
+
+
+def timeout_start(snapshot: SlotSnapshot, since: datetime) -> datetime:
+    """Return the effective start of a timeout that began at `since`. It restarts at the end of each pause."""
+    now, claim = snapshot.now, snapshot.owning_claim
+    if snapshot.freeze is not None or cordon_pause_end(snapshot) is not None:
+        return max(since, now)
+    # The record of a released claim is no longer updated.
+    recorded = ClaimPause.read(claim) if claim is not None and claim.wants_machine else None
+    ends = [pause.until or now for pause in (recorded, FreezeAnnotation.read(snapshot.group)) if pause is not None]
+    return max([since, *(min(end, now) for end in ends)])
+
+
+def found_machine_running(snapshot: SlotSnapshot) -> bool:
+    """Return whether the owning claim is pending for a running machine that the operator did not power on.
+
+    Such a claim must not fail, because that would power off a machine that may be running a user's pods. A machine
+    counts as running while its kubelet runs, even if the Node is not Ready, and while it reboots during a node wait.
+    """
+    claim = _starting_claim(snapshot)
+    if claim is None or claim.phase is not ClaimPhase.PENDING or _may_have_been_powered_on(snapshot, claim):
+        return False
+    return snapshot.is_kubelet_running or _is_rebooting(snapshot, claim)
+
+
+def cordon_pause_end(snapshot: SlotSnapshot) -> datetime | None:
+    """Return when the pause for a foreign cordon ends at the latest, or None if there is no such pause now."""
+    claim = _starting_claim(snapshot)
+    if claim is None or snapshot.claim_found_machine_running:
+        return None
+    if snapshot.node is not None and not has_foreign_cordon(snapshot.node):
+        return None
+    if snapshot.power is PowerState.OFF and not _is_rebooting(snapshot, claim):
+        return None
+    wait = _recorded_wait(claim)
+    end = min(wait.since if wait else snapshot.now, snapshot.now).replace(microsecond=0) + MAX_CORDON_PAUSE
+    return end if snapshot.now < end else None
+
+
+def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Settings) -> ClaimPause | None:
+    """Return the pause to record on the slot's active claim, or None if the claim needs no update."""
+    now, recorded = snapshot.now.replace(microsecond=0), ClaimPause.read(claim)
+    window = boot_window(claim, snapshot.slot, settings)
+    wait = _current_wait(snapshot, claim, window)
+    # The end of each cause that applies now. None is an unknown end.
+    ends = [snapshot.freeze.until] if snapshot.freeze is not None else []
+    if wait is not None and snapshot.claim_found_machine_running:
+        ends.append(wait.reboot_until)
+    elif wait is not None and (cordon_end := cordon_pause_end(snapshot)) is not None:
+        ends.append(min(cordon_end, wait.reboot_until or cordon_end))
+    # If no cause applies any more, a pause ends now.
+    until = None if None in ends else max([now, *filter(None, ends)]).replace(microsecond=0)
+
+    pause: ClaimPause | None = None
+    missed_freeze = FreezeAnnotation.read(snapshot.group)
+    if (active := ClaimPause.read_active(claim, now)) is not None:
+        pause = replace(active, until=until)
+    elif ends:
+        pause = _new_pause(claim, began=snapshot.freeze.since if snapshot.freeze else None, until=until, now=now)
+    elif missed_freeze is not None and missed_freeze.until is not None and missed_freeze.since is not None:
+        # The freeze is over, but the operator may have been down for all of it.
+        pause = _new_pause(claim, began=missed_freeze.since, until=missed_freeze.until.replace(microsecond=0), now=now)
+    pause = pause or recorded
+    if pause is None:
+        return None
+    if wait is not None and snapshot.claim_found_machine_running and pause.remaining is not None:
+        pause = replace(pause, remaining=window)  # If the machine does not come back, a whole startup follows.
+    pause = replace(pause, node_wait=wait)
+    return pause if pause != recorded else None
+
+
+def _new_pause(claim: NodeClaim, *, began: datetime | None, until: datetime | None, now: datetime) -> ClaimPause | None:
+    """Return a new pause, or None if the claim's timers would not have run during it. `began` is None if unknown."""
+    previous = ClaimPause.read(claim)
+    # The time before the claim's creation and the previous pause must not count.
+    paused_at = max(filter(None, (began or now, claim.metadata.creation_timestamp, previous and previous.until)))
+    if until is not None and paused_at >= until:
+        return None
+    deadline = claim.spec.deadline_at if claim.is_starting_up else None
+    if deadline is None:
+        return ClaimPause(until)
+    if began is None:
+        return ClaimPause(until, max(deadline - paused_at, _MIN_REMAINING))
+    return ClaimPause(until, deadline - paused_at) if paused_at < deadline else None
+
+
+def _current_wait(snapshot: SlotSnapshot, claim: NodeClaim, window: timedelta) -> NodeWait | None:
+    """Return the node wait to record, or None if there is none. `window` is the claim's boot window."""
+    now, recorded = snapshot.now.replace(microsecond=0), _recorded_wait(claim)
+    if snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN) or snapshot.settle_until() is not None:
+        return None  # The Node is about to go down, and the claim then needs a startup at once.
+    if snapshot.claim_found_machine_running:
+        is_unusable = snapshot.power is PowerState.ON and bool(snapshot.unusable_node_wait)
+        is_waiting = bool(recorded) or is_unusable or _is_rebooting(snapshot, claim) or is_past_deadline(claim, now)
+        is_up = snapshot.is_kubelet_running
+    else:
+        may_be_cordoned = claim.is_starting_up and (snapshot.node is None or has_foreign_cordon(snapshot.node))
+        is_waiting = cordon_pause_end(snapshot) is not None or (recorded is not None and may_be_cordoned)
+        is_up = snapshot.power is PowerState.ON
+    if not is_waiting:
+        return None
+    # `min` corrects times that a user or a wrong clock has put too far in the future.
+    recorded = recorded or NodeWait(now)
+    reboot_until = None if is_up else min(recorded.reboot_until or now + window, now + window).replace(microsecond=0)
+    return NodeWait(min(recorded.since, now), reboot_until)
+
+
+def _recorded_wait(claim: NodeClaim) -> NodeWait | None:
+    """Return the recorded node wait, unless it began before the claim's creation or its power-on."""
+    recorded = ClaimPause.read(claim)
+    wait = recorded.node_wait if recorded else None
+    earliest = claim.status.power_requested_at or claim.metadata.creation_timestamp
+    return None if wait is None or (earliest is not None and wait.since < earliest) else wait
+
+
+def _is_rebooting(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Return whether a Node that is not Ready went down during a node wait, less than one boot window ago."""
+    if (wait := _recorded_wait(claim)) is not None:
+        return wait.reboot_until is None or snapshot.now < wait.reboot_until
+    # The operator may have been down while the Node was cordoned and still Ready.
+    ready, started_at = snapshot.node_ready_condition, claim.status.started_at
+    if snapshot.node is None or not has_foreign_cordon(snapshot.node) or ready is None or ready.status != "Unknown":
+        return False
+    return started_at is not None and ready.last_transition_time is not None and ready.last_transition_time > started_at
+
+
+def _starting_claim(snapshot: SlotSnapshot) -> NodeClaim | None:
+    """Return the owning claim if it is pending or booting, unless the Node is not this slot's machine."""
+    claim = snapshot.owning_claim
+    if claim is None or not claim.is_starting_up:
+        return None
+    return None if snapshot.identity.wrong_machine_message or snapshot.namespace_conflict else claim
+
+
+def _may_have_been_powered_on(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
+    """Return whether the operator may have powered the machine on, for this claim or an earlier one.
+
+    The pending shutdown that the claim records for itself when it is committed does not count, and neither does one that
+    it took over in a handover.
+    """
+    if claim.is_successor and claim.status.power_requested_at is None:
+        return False
+    if claim.status.power_requested_at is not None or claim.status.inherited_debt:
+        return True
+    record = PendingShutdown.read(snapshot.slot)
+    if record is not None and record.is_pending and (record.claim_uid != claim.uid or record.carried_over):
+        return True
+    return any(snapshot.claim_needs_shutdown(other) for other in snapshot.claims if other.uid != claim.uid)

@@ -1,0 +1,183 @@
+"""A claim's timers do not run while another controller has cordoned its Node, or during a freeze or dry run."""
+
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+from virtual.queries import job_commands
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+STARTUP_TAINT = {"key": "example.com/starting", "effect": "NoSchedule"}
+PAST_ALL_TIMEOUTS = 1200
+
+
+def set_cordon(cluster, *, cordoned):
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"spec": {"unschedulable": cordoned}}))
+
+
+def skip_ahead(cluster, **duration):
+    """Restart the operator with a clock that is ahead by this much, which is far cheaper than simulating that time."""
+    cluster.restart().clock.now = lambda: cluster.time.now() + timedelta(**duration)
+
+
+def boot_into_upgrade(cluster, boot_seconds=20, *, operator_is_down=False):
+    """Boot a machine. Before its startup taint is removed, cordon it and start a pod, as an upgrade tool does."""
+    cluster.apply_group(nodeReadinessTaints=[STARTUP_TAINT])
+    cluster.add_machine(taints=(STARTUP_TAINT,), boot_seconds=boot_seconds)
+    claim = cluster.create_claim()
+    cluster.until("the Node registers", cluster.node)
+    cluster.run(10)
+    if operator_is_down:
+        cluster.kill_operator()
+    set_cordon(cluster, cordoned=True)
+    cluster.create_pod("upgrade")
+    cluster.run(20)
+    cluster.set_taints()
+    return claim
+
+
+def paused_reasons(cluster, claim):
+    conditions = (cluster.condition(obj, "StartupPaused") for obj in (cluster.slot(), cluster.refetch(claim)))
+    return [condition.reason for condition in conditions if condition]
+
+
+def finish_upgrade(cluster, claim):
+    assert (cluster.phase(claim), job_commands(cluster)) == ("booting", ["on"]), cluster.describe()
+    assert paused_reasons(cluster, claim) == ["NodeCordoned"] * 2
+    set_cordon(cluster, cordoned=False)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=30)
+    cluster.run(1)
+    assert paused_reasons(cluster, claim) == []
+
+
+@pytest.mark.requirement("PAUSE-1", "PAUSE-2")
+@pytest.mark.matrix
+@pytest.mark.parametrize("boot_seconds", [20, 3, 300])
+def test_cordoned_node_stays_on_during_upgrade_without_writes(cluster, boot_seconds):
+    claim = boot_into_upgrade(cluster, boot_seconds)
+    cluster.run(60)
+    writes = cluster.operator.client.transport.writes
+    writes.clear()
+    cluster.run(PAST_ALL_TIMEOUTS)
+    assert writes == []
+    assert [pod.deleting for pod in cluster.pods() if pod.name == "upgrade"] == [False]
+    finish_upgrade(cluster, claim)
+
+
+@pytest.mark.requirement("PAUSE-3")
+@pytest.mark.matrix
+@pytest.mark.parametrize("operator_is_down", [False, True])
+@pytest.mark.parametrize("reboot_seconds", [600, 3, 60])
+def test_pause_survives_reboot(cluster, reboot_seconds, operator_is_down):
+    claim = boot_into_upgrade(cluster, operator_is_down=operator_is_down)
+    cluster.run(700)
+    cluster.set_behaviour("m", boot_seconds=reboot_seconds)
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
+    cluster.run(reboot_seconds / 2)
+    cluster.restart()
+    cluster.run(reboot_seconds / 2 + 30)
+    cluster.set_taints()
+    finish_upgrade(cluster, claim)
+
+
+@pytest.mark.requirement("PAUSE-3")
+@pytest.mark.slow
+def test_claim_fails_if_cordoned_node_does_not_come_back(cluster):
+    claim = boot_into_upgrade(cluster)
+    cluster.call_in_loop(cluster.simulated_machine("m").crash)
+    cluster.run(cluster.settings.boot_window())
+    assert cluster.phase(claim) == "booting"
+    cluster.until("failed", lambda: cluster.reason(claim) == "ReadinessGateTimeout", within=400, step=10)
+
+
+@pytest.mark.requirement("PAUSE-4")
+def test_pause_ends_after_24_hours(cluster):
+    claim = boot_into_upgrade(cluster)
+    skip_ahead(cluster, hours=23, minutes=58)
+    cluster.run(90)
+    assert paused_reasons(cluster, claim) == ["NodeCordoned"] * 2
+    cluster.run(60)
+    assert paused_reasons(cluster, claim) == []
+    cluster.until("failed", lambda: cluster.reason(claim) == "ReadinessGateTimeout", within=260, step=10)
+
+
+@pytest.mark.requirement("PAUSE-1")
+@pytest.mark.slow
+def test_timers_resume_when_node_is_uncordoned_but_still_unusable(cluster):
+    claim = boot_into_upgrade(cluster)
+    cluster.set_taints(STARTUP_TAINT)
+    cluster.run(800)
+    set_cordon(cluster, cordoned=False)
+    cluster.run(2)
+    remaining = cluster.refetch(claim).spec.deadline_at - cluster.time.now()
+    assert timedelta(minutes=11) < remaining < timedelta(minutes=12)
+    cluster.until("failed", lambda: cluster.reason(claim) == "ReadinessGateTimeout", within=260, step=10)
+
+
+@pytest.mark.requirement("PAUSE-1")
+@pytest.mark.matrix
+@pytest.mark.parametrize(
+    "value",
+    [
+        '{"until": "1999-01-01T00:00:00Z", "nodeWaitSince": "1999-01-01T00:00:00Z"}',
+        '{"until": "2900-01-01T00:00:00Z", "nodeWaitSince": "2900-01-01T00:00:00Z", "remaining": "1h"}',
+        "[",
+        None,
+    ],
+)
+def test_pause_is_recorded_again_after_annotation_is_damaged(cluster, value):
+    claim = boot_into_upgrade(cluster)
+    cluster.annotate(claim, {names.ANNOTATION_PAUSED_TIMERS: value})
+    cluster.run(300)
+    assert timedelta(hours=23) < cluster.refetch(claim).spec.deadline_at - cluster.time.now() < timedelta(hours=50)
+    finish_upgrade(cluster, claim)
+
+
+def set_pause(cluster, pause, *, paused):
+    if pause == "dry run":
+        cluster.assembly = replace(cluster.assembly, dry_run=paused)
+        cluster.restart()
+    else:
+        cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "no end" if paused else None})
+
+
+@pytest.mark.requirement("PAUSE-6")
+@pytest.mark.parametrize("pause", ["dry run", "freeze without end"])
+def test_claim_keeps_its_time_through_weeks_of_pause(cluster, pause):
+    cluster.add_machine(boot_seconds=5)
+    set_pause(cluster, pause, paused=True)
+    claim = cluster.create_claim()
+    cluster.run(5)
+    for days in (8, 30):
+        skip_ahead(cluster, days=days)
+        cluster.run(5)
+        assert cluster.phase(claim) == "pending"
+    set_pause(cluster, pause, paused=False)
+    skip_ahead(cluster, days=60)
+    cluster.run(1)
+    remaining = cluster.refetch(claim).spec.deadline_at - cluster.operator.clock.now()
+    assert remaining.total_seconds() == pytest.approx(cluster.settings.boot_window(), abs=3)
+    assert cluster.phase(claim) == "booting"
+
+
+@pytest.mark.requirement("PAUSE-6")
+@pytest.mark.slow
+def test_freeze_keeps_overdue_startup_job_of_superseded_claim(cluster):
+    cluster.add_machine()
+    cluster.set_power_script("on", "m", seconds=2000)
+    first = cluster.create_claim()
+    cluster.run(10)
+    cluster.create_manual_claim("newer")
+    until = format_time(cluster.time.now() + timedelta(hours=1))
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: until})
+    cluster.run(5)
+    skip_ahead(cluster, minutes=10)
+    cluster.run(5)
+    assert [job.name for job in cluster.jobs() if not job.deleting] == [f"{first.name}-startup"]
