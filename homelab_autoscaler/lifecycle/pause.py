@@ -181,8 +181,9 @@ def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Sett
 def _new_pause(claim: NodeClaim, *, began: datetime | None, until: datetime | None, now: datetime) -> ClaimPause | None:
     """Return a new pause, or None if the claim's timers would not have run during it. `began` is None if unknown."""
     previous = ClaimPause.read(claim)
+    previous_end = previous.until if previous else None
     # The time before the claim's creation and the previous pause must not count.
-    paused_at = max(filter(None, (began or now, claim.metadata.creation_timestamp, previous and previous.until)))
+    paused_at = max(filter(None, (began or now, claim.metadata.creation_timestamp, previous_end)))
     if until is not None and paused_at >= until:
         return None
     deadline = claim.spec.deadline_at if claim.is_starting_up else None
@@ -244,8 +245,8 @@ def _starting_claim(snapshot: SlotSnapshot) -> NodeClaim | None:
 def _may_have_been_powered_on(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     """Return whether the operator may have powered the machine on, for this claim or an earlier one.
 
-    The pending shutdown that the claim records for itself when it is committed does not count, and neither does one that
-    it took over in a handover.
+    The pending shutdown that the claim records for itself when it is committed does not count, and neither does one
+    that it took over in a handover.
     """
     if claim.is_successor and claim.status.power_requested_at is None:
         return False

@@ -207,7 +207,7 @@ def check_already_running(cluster, operation):
     cluster.add_machine(on=True, **FAST)
     cluster.run(10)
     cluster.call_in_loop(lambda: cluster.simulated_machine("m").kubelet.agent.set_ready(ready=False))
-    cluster.run(1)
+    cluster.until("NotReady", lambda: cluster.node().condition("Ready").status == "False", within=30)
     cluster.create_claim()
     cluster.run(3)
     assert created_jobs(cluster, operation) == []

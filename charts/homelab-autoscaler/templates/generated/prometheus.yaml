@@ -188,6 +188,15 @@ spec:
           for: '1h'
           labels:
             severity: warning
+        - alert: HomelabAutoscalerStartupPaused
+          annotations:
+            description: 'The machine is powered off 24 hours after the cordon. Finish the upgrade or maintenance, then uncordon the node.'
+            runbook_url: 'docs/reference/reasons.md#startuppaused'
+            summary: 'The node of machine {{ "{{" }} $labels.slot }} has been cordoned since it booted'
+          expr: 'max by (group, slot) (homelab_autoscaler_slot_condition{condition="StartupPaused"}) == 1'
+          for: '1h'
+          labels:
+            severity: warning
         - alert: HomelabAutoscalerMassFailure
           annotations:
             description: 'Automatic shutdowns are delayed. Check what the machines share, such as a network switch or a circuit breaker.'
