@@ -77,6 +77,7 @@ nav:
           - guides/notifications.md
           - guides/monitoring.md
       - Install and maintain:
+          - guides/node-metadata.md
           - guides/k3s.md
           - guides/gitops.md
           - guides/pools-chart.md

@@ -1,4 +1,4 @@
-"""Detect pool configurations that cannot work: conflicting taints and unknown machine capacity.
+"""Detect pool configurations whose taints conflict with the readiness gate.
 
 A taint conflicts if the operator adds it to a node and the readiness gate waits for its removal. Every startup would
 then time out, and the node would appear to be at fault. The CRD rejects conflicts within a Group, and the validating
@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator
 
     from homelab_api.v2alpha1 import Group, Node
 
@@ -25,31 +25,6 @@ _NOT_READY_TAINTS: Final = frozenset(
         names.TAINT_UNINITIALIZED,
     }
 )
-_REQUIRED_RESOURCES: Final = ("cpu", "memory")
-
-
-def missing_capacity_message(group: Group, slots: Sequence[Node]) -> str | None:
-    """Return a warning if the pool does not declare its machines' CPU and memory, or None.
-
-    While no node is registered, Cluster Autoscaler sees zero for an undeclared resource. It concludes that pods
-    requesting the resource do not fit, and never scales the pool up from zero.
-
-    Args:
-        group: The pool's Group.
-        slots: The pool's slots. An empty pool gets no warning, because it cannot scale anyway.
-    """
-    template = group.spec.template
-    known = {*template.capacity, *template.allocatable} if template else set()
-    if not known:  # Without a template, a resource is known if every slot that has a capacity includes it.
-        declared = [set(slot.spec.capacity) for slot in slots if slot.spec.capacity]
-        known = set.intersection(*declared) if declared else set()
-    missing = [name for name in _REQUIRED_RESOURCES if name not in known]
-    if not missing or not slots:
-        return None
-    return (
-        f"the {' and '.join(missing)} capacity of the pool's machines is unknown, so Cluster Autoscaler cannot scale "
-        "up while all of them are off. Set spec.template.capacity on the Group, or spec.capacity on every slot"
-    )
 
 
 def conflicting_taints(slot: Node, group: Group) -> Iterator[tuple[str, str]]:

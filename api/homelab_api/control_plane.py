@@ -14,13 +14,23 @@ from homelab_api.names import CONTROL_PLANE_LABELS
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
 
-# Labels that a kubelet can set, with the value that marks a control plane node.
-_KUBELET_LABELS: Final = {
-    "node.kubernetes.io/microk8s-controlplane": None,  # MicroK8s, with any value
-    "node.k0sproject.io/role": "control-plane",  # k0s
+# Each marker's key, with the value that it needs, or None for any value.
+_MARKERS: Final = {
+    **dict.fromkeys(CONTROL_PLANE_LABELS),  # Also the keys of the control plane taints.
+    "etcd.k3s.cattle.io/node-name": None,  # k3s, an annotation of etcd members
+    "etcd.rke2.cattle.io/node-name": None,  # RKE2, the same
     "k8sd.io/role": "control-plane",  # Canonical Kubernetes
+    "kubernetes.io/role": "master",  # older kOps, and manual installations
+    "node-role.kubernetes.io/controller": None,  # Typhoon, a taint
+    "node.k0sproject.io/role": "control-plane",  # k0s
+    "node.kubernetes.io/controller": "true",  # Typhoon
+    "node.kubernetes.io/microk8s-controlplane": None,  # MicroK8s
 }
-_ETCD_MEMBER_ANNOTATIONS: Final = ("etcd.k3s.cattle.io/node-name", "etcd.rke2.cattle.io/node-name")
+
+
+def is_marker(key: str, value: str) -> bool:
+    """Whether a label, annotation or taint with this key and value marks a control plane node."""
+    return key in _MARKERS and _MARKERS[key] in {None, value}
 
 
 def has_control_plane_role(node: CoreNode) -> bool:
@@ -30,20 +40,12 @@ def has_control_plane_role(node: CoreNode) -> bool:
 
 def control_plane_marker(node: CoreNode) -> str | None:
     """Describe the first control plane marker on the node, for example "label k8sd.io/role". None for a worker."""
-    labels = node.metadata.labels
-    for key in CONTROL_PLANE_LABELS:
-        if key in labels:
-            return f"label {key}"
-    for key, required_value in _KUBELET_LABELS.items():
-        if key in labels and required_value in {None, labels[key]}:
-            return f"label {key}"
-    for key in _ETCD_MEMBER_ANNOTATIONS:
-        if key in node.metadata.annotations:
-            return f"annotation {key}"
-    for taint in node.spec.taints:
-        if taint.key in CONTROL_PLANE_LABELS:  # The taints have the same keys as the role labels.
-            return f"taint {taint.key}"
-    return None
+    entries = (
+        *(("label", key, value) for key, value in node.metadata.labels.items()),
+        *(("annotation", key, value) for key, value in node.metadata.annotations.items()),
+        *(("taint", taint.key, taint.value or "") for taint in node.spec.taints),
+    )
+    return next((f"{kind} {key}" for kind, key, value in entries if is_marker(key, value)), None)
 
 
 def is_control_plane(node: CoreNode) -> bool:

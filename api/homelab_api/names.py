@@ -10,7 +10,7 @@ from typing import Final
 
 GROUP: Final = "infra.homecluster.dev"
 """The project's API group. Also the prefix of its labels, finalizers, taints and most annotations."""
-_OPERATOR_DOMAIN: Final = "homelab-autoscaler.dev"
+OPERATOR_DOMAIN: Final = "homelab-autoscaler.dev"
 
 # Labels
 LABEL_GROUP: Final = f"{GROUP}/group"
@@ -25,7 +25,7 @@ LABEL_JOB_TYPE: Final = "type"
 """On Jobs: `startup`, `shutdown`, `reclaim` or `probe`."""
 LABEL_LEADER: Final = f"{GROUP}/leader"
 """On the leader's pod. The provider's Service selects this label."""
-LABEL_MANAGER: Final = f"{_OPERATOR_DOMAIN}/manager"
+LABEL_MANAGER: Final = f"{OPERATOR_DOMAIN}/manager"
 """On the manager's pods if the Helm chart gives them a different `app.kubernetes.io/name`."""
 
 LABEL_LAN: Final = f"{GROUP}/wake"
@@ -58,7 +58,7 @@ FINALIZER_RECLAIM: Final = f"{GROUP}/reclaim"
 """On a NodeReclaim. Deleting the object starts the machine's return, and the finalizer is removed afterwards."""
 
 # Annotations on CRDs and Groups
-ANNOTATION_SCHEMA: Final = f"{_OPERATOR_DOMAIN}/schema"
+ANNOTATION_SCHEMA: Final = f"{OPERATOR_DOMAIN}/schema"
 """On the project's CRDs: the schema revision, which increases whenever their fields change."""
 ANNOTATION_FREEZE: Final = f"{GROUP}/freeze"
 """Set by users on a Group to pause power operations, drains and cordons.
@@ -68,13 +68,13 @@ it is corrected or removed.
 """
 
 # Annotations on slots and NodeReclaims
-ANNOTATION_LOCK: Final = f"{_OPERATOR_DOMAIN}/operation-lock"
+ANNOTATION_LOCK: Final = f"{OPERATOR_DOMAIN}/operation-lock"
 """On a slot: the operation that holds its lock. To lock a slot from your own tool, set all four lock annotations."""
-ANNOTATION_LOCK_OWNER: Final = f"{_OPERATOR_DOMAIN}/lock-owner"
+ANNOTATION_LOCK_OWNER: Final = f"{OPERATOR_DOMAIN}/lock-owner"
 """Who holds the lock. The operator writes `<identity>/<leaseTransitions>`."""
-ANNOTATION_LOCK_TIMESTAMP: Final = f"{_OPERATOR_DOMAIN}/lock-timestamp"
+ANNOTATION_LOCK_TIMESTAMP: Final = f"{OPERATOR_DOMAIN}/lock-timestamp"
 """When the lock was acquired or renewed, in RFC 3339 format."""
-ANNOTATION_LOCK_TIMEOUT: Final = f"{_OPERATOR_DOMAIN}/lock-timeout"
+ANNOTATION_LOCK_TIMEOUT: Final = f"{OPERATOR_DOMAIN}/lock-timeout"
 """Seconds after its timestamp at which the lock expires, as a plain number such as `300`."""
 ANNOTATION_LOCK_LEASE: Final = f"{GROUP}/lock-lease"
 """`<uid>/<lock-owner>`: the leader election Lease of the lock's owner. Leaders of the same Lease can be ordered."""
@@ -140,6 +140,8 @@ ANNOTATION_CORDONED_BY: Final = f"{GROUP}/cordoned-by"
 """`drain` or `reclaim`: the operator cordoned the node. Only set if the node was schedulable before."""
 ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR: Final = f"{GROUP}/scale-down-disabled"
 """`true`: the operator added Cluster Autoscaler's `scale-down-disabled` annotation and removes both together."""
+ANNOTATION_RESTORED: Final = f"{GROUP}/metadata-restored"
+"""The node's own UID, once the operator has restored its remembered labels, taints and annotations."""
 TAINT_DRAINING: Final = f"{GROUP}/draining"
 """NoSchedule, while a node is drained before shutdown. Its `timeAdded` is the start of the drain."""
 TAINT_RECLAIMED: Final = f"{GROUP}/reclaimed"
@@ -150,6 +152,10 @@ PROVIDER_ID_SCHEME: Final = "homelab://"
 """Prefix of the providerID that the operator sets: `homelab://<namespace>/<slot>/<claim uid>`."""
 
 # Keys defined by Kubernetes, Cluster Autoscaler and 5-spot
+LABEL_ARCH: Final = "kubernetes.io/arch"
+"""Set by the kubelet: the CPU architecture, such as `arm64`."""
+LABEL_OS: Final = "kubernetes.io/os"
+"""Set by the kubelet: the operating system, such as `linux`."""
 TAINT_TO_BE_DELETED: Final = "ToBeDeletedByClusterAutoscaler"
 """Cluster Autoscaler is draining the node. The operator removes the taint when the machine is ready again."""
 TAINT_DELETION_CANDIDATE: Final = "DeletionCandidateOfClusterAutoscaler"

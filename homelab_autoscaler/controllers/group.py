@@ -19,7 +19,7 @@ from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import detect_mass_failure, pool_claims
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.phase import observed_power
-from homelab_autoscaler.pool_policy import missing_capacity_message
+from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, MergePatch, Request, Result
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.lock import read_lock

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.crd import definitions
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
 from homelab_autoscaler.doctor.state import INVALID_TEST_FIELD
+from homelab_autoscaler.install.slot_policy import SLOT_POLICY_NAME
 from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.views.snapshot import is_unreconciled
 
@@ -130,6 +131,22 @@ def check_webhook(state: DoctorState) -> Iterator[Finding]:
             )
         else:
             yield check.skipped(f"The test request did not reach the webhook: {error.message}")
+
+
+def check_admission_policy(state: DoctorState) -> Iterator[Finding]:
+    """Check that the admission policy rejected the forged annotations that `read_doctor_state` sent as a dry run."""
+    check = DoctorCheck.ADMISSION_POLICY
+    for namespace, error in state.policy_errors.items():
+        if error is None or any(cause.field == INVALID_TEST_FIELD for cause in error.causes()):
+            yield check.warning(
+                f"The admission policy {SLOT_POLICY_NAME} is not active in namespace {namespace}, so a user who can "
+                "edit slots can forge the operator's annotations.",
+                fix="Install or upgrade the Helm chart. With Kustomize, apply config/default.",
+            )
+        elif SLOT_POLICY_NAME in error.message:
+            yield check.passed(f"Only the operator can write its slot annotations in namespace {namespace}.")
+        else:
+            yield check.skipped(f"The test request did not reach the admission policy: {error.message}")
 
 
 def check_certificates(state: DoctorState) -> Iterator[Finding]:

@@ -23,6 +23,7 @@ class DoctorCheck(StrEnum):
     CRDS = "CRDs"
     OPERATOR = "Operator"
     WEBHOOK = "Webhook"
+    ADMISSION_POLICY = "AdmissionPolicy"
     CERTIFICATES = "Certificates"
     CLOCKS = "Clocks"
     POOLS = "Pools"

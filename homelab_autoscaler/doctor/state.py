@@ -14,6 +14,7 @@ from pydantic import Field
 from homelab_api.core import CoreNode, Lease
 from homelab_api.core.apps import Deployment
 from homelab_api.meta import JsonObject, KubeModel, KubeObject, ResourceInfo
+from homelab_api.names import OPERATOR_ONLY_ANNOTATIONS
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, KindNotServedError, NotFoundError
@@ -84,6 +85,7 @@ class DoctorState:
         crds: The CRDs by name, or None if they may not be read.
         webhook_errors: By namespace, the API server's error for a test slot that only the webhook rejects. None if
             the slot was accepted. It can also be an unrelated error, such as a missing permission.
+        policy_errors: The same for a test slot that also has annotations that only the operator may write.
         webhook: The webhook configuration, or None if it is missing or may not be read.
         leader_leases: The operator's leader election Leases, or None if they may not be read.
         kubelet_leases: The kubelet Leases by node name, or None if they may not be read.
@@ -101,6 +103,7 @@ class DoctorState:
     local_clock_skew: float = 0.0
     crds: dict[str, CrdWithSchemas] | None = None
     webhook_errors: dict[str, ApiError | None] = field(default_factory=dict)
+    policy_errors: dict[str, ApiError | None] = field(default_factory=dict)
     webhook: ValidatingWebhookConfiguration | None = None
     leader_leases: Sequence[Lease] | None = None
     kubelet_leases: dict[str, Lease] | None = None
@@ -132,7 +135,10 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         nodes=nodes,
         local_clock_skew=local_clock_skew,
         crds=None if crds is None else {crd.name: crd for crd in crds},
-        webhook_errors={namespace: _test_webhook(client, namespace) for namespace in target.namespaces},
+        webhook_errors={namespace: _test_admission(client, namespace) for namespace in target.namespaces},
+        policy_errors={
+            namespace: _test_admission(client, namespace, OPERATOR_ONLY_ANNOTATIONS) for namespace in target.namespaces
+        },
         webhook=_read_if_available(lambda: client.get(ValidatingWebhookConfiguration, WEBHOOK_CONFIGURATION_NAME)),
         leader_leases=_read_if_permitted(
             lambda: client.list(Lease, target.operator_namespace, field_selector=f"metadata.name={LEADER_LEASE}").items
@@ -171,16 +177,17 @@ def _read_if_available(read: Callable[[], R]) -> R | None:
         return None
 
 
-def _test_webhook(client: Client, namespace: str) -> ApiError | None:
+def _test_admission(client: Client, namespace: str, annotations: Sequence[str] = ()) -> ApiError | None:
     """Send a slot that only the webhook rejects as a server-side dry run. Return the error, or None if it is accepted.
 
-    The slot has a blank process pattern, which is invalid however the operator is named and configured.
+    The slot has a blank process pattern, which is invalid however the operator is named and configured. With
+    `annotations`, the admission policy rejects the slot before it reaches the webhook.
     """
     pod = {"image": "none"}
     body = {
         "apiVersion": Node.resource.api_version,
         "kind": Node.resource.kind,
-        "metadata": {"generateName": "doctor-", "namespace": namespace},
+        "metadata": {"generateName": "doctor-", "namespace": namespace, "annotations": dict.fromkeys(annotations, "")},
         "spec": {
             "kubernetesNodeName": "doctor.invalid",
             "startupPodSpec": pod,

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import hashlib
-import re
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.control_plane import control_plane_marker
 from homelab_api.v2alpha1 import Group, Node
-from homelab_autoscaler.provider.template import LABEL_ARCH, parse_quantity, valid_quantities
+from homelab_autoscaler.provider.template import parse_quantity, valid_quantities
+from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator, Sequence
@@ -19,7 +19,6 @@ if TYPE_CHECKING:
 
 _MAX_SLOT_NAME_LENGTH: Final = 40
 """The limit in the slot's CRD. It leaves room for the claim and Job names that are derived from the slot name."""
-_MAX_LISTED_KEYS: Final = 5
 _CLOUD_PROVIDER_PREFIXES: Final = (
     "aws://",
     "azure://",
@@ -32,8 +31,6 @@ _CLOUD_PROVIDER_PREFIXES: Final = (
     "vultr://",
 )
 """The providerID prefixes of cloud VMs. They are skipped, because the cloud has its own autoscaler for them."""
-_SYSTEM_KEY: Final = re.compile(r"(?!node-role\.)([^/]*\.)?(kubernetes\.io|k8s\.io|k3s\.io|homecluster\.dev)/")
-"""Matches the labels and taints that the kubelet or a controller sets again on a new Node object."""
 
 
 def exclusion_reason(node: CoreNode, operator_nodes: Collection[str]) -> str:
@@ -58,13 +55,18 @@ def pool_warnings(nodes: Sequence[CoreNode]) -> Iterator[str]:
                 "so it wakes none for a larger pod. Consider a separate pool for each size."
             )
             break
-    for node in nodes:
-        keys = {*node.metadata.labels, *(taint.key for taint in node.spec.taints)}
-        if custom := sorted(key for key in keys if not _SYSTEM_KEY.match(key)):
-            listed = ", ".join(custom[:_MAX_LISTED_KEYS]) + (", ..." if len(custom) > _MAX_LISTED_KEYS else "")
+    for kind, values in (
+        ("CPU architecture", [node.metadata.labels.get(names.LABEL_ARCH) for node in nodes]),
+        (
+            "devices, such as GPUs",
+            [{name for name, amount in offer.items() if "/" in name and parse_quantity(amount)} for offer in offers],
+        ),
+        ("taints", [RememberedNode(taints=node.spec.taints).sanitized().taints for node in nodes]),
+    ):
+        if any(value != values[0] for value in values):
             yield (
-                f"The Node object of {node.name} is deleted at each power-off, with its labels and taints ({listed}). "
-                "If you set these with kubectl, add them to spec.nodeLabels or spec.nodeTaints of the slot."
+                f"These machines differ in {kind}. Cluster Autoscaler assumes that all machines of a pool are alike, "
+                "so it may wake none, or the wrong one. Consider a separate pool for each kind."
             )
 
 
@@ -74,9 +76,9 @@ def group_manifest(name: str, namespace: str, nodes: Iterable[CoreNode]) -> Json
     It has neither a size nor a capacity. Both follow from the slots, so adding a slot needs no change to the Group.
     """
     spec: JsonObject = {"adoptRunningMachines": True}
-    architectures = {node.metadata.labels.get(LABEL_ARCH) for node in nodes}
+    architectures = {node.metadata.labels.get(names.LABEL_ARCH) for node in nodes}
     if len(architectures) == 1 and None not in architectures:
-        spec["template"] = {"labels": {LABEL_ARCH: architectures.pop()}}
+        spec["template"] = {"labels": {names.LABEL_ARCH: architectures.pop()}}
     return {
         "apiVersion": Group.resource.api_version,
         "kind": Group.resource.kind,

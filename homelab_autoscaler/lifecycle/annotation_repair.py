@@ -11,7 +11,8 @@ The safest value is therefore derived from what is still known, such as the slot
 message that shows the old value.
 
 Two annotations are never repaired. An unparsable lock is respected until it expires, and an unparsable pending shutdown
-counts as pending. An invalid `abandon` annotation, which a user sets, is only reported.
+counts as pending. An invalid `abandon` annotation, which a user sets, is only reported. `node/memory.py` rebuilds
+an unparsable remembered node from the Node.
 """
 
 from __future__ import annotations

@@ -134,7 +134,7 @@ class Dependencies:
         # Parts of startup and shutdown that more than one controller uses.
         volumes = VolumeReader(client)
         self.drainer = ShutdownDrainer(self.node_writer, self.evictor, volumes, recorder, settings)
-        self.node_deleter = NodeDeleter(self.node_writer, volumes, recorder, settings)
+        self.node_deleter = NodeDeleter(client, self.node_writer, volumes, recorder, settings)
         self.startup_throttle = StartupThrottle(cache, client, options.namespace, settings)
         self.startup_canceller = StartupCanceller(self.jobs, self.locks, self.pods, self.unlaunched)
 

@@ -38,6 +38,7 @@ if TYPE_CHECKING:
 
     from google.protobuf.message import Message
 
+    from homelab_api.externalgrpc import corenode_pb2
     from homelab_autoscaler.provider.metrics import ProviderMetrics
     from homelab_autoscaler.provider.scale import Scaler
     from homelab_autoscaler.provider.state.pool import PoolState
@@ -67,6 +68,7 @@ class WarningPublisher(Protocol):
 
 class _CachedTemplate(NamedTuple):
     view: GroupView
+    node: corenode_pb2.Node
     node_bytes: bytes
 
 
@@ -188,13 +190,7 @@ class CloudProviderService:
         """Return the group's template node, in both the legacy and the current field."""
 
         def respond() -> pb.NodeGroupTemplateNodeInfoResponse:
-            view = self._state.view(request.id)
-            cached = self._templates.get(view.id)
-            if cached is None or cached.view is not view:
-                nodes = [self._state.index.node(slot.spec.kubernetes_node_name) for slot in view.slots]
-                template = template_node(view.group, view.slots, [node for node in nodes if node is not None])
-                cached = _CachedTemplate(view, template.SerializeToString(deterministic=True))
-                self._templates[view.id] = cached
+            cached = self._template(self._state.view(request.id))
             return pb.NodeGroupTemplateNodeInfoResponse(nodeInfo=cached.node_bytes, nodeBytes=cached.node_bytes)
 
         return self._handle_call("NodeGroupTemplateNodeInfo", context, respond)
@@ -280,7 +276,9 @@ class CloudProviderService:
 
     def GPULabel(self, _request: pb.GPULabelRequest, context: grpc.ServicerContext) -> pb.GPULabelResponse:
         """Return the label that identifies GPU nodes in the groups' templates."""
-        return self._handle_call("GPULabel", context, lambda: pb.GPULabelResponse(label=gpu_label(self._groups())))
+        return self._handle_call(
+            "GPULabel", context, lambda: pb.GPULabelResponse(label=gpu_label(self._template_nodes()))
+        )
 
     def GetAvailableGPUTypes(
         self, _request: pb.GetAvailableGPUTypesRequest, context: grpc.ServicerContext
@@ -288,7 +286,9 @@ class CloudProviderService:
         """Return the GPU types as map keys. The values are unused."""
 
         def respond() -> pb.GetAvailableGPUTypesResponse:
-            return pb.GetAvailableGPUTypesResponse(gpuTypes={name: AnyMessage() for name in gpu_types(self._groups())})
+            return pb.GetAvailableGPUTypesResponse(
+                gpuTypes={name: AnyMessage() for name in gpu_types(self._template_nodes())}
+            )
 
         return self._handle_call("GetAvailableGPUTypes", context, respond)
 
@@ -329,8 +329,17 @@ class CloudProviderService:
             self._group_messages.pop(group_id, None)
             self._templates.pop(group_id, None)
 
-    def _groups(self) -> list[Group]:
-        return [view.group for view in self._state.views()]
+    def _template(self, view: GroupView) -> _CachedTemplate:
+        cached = self._templates.get(view.id)
+        if cached is None or cached.view is not view:
+            nodes = [self._state.index.node(slot.spec.kubernetes_node_name) for slot in view.slots]
+            template = template_node(view.group, view.slots, [node for node in nodes if node is not None])
+            cached = _CachedTemplate(view, template, template.SerializeToString(deterministic=True))
+            self._templates[view.id] = cached
+        return cached
+
+    def _template_nodes(self) -> list[corenode_pb2.Node]:
+        return [self._template(view).node for view in self._state.views()]
 
     def _reread_unconfirmed(self) -> None:
         """Read again the objects that are known only from an API response and not yet from a watch event.

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.externalgrpc import corenode_pb2 as pb
 from homelab_api.meta import MAX_SCALAR_LENGTH, abbreviate
+from homelab_autoscaler.slot.remembered_node import RememberedNode
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -22,10 +23,8 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode, Taint
     from homelab_api.v2alpha1 import Group, Node
 
-LABEL_OS: Final = "kubernetes.io/os"
-LABEL_ARCH: Final = "kubernetes.io/arch"
 LABEL_HOSTNAME: Final = "kubernetes.io/hostname"
-_DEFAULT_LABELS: Final = {LABEL_OS: "linux", LABEL_ARCH: "amd64"}
+_DEFAULT_LABELS: Final = {names.LABEL_OS: "linux", names.LABEL_ARCH: "amd64"}
 DEFAULT_PODS: Final = "110"
 """The kubelet's default. Without a `pods` resource, no pod fits on the template."""
 
@@ -52,9 +51,10 @@ _TRANSIENT_TAINTS: Final = frozenset(
 def template_node(group: Group, slots: Sequence[Node], nodes: Sequence[CoreNode]) -> pb.Node:
     """Build the template node of a group.
 
-    Resources come from the first source that has any: the group's `template`, the slots' `capacity`, or the registered
-    nodes. For slots and nodes, the minimum of each resource is used, because one template must hold for all machines.
-    With no source, the template is valid but has no CPU or memory.
+    Each resource and label comes from the first source that has it: the Group, the slots' specs, or the machines'
+    remembered or registered nodes. One template must hold for all machines, so it gets the minimum of each resource,
+    the labels that they share, and the taints of any of them. With no source, the template is valid but has no CPU or
+    memory.
 
     Args:
         group: The group.
@@ -79,25 +79,65 @@ def template_node(group: Group, slots: Sequence[Node], nodes: Sequence[CoreNode]
             capacity=_to_quantity_messages(capacity),
             allocatable=_to_quantity_messages(allocatable),
             conditions=[pb.NodeCondition(type="Ready", status="True", reason="Template")],
-            nodeInfo=pb.NodeSystemInfo(operatingSystem=labels[LABEL_OS], architecture=labels[LABEL_ARCH]),
+            nodeInfo=pb.NodeSystemInfo(operatingSystem=labels[names.LABEL_OS], architecture=labels[names.LABEL_ARCH]),
         ),
     )
+
+
+def missing_capacity_message(group: Group, slots: Sequence[Node]) -> str | None:
+    """Return a warning if the CPU or memory of the pool's machines is neither defined nor remembered, or None.
+
+    While no node is registered, Cluster Autoscaler sees zero for an unknown resource. It concludes that pods
+    requesting the resource do not fit, and never scales the pool up from zero.
+
+    Args:
+        group: The pool's Group.
+        slots: The pool's slots. An empty pool gets no warning, because it cannot scale anyway.
+    """
+    _, allocatable = _capacity_and_allocatable(group, slots, ())
+    missing = [name for name in ("cpu", "memory") if not parse_quantity(allocatable[name])]
+    if not missing or not slots:
+        return None
+    return (
+        f"the {' and '.join(missing)} capacity of the pool's machines is unknown, so Cluster Autoscaler cannot scale "
+        "up while all of them are off. Set spec.template.capacity on the Group, or spec.capacity on every slot"
+    )
+
+
+def _remembered(slots: Sequence[Node]) -> list[RememberedNode]:
+    """Return each known machine's remembered node, with the labels from its slot's spec.
+
+    Paused machines are not booted, so they count only if there are no others.
+    """
+    return [
+        record.model_copy(update={"labels": record.labels | slot.spec.node_labels})
+        for slot in [slot for slot in slots if not slot.spec.paused] or slots
+        if (record := RememberedNode.read(slot))
+    ]
 
 
 def _capacity_and_allocatable(
     group: Group, slots: Sequence[Node], nodes: Sequence[CoreNode]
 ) -> tuple[dict[str, str], dict[str, str]]:
+    # A record is better than a registered node, which lacks the resources of device plugins just after a boot.
+    remembered = _minimum_resources([record.allocatable for record in _remembered(slots) if record.allocatable])
+    from_slots = _minimum_resources([slot.spec.capacity for slot in slots if slot.spec.capacity])
     configured = group.spec.template
-    capacity = valid_quantities(configured.capacity) if configured else {}
-    allocatable = valid_quantities(configured.allocatable) if configured else {}
-    if not capacity and not allocatable:
-        capacity = _minimum_resources([valid_quantities(slot.spec.capacity) for slot in slots if slot.spec.capacity])
-    if not capacity and not allocatable:
-        capacity = _minimum_resources([valid_quantities(node.status.capacity) for node in nodes])
-        allocatable = _minimum_resources([valid_quantities(node.status.allocatable) for node in nodes])
-    # A resource that is missing from `capacity` is taken from `allocatable` and vice versa, or else from the defaults.
-    defaults = {"pods": DEFAULT_PODS, "cpu": "0", "memory": "0"}
-    return defaults | allocatable | capacity, defaults | capacity | allocatable
+    sources = [  # (capacity, allocatable), from the lowest priority to the highest
+        (
+            _minimum_resources([node.status.capacity for node in nodes]) if not remembered else {},
+            remembered or _minimum_resources([node.status.allocatable for node in nodes]),
+        ),
+        (from_slots, {}),
+        (valid_quantities(configured.capacity), valid_quantities(configured.allocatable)) if configured else ({}, {}),
+    ]
+    capacity = {"pods": DEFAULT_PODS, "cpu": "0", "memory": "0"}
+    allocatable = dict(capacity)
+    for source_capacity, source_allocatable in sources:
+        # A resource that a source lacks in `capacity` is taken from its `allocatable`, and vice versa.
+        capacity |= source_allocatable | source_capacity
+        allocatable |= source_capacity | source_allocatable
+    return capacity, allocatable
 
 
 def permanent_taints(group: Group, slots: Sequence[Node]) -> list[Taint]:
@@ -109,7 +149,9 @@ def permanent_taints(group: Group, slots: Sequence[Node]) -> list[Taint]:
     removed_at_startup |= {(taint.key, taint.effect) for slot in slots for taint in slot.spec.taints_to_remove}
     configured = group.spec.template.taints if group.spec.template else []
     taints: dict[tuple[str, str], Taint] = {}
-    for taint in (*configured, *group.spec.node_taints, *(taint for slot in slots for taint in slot.spec.node_taints)):
+    from_slots = [taint for slot in slots for taint in slot.spec.node_taints]
+    remembered = [taint for record in _remembered(slots) for taint in record.taints]
+    for taint in (*configured, *group.spec.node_taints, *from_slots, *remembered):
         identity = (taint.key, taint.effect)
         if identity not in removed_at_startup and taint.key not in _TRANSIENT_TAINTS:
             taints.setdefault(identity, taint)
@@ -150,21 +192,25 @@ def _minimum_resources(machines: Sequence[Mapping[str, str]]) -> dict[str, str]:
     """Return the smallest amount of each resource that all machines have."""
     if not machines:
         return {}
-    shared = set(machines[0]).intersection(*machines[1:])
+    shared = set(machines[0]).intersection(*map(valid_quantities, machines))
     return {name: min((machine[name] for machine in machines), key=parse_quantity) for name in sorted(shared)}
 
 
 def _shared_labels(slots: Sequence[Node], nodes: Iterable[CoreNode]) -> dict[str, str]:
-    """Return the labels that all slots set, plus the OS and architecture labels of registered nodes."""
-    labels: dict[str, str] = {}
-    for node in nodes:
-        platform_labels = {key: node.metadata.labels[key] for key in _DEFAULT_LABELS if key in node.metadata.labels}
-        labels = {**platform_labels, **labels}  # If nodes differ, the first one wins.
-    if slots:
-        first = slots[0].spec.node_labels
-        others = [slot.spec.node_labels for slot in slots[1:]]
-        labels |= {key: value for key, value in first.items() if all(other.get(key) == value for other in others)}
-    return labels
+    """Return the machines' OS and architecture, and the labels that all remembered nodes or all slots have."""
+    records = _remembered(slots)
+    platforms = [
+        *({key: node.metadata.labels.get(key, "") for key in _DEFAULT_LABELS} for node in nodes),
+        *({names.LABEL_OS: record.operating_system, names.LABEL_ARCH: record.architecture} for record in records),
+    ]
+    # If machines differ, the first one wins.
+    labels = {key: value for platform in reversed(platforms) for key, value in platform.items() if value}
+    labels |= _common_entries([record.labels for record in records])
+    return labels | _common_entries([slot.spec.node_labels for slot in slots])
+
+
+def _common_entries(maps: Sequence[Mapping[str, str]]) -> dict[str, str]:
+    return dict(set(maps[0].items()).intersection(*(other.items() for other in maps))) if maps else {}
 
 
 def _to_quantity_messages(resources: Mapping[str, str]) -> dict[str, pb.Quantity]:
@@ -175,41 +221,33 @@ def _to_taint_message(taint: Taint) -> pb.Taint:
     return pb.Taint(key=taint.key, value=taint.value or "", effect=taint.effect)
 
 
-def gpu_label(groups: Iterable[Group]) -> str:
+def gpu_label(templates: Iterable[pb.Node]) -> str:
     """Return the label that identifies GPU nodes, or "" if there is none.
 
-    It is the first label, by name, that contains "gpu" or "accelerator" and is set on exactly the groups with a GPU.
-    Other groups must not have it, because the autoscaler treats a node with this label and no allocatable GPU as
-    permanently unready.
+    It is a label that contains "gpu" or "accelerator" and is set on exactly the templates with a GPU. Other templates
+    must not have it, because the autoscaler treats a node with this label and no allocatable GPU as permanently
+    unready. The GPU's product name is preferred, and otherwise the first label by name.
     """
     with_gpu: list[Mapping[str, str]] = []
     without_gpu: list[Mapping[str, str]] = []
-    for group in groups:
-        if has_gpu(group):
-            with_gpu.append(template_labels(group))
-        else:
-            without_gpu.append(template_labels(group))
+    for template in templates:
+        (with_gpu if _has_gpu(template) else without_gpu).append(template.metadata.labels)
     if not with_gpu:
         return ""
-    shared = set(with_gpu[0]).intersection(*with_gpu[1:])
-    candidates = (key for key in sorted(shared) if "gpu" in key.lower() or "accelerator" in key.lower())
-    return next((key for key in candidates if not any(key in labels for labels in without_gpu)), "")
+    exclusive = set(with_gpu[0]).intersection(*with_gpu[1:]).difference(*without_gpu)
+    candidates = [key for key in exclusive if "gpu" in key.lower() or "accelerator" in key.lower()]
+    return min(candidates, key=lambda key: (not key.endswith(".product"), key), default="")
 
 
-def gpu_types(groups: Iterable[Group]) -> list[str]:
-    """Return the sorted values of the GPU label across all groups."""
-    all_groups = list(groups)
-    label = gpu_label(all_groups)
-    return sorted({template_labels(group)[label] for group in all_groups if has_gpu(group)}) if label else []
+def gpu_types(templates: Sequence[pb.Node]) -> list[str]:
+    """Return the sorted values of the GPU label across all templates."""
+    label = gpu_label(templates)
+    return sorted({template.metadata.labels[label] for template in templates if _has_gpu(template)}) if label else []
 
 
-def has_gpu(group: Group) -> bool:
-    """Return whether the group's template has a GPU extended resource, such as `nvidia.com/gpu`."""
-    template = group.spec.template
-    resources = {**template.capacity, **template.allocatable} if template else {}
-    return any("/" in name and "gpu" in name.lower() and amount != "0" for name, amount in resources.items())
-
-
-def template_labels(group: Group) -> dict[str, str]:
-    """Return the node labels that the Group itself defines."""
-    return {**group.spec.node_labels, **(group.spec.template.labels if group.spec.template else {})}
+def _has_gpu(template: pb.Node) -> bool:
+    """Return whether the template has a GPU extended resource, such as `nvidia.com/gpu`."""
+    resources = template.status.allocatable.items()
+    return any(
+        "/" in name and "gpu" in name.lower() and parse_quantity(amount.string) > 0 for name, amount in resources
+    )

@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import Group, Node
 from homelab_api.v2alpha1.power import Sleep
-from homelab_autoscaler.pool_policy import conflicting_taints, missing_capacity_message
+from homelab_autoscaler.pool_policy import conflicting_taints
+from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.schedule.validation import pattern_warnings, validate_patterns
 from homelab_autoscaler.webhook.rejection import reject

@@ -243,6 +243,7 @@ class SlotCondition(ConditionType):
     WRONG_MACHINE = "WrongMachine", Polarity.PROBLEM_IF_TRUE
     SHARED_MACHINE_ID = "SharedMachineId", Polarity.NOTICE_IF_TRUE, "DuplicateIdWithAgent"
     SHARED_PROVIDER_ID = "SharedProviderId", Polarity.PROBLEM_IF_TRUE
+    NODE_METADATA_DROPPED = "NodeMetadataDropped", Polarity.NOTICE_IF_TRUE
     CIRCUIT_LIMITS_DIFFER = "CircuitLimitsDiffer", Polarity.PROBLEM_IF_TRUE
     TOKEN_NOT_MOUNTED = "TokenNotMounted", Polarity.PROBLEM_IF_TRUE
 

@@ -39,6 +39,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     installation.check_crds,
     installation.check_operator,
     installation.check_webhook,
+    installation.check_admission_policy,
     installation.check_certificates,
     installation.check_clocks,
     pool.check_pools,

@@ -9,6 +9,7 @@ from homelab_autoscaler.claim.status import cleared_wait_conditions, publish_con
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.lifecycle.conditions import for_claim, last_job_failure
+from homelab_autoscaler.lifecycle.node.memory import dropped_keys_condition
 from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_condition
 from homelab_autoscaler.phase import next_history_expiry
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
@@ -37,6 +38,7 @@ _MANAGED_CONDITIONS: Final = (
     SlotCondition.TOKEN_NOT_MOUNTED,
     SlotCondition.WRONG_MACHINE,
     SlotCondition.SHARED_MACHINE_ID,
+    SlotCondition.NODE_METADATA_DROPPED,
     SlotCondition.CIRCUIT_LIMITS_DIFFER,
     SlotCondition.POWER_MISMATCH,
 )
@@ -85,6 +87,9 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
         *conditions.common_conditions(snapshot, deps.settings, deps.options.pod_policy),
         *identity_conditions,
     ]
+    if dropped := dropped_keys_condition(slot):
+        publish_if_changed(deps, snapshot, dropped, reason=dropped.type)
+        changes.append(dropped)
     renamed = conditions.renamed_node_condition(snapshot, deps.slots_for_node)
     # This is a NeedsHuman condition. It must not replace one that reports another problem.
     if renamed is not None and all(entry.type != renamed.type for entry in changes):

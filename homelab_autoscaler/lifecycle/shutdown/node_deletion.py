@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.meta import format_time
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.node.memory import remember_node
 from homelab_autoscaler.phase import describe_finalizers
 from homelab_autoscaler.runtime import ApiError
 
@@ -20,14 +21,17 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.node.patches import NodeWriter
     from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.runtime import EventRecorder
+    from homelab_autoscaler.runtime import Client, EventRecorder
     from homelab_autoscaler.settings import Settings
 
 
 class NodeDeleter:
     """Deletes the Nodes of machines that are confirmed off."""
 
-    def __init__(self, nodes: NodeWriter, volumes: VolumeReader, recorder: EventRecorder, settings: Settings) -> None:
+    def __init__(
+        self, client: Client, nodes: NodeWriter, volumes: VolumeReader, recorder: EventRecorder, settings: Settings
+    ) -> None:
+        self._client = client
         self._nodes = nodes
         self._volumes = volumes
         self._recorder = recorder
@@ -68,6 +72,7 @@ class NodeDeleter:
                 snapshot.slot, "Warning", events.VOLUMES_ATTACHED, f"{details}. Deleting the Node object anyway"
             )
         try:
+            remember_node(self._client, self._recorder, snapshot)
             self._nodes.delete_if_allowed(node, snapshot.slot, snapshot.group)
         except ApiError as error:
             if not error.refused:  # Not a denial that lasts, such as missing RBAC permissions.

@@ -25,6 +25,7 @@ from homelab_autoscaler.lifecycle.jobs.spec import build_job, startup_job_name
 from homelab_autoscaler.lifecycle.jobs.unsuspend import job_name_conflict, try_unsuspend
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
+from homelab_autoscaler.lifecycle.node.memory import remember_node
 from homelab_autoscaler.lifecycle.startup import takeover
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation, describe_deletion, describe_finalizers
@@ -248,6 +249,7 @@ def _is_stale_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -
 def _try_delete_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:
     """Delete the Node. Return False if that is denied, in which case the kubelet reuses it."""
     try:
+        remember_node(deps.client, deps.recorder, snapshot)
         deps.node_writer.delete(node)
     except ApiError as error:
         if not error.refused:

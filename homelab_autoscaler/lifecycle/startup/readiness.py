@@ -30,6 +30,7 @@ from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.node.identity import identity_annotations
+from homelab_autoscaler.lifecycle.node.memory import restore_patch
 from homelab_autoscaler.lifecycle.node.patches import (
     foreign_namespace,
     labels_and_provider_id_patch,
@@ -191,6 +192,8 @@ def _open_gate(
     is_usable = snapshot.gate_blocker(node) is None
     if not is_usable or not _is_ready_condition_current(deps, node, fresh_claim, snapshot.now):
         return retry_at, ""
+    # A ready claim implies that the metadata is back. A denial is reported, but is no reason to power the machine off.
+    node, _ = _patch_node(deps, node, restore_patch(replace(snapshot, node=node)), can_retry=can_retry)
     patch = ready_patch(
         node, snapshot.slot, group, fresh_claim, scheduled=deps.schedules.requires_machine(snapshot.slot)
     )

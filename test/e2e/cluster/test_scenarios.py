@@ -107,6 +107,43 @@ def test_manual_claim_powers_on_only_its_machine_through_a_driver(pool, installa
     installation.doctor()
 
 
+def test_labels_taints_and_annotations_survive_a_power_cycle(request, pool, installation, cluster, machines):
+    machine = machines[0]
+    labels = {"gpu": "yes", "node-role.kubernetes.io/e2e": ""}  # A kubelet cannot set the second label.
+    taint = {"key": "dedicated", "value": "gpu", "effect": "NoSchedule"}
+
+    def change_node(verb, *arguments, check=True):
+        cluster.kubectl(verb, "node", machine.node_name, *arguments, check=check)
+
+    # If the scenario fails while the Node exists, the taint must not affect the next one.
+    request.addfinalizer(lambda: change_node("taint", "dedicated-", check=False))
+    pool.define(machine)
+    pool.create_claim(machine)
+    pool.until_ready(machine)
+    old_uid = uid(machine.node())
+    change_node("label", "removed=soon", *(f"{key}={value}" for key, value in labels.items()))
+    change_node("taint", "dedicated=gpu:NoSchedule")
+    change_node("annotate", "example.com/rack=top")
+    cluster.until("the label is remembered", lambda: "soon" in str(pool.slot(machine)["metadata"].get("annotations")))
+    change_node("label", "removed-")
+
+    pool.delete_claim(machine)
+    pool.until_off(machine)
+    forgery = ("annotate", IN_POOLS, "--overwrite", f"nodes.{names.GROUP}/{machine.name}")
+    assert "only the operator" in cluster.kubectl(*forgery, f"{names.ANNOTATION_REMEMBERED_NODE}=", check=False).stderr
+    pool.create_claim(machine, "again")
+    pool.until_ready(machine)
+
+    node = machine.node()
+    assert uid(node) != old_uid
+    assert labels.items() <= node["metadata"]["labels"].items()
+    assert "removed" not in node["metadata"]["labels"]
+    assert node["metadata"]["annotations"]["example.com/rack"] == "top"
+    assert taint in node["spec"]["taints"]
+    assert pool.commands(machine) == ["on", "off", "on"]
+    installation.doctor()
+
+
 def test_failed_startup_fails_claim_and_powers_machine_off(pool, cluster, machines):
     machine = machines[0]
     pool.define(machine, startupPodSpec=pool.script(machine, "on", code=1))

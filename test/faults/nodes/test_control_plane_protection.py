@@ -27,6 +27,8 @@ ADMIN_ONLY = {
 }
 KUBELET_WRITABLE = {
     "MicroK8s": label("node.kubernetes.io/microk8s-controlplane", "microk8s-controlplane"),
+    "Typhoon": label("node.kubernetes.io/controller", "true"),
+    "older kOps": label("kubernetes.io/role", "master"),
     "k0s": label("node.k0sproject.io/role", "control-plane"),
     "Canonical Kubernetes": label("k8sd.io/role", "control-plane"),
     "k3s member": {"metadata": {"annotations": {"etcd.k3s.cattle.io/node-name": "m-1a2b3c4d"}}},
@@ -35,6 +37,7 @@ KUBELET_WRITABLE = {
 }
 WORKERS = {
     "worker role": label("node-role.kubernetes.io/worker", "true"),
+    "older kOps worker": label("kubernetes.io/role", "node"),
     "MicroK8s worker": label("node.kubernetes.io/microk8s-worker", "microk8s-worker"),
     "Canonical Kubernetes worker": label("k8sd.io/role", "worker"),
 }

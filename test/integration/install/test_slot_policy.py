@@ -7,8 +7,10 @@ from installed.cluster import MANAGER_USER
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.doctor.cluster import check_admission_policy
+from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
-from homelab_autoscaler.runtime import ForbiddenError, MergePatch
+from homelab_autoscaler.runtime import ForbiddenError, MergePatch, SystemClock
 from homelab_autoscaler.runtime.testing import eventually
 
 pytestmark = [pytest.mark.any_control_plane, pytest.mark.requirement("NODEMETA-10")]
@@ -85,3 +87,8 @@ def test_slot_can_be_deleted_and_restored_by_impersonating_operator(installed, o
     backup = json.dumps(manifest("backup", RECORDS))
     installed.kubectl("create", f"--as={MANAGER_USER}", "--as-group=system:masters", "-f-", stdin=backup)
     assert records(installed, "backup") == RECORDS
+
+
+def test_doctor_finds_the_policy(installed, operator):
+    state = read_doctor_state(installed.client, SystemClock(), DoctorTarget((POOLS_NAMESPACE,)))
+    assert [finding.status for finding in check_admission_policy(state)] == ["PASS"]

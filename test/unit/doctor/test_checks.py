@@ -102,6 +102,7 @@ def healthy(bundle):
         webhook_errors={
             "pool": ForbiddenError("denied", status=403, details={"causes": [{"field": INVALID_TEST_FIELD}]})
         },
+        policy_errors={"pool": ForbiddenError("policy homelab-autoscaler-slot-annotations denied it", status=403)},
         claims=(NodeClaim.from_json(CLAIM | {"status": {"readyAt": timestamp(-450)}}),),
         probes=[(slot("one", "w1"), ProbeResult(ProbeOutcome.PASSED, "logged in"))],
         webhook=webhook(bundle),
@@ -177,6 +178,10 @@ CASES = {
     "slots may not be written": (
         lambda _: {"webhook_errors": {"pool": ForbiddenError("nodes is forbidden", status=403)}},
         (DoctorCheck.WEBHOOK, SKIP, "nodes is forbidden"),
+    ),
+    "no admission policy": (
+        lambda state: {"policy_errors": state.webhook_errors},
+        (DoctorCheck.ADMISSION_POLICY, WARN, "not active"),
     ),
     "no CA": (lambda _: {"webhook": webhook(b"")}, (DoctorCheck.CERTIFICATES, FAIL, "no CA")),
     "CA expires soon": (lambda _: {"at": NOW + timedelta(days=3645)}, (DoctorCheck.CERTIFICATES, WARN, "expires on")),

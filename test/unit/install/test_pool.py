@@ -9,12 +9,12 @@ from homelab_autoscaler.install.pool import exclusion_reason, group_manifest, po
 ARCH = "kubernetes.io/arch"
 
 
-def node(name, labels=(), provider="", cpu="8"):
+def node(name, labels=(), provider="", cpu="8", gpus="1", taints=()):
     return CoreNode.from_json(
         {
             "metadata": {"name": name, "labels": dict(labels)},
-            "spec": {"providerID": provider},
-            "status": {"allocatable": {"cpu": cpu, "hugepages-1Gi": "0", "nvidia.com/gpu": "1"}},
+            "spec": {"providerID": provider, "taints": [{"key": key, "effect": "NoSchedule"} for key in taints]},
+            "status": {"allocatable": {"cpu": cpu, "hugepages-1Gi": "0", "nvidia.com/gpu": gpus}},
         }
     )
 
@@ -32,11 +32,19 @@ def test_group_adopts_running_machines_and_names_a_shared_architecture(architect
     assert (spec.template.labels if spec.template else {}) == labels
 
 
-def test_warnings_name_different_sizes_and_labels_that_would_be_lost():
-    assert list(pool_warnings([node("a", {ARCH: "arm64"}), node("b", cpu="6")])) == []
-    sizes, labels = pool_warnings([node("a", {"gpu": "", "node-role.kubernetes.io/worker": ""}), node("b", cpu="32")])
-    assert "differ in cpu" in sizes
-    assert "(gpu, node-role.kubernetes.io/worker)" in labels
+@pytest.mark.parametrize(
+    ("other", "difference"),
+    [
+        (node("b", {"disk": "ssd"}, cpu="6", taints=["node.kubernetes.io/unschedulable"]), None),
+        (node("b", cpu="32"), "cpu"),
+        (node("b", {ARCH: "arm64"}), "CPU architecture"),
+        (node("b", gpus="0"), "devices"),
+        (node("b", taints=["dedicated"]), "taints"),
+    ],
+)
+def test_warning_names_difference_that_matters_to_autoscaler(other, difference):
+    warnings = list(pool_warnings([node("a"), other]))
+    assert [f"differ in {difference}" in warning for warning in warnings] == ([True] if difference else [])
 
 
 def test_slot_names_are_short_and_unique():

@@ -4,7 +4,7 @@ from homelab_api import names
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
 from homelab_autoscaler.provider.pricing import node_price, pod_price
-from homelab_autoscaler.provider.template import gpu_label, gpu_types
+from homelab_autoscaler.provider.template import gpu_label, gpu_types, template_node
 
 
 def price(world, labels, hours=1.0, name="template-node-for-lab-123"):
@@ -69,13 +69,13 @@ def test_pod_price_without_pricing_returns_unimplemented(env):
 def gpu_group(name, *, gpu=True, labels=None):
     capacity = {"cpu": "8", **({"nvidia.com/gpu": "1"} if gpu else {})}
     template = {"capacity": capacity, "labels": labels or {}}
-    return Group.from_json({"metadata": {"name": name}, "spec": {"template": template}})
+    return template_node(Group.from_json({"metadata": {"name": name}, "spec": {"template": template}}), [], [])
 
 
 def test_gpu_label_comes_from_templates_with_a_gpu():
     groups = [
-        gpu_group("a", labels={"nvidia.com/gpu.product": "RTX-3090", "disk": "ssd"}),
-        gpu_group("b", labels={"nvidia.com/gpu.product": "T4"}),
+        gpu_group("a", labels={"nvidia.com/gpu.product": "RTX-3090", "nvidia.com/gpu.count": "1", "disk": "ssd"}),
+        gpu_group("b", labels={"nvidia.com/gpu.product": "T4", "nvidia.com/gpu.count": "1"}),
         gpu_group("c", gpu=False, labels={"disk": "ssd"}),
     ]
     assert gpu_label(groups) == "nvidia.com/gpu.product"

@@ -1,10 +1,11 @@
+import json
 from decimal import Decimal
 
 import pytest
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.provider.template import parse_quantity, template_node
+from homelab_autoscaler.provider.template import gpu_label, missing_capacity_message, parse_quantity, template_node
 
 
 def group(**spec):
@@ -150,3 +151,34 @@ def test_valid_quantity_is_parsed(text, number):
 def test_invalid_quantity_raises(text):
     with pytest.raises(ValueError, match="is not a quantity"):
         parse_quantity(text)
+
+
+def remembering(make_slot, name, record, **spec):
+    slot = make_slot(name, **spec)
+    annotations = {names.ANNOTATION_REMEMBERED_NODE: json.dumps(record)}
+    return slot.model_copy(update={"metadata": slot.metadata.model_copy(update={"annotations": annotations})})
+
+
+@pytest.mark.requirement("NODEMETA-11")
+def test_remembered_nodes_supply_what_the_specs_leave_out(make_slot):
+    taints = [{"key": "dedicated", "effect": "NoSchedule"}]
+    shared = {"cpu": "8", "nvidia.com/gpu": "1", "ephemeral-storage": "1Ti"}
+    big = {"architecture": "arm64", "labels": {"gpu": "yes", "rack": "1"}, "allocatable": shared | {"memory": "9Gi"}}
+    slots = [
+        remembering(make_slot, "a", big | {"taints": taints}),
+        remembering(make_slot, "b", {"allocatable": shared | {"memory": "4Gi"}}, nodeLabels={"gpu": "yes"}),
+        remembering(make_slot, "paused", {"allocatable": {"cpu": "1"}}, paused=True),
+        make_slot("never-booted"),
+    ]
+    node = template_node(group(template={"capacity": {"cpu": "6"}}), slots, [])
+    assert amounts(node.status.allocatable) == shared | {"cpu": "6", "memory": "4Gi", "pods": "110"}
+    assert (node.metadata.labels[names.LABEL_ARCH], node.metadata.labels["gpu"]) == ("arm64", "yes")
+    assert "rack" not in node.metadata.labels
+    assert [taint.key for taint in node.spec.taints] == ["dedicated"]
+    assert missing_capacity_message(group(), slots) is None
+
+
+@pytest.mark.requirement("NODEMETA-13")
+def test_gpu_listed_on_slots_gives_a_gpu_label(make_slot):
+    slot = remembering(make_slot, "a", {"labels": {"gpu": "yes"}}, capacity={"nvidia.com/gpu": "1"})
+    assert gpu_label([template_node(group(), [slot], [])]) == "gpu"

@@ -12,6 +12,8 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_autoscaler.runtime import MergePatch
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -75,6 +77,20 @@ def shutdown(pool: PoolClient, machine: str) -> None:
     claim = _only_claim(pool)
     pool.delete_claim(claim)
     pool.until("gone", lambda: pool.phase(claim) == "gone")
+
+
+def node_metadata(pool: PoolClient, machine: str) -> None:
+    """A user labels, taints and annotates a ready node just before it is released. The next boot restores all three."""
+    name, metadata = f"node-{machine}", {"labels": {"gpu": "yes"}, "annotations": {"example.com/rack": "top"}}
+    taints = [{"key": "dedicated", "value": "gpu", "effect": "NoSchedule"}]
+    pool.client.patch(CoreNode, name, None, MergePatch({"metadata": metadata, "spec": {"taints": taints}}))
+    shutdown(pool, machine)
+    wait_until_off(pool, machine)
+    boot(pool, machine)
+    node = pool.client.get(CoreNode, name).to_json()
+    assert node["spec"]["taints"] == taints
+    assert all(entries.items() <= node["metadata"][kind].items() for kind, entries in metadata.items())
+    shutdown(pool, machine)
 
 
 def cancel(pool: PoolClient, machine: str) -> None:
@@ -231,6 +247,7 @@ LIFECYCLE_SCENARIOS = (
         rounds=3,
     ),
     Scenario(startup_job_fails_three_times, slot={"startup": "fails"}, settings={"power_off_wait": 0.5}, rounds=3),
+    Scenario(node_metadata, before=boot, rounds=2),
     Scenario(slot_deletion, before=boot),
     Scenario(
         suspend,

@@ -1,0 +1,55 @@
+"""The node memory controller: restores a machine's labels, taints and annotations, and keeps their record up to date.
+
+It has its own queue and ignores locks, claims, freezes and reclaims, so that a new Node gets its taints as early as
+possible, whoever powered the machine on. See docs/design/remembered-nodes.md.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.controllers.api_denials import slot_denial_key
+from homelab_autoscaler.controllers.slot.conditions import find_older_slot
+from homelab_autoscaler.lifecycle.node.memory import remember_node, resources_settled_at, restore_patch
+from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+
+
+class NodeMemoryReconciler:
+    """Copies user metadata from a slot's record to a new Node, and otherwise from the Node to the record."""
+
+    def __init__(self, deps: ControllerDependencies) -> None:
+        self._deps = deps
+
+    def reconcile(self, request: Request) -> Result:
+        """Reconcile one slot. It makes at most one write, whose watch event triggers the next reconcile."""
+        deps = self._deps
+        snapshot = deps.snapshots.read(request.namespace, request.name)
+        if snapshot is None or find_older_slot(snapshot.slot, deps.slots_for_node(snapshot.node_name)):
+            return Result()
+        node = snapshot.node
+        if node is not None and (patch := restore_patch(snapshot)):
+            deps.node_writer.apply(node, patch)
+        else:
+            remember_node(deps.client, deps.recorder, snapshot)
+        settled_at = resources_settled_at(node) if node is not None else None
+        if settled_at is None or settled_at <= snapshot.now:
+            return Result()
+        return Result(requeue_after=(settled_at - snapshot.now).total_seconds())
+
+
+def setup(manager: Manager, deps: ControllerDependencies) -> None:
+    """Register the node memory controller."""
+    namespace = deps.options.namespace
+    (
+        ControllerBuilder(manager, "node-memory")
+        .for_(Node, namespace=namespace)
+        .watches(CoreNode, deps.mappers.slots_of_node, in_informer_thread=True)
+        .watches(Group, deps.mappers.slots_of_group, namespace=namespace)
+        .with_options(workers=deps.options.workers)
+        .complete(deps.with_denial_reporting(NodeMemoryReconciler(deps), "node-memory", slot_denial_key))
+    )

@@ -1,0 +1,218 @@
+"""Keeps a machine's labels, taints and annotations when its Node object is deleted.
+
+Data flows in one direction at a time. A new Node of the same machine gets the remembered keys that it lacks, together
+with a marker, in one patch. From then on the Node is the source of truth and the slot's record follows it. That is why
+a key that a user removes stays removed, and why a crash at any point loses nothing.
+
+See docs/design/remembered-nodes.md.
+"""
+
+from __future__ import annotations
+
+import zlib
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.conditions import new_condition
+from homelab_api.v2alpha1 import PowerState, SlotCondition
+from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.node.identity import reported_identity
+from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.slot.remembered_node import MAX_RECORD_BYTES, RememberedNode, describe_keys
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+    from datetime import datetime
+
+    from homelab_api.core import CoreNode, Taint
+    from homelab_api.meta import Condition, JsonObject
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.runtime import Client, EventRecorder
+
+_DEVICE_PLUGIN_WAIT: Final = timedelta(minutes=5)
+"""How long after a Node became Ready a device plugin may need to advertise a resource such as a GPU."""
+
+
+def restore_patch(snapshot: SlotSnapshot) -> JsonObject:
+    """Return the patch that adds the remembered keys to a new Node of the same machine, or {} if it needs none."""
+    node, record = _own_node(snapshot), RememberedNode.read(snapshot.slot)
+    if node is None or record is None or not _is_same_machine(record, node):
+        return {}
+    if node.uid == record.uid or _was_restored(node):
+        return {}
+    record = _without_spec_keys(record, snapshot, _spec_checksums(snapshot))
+    labels = {key: value for key, value in record.labels.items() if key not in node.metadata.labels}
+    annotations = {key: value for key, value in record.annotations.items() if key not in node.metadata.annotations}
+    present = {(taint.key, taint.effect) for taint in node.spec.taints}
+    taints = [taint for taint in record.taints if (taint.key, taint.effect) not in present]
+    if not (labels or annotations or taints):
+        return {}
+    patch: JsonObject = {
+        "metadata": {"labels": labels, "annotations": {**annotations, names.ANNOTATION_RESTORED: node.uid}}
+    }
+    if taints:
+        patch["spec"] = {"taints": [taint.to_json() for taint in (*node.spec.taints, *taints)]}
+    return patch
+
+
+def remember_node(client: Client, recorder: EventRecorder, snapshot: SlotSnapshot) -> None:
+    """Update the slot's record from its Node, if that changes the record. An unreadable record is discarded.
+
+    Raises:
+        ConflictError: The slot has changed since it was read.
+    """
+    slot = snapshot.slot
+    old = RememberedNode.read(slot)
+    new = _updated_record(snapshot, old)
+    stored, value = slot.metadata.annotations.get(names.ANNOTATION_REMEMBERED_NODE), new.serialize() if new else None
+    if value == stored:
+        return
+    patch_slot_metadata(client, slot, {"annotations": {names.ANNOTATION_REMEMBERED_NODE: value}})
+    if old is None and stored is not None:
+        message = (
+            f"annotation {names.ANNOTATION_REMEMBERED_NODE} was invalid and has been discarded. Check the labels, "
+            f"taints and annotations of node {snapshot.node_name} when the machine is on"
+        )
+        recorder.event(slot, "Warning", events.ANNOTATION_UNREADABLE, message)
+    elif old and old.metadata_keys and snapshot.node and not _is_same_machine(old, snapshot.node):
+        message = (
+            f"node {snapshot.node_name} reports other hardware IDs than before, so it did not get the labels, taints "
+            f"and annotations of the previous machine ({describe_keys(old.metadata_keys, len(old.metadata_keys))}). "
+            "Set them again if they still apply"
+        )
+        recorder.event(slot, "Warning", events.NODE_METADATA_NOT_RESTORED, message)
+
+
+def resources_settled_at(node: CoreNode) -> datetime | None:
+    """Return the time from which a resource that the Node lacks is really gone. None while it is not in service."""
+    ready = node.condition("Ready")
+    if ready is None or ready.status != "True" or ready.last_transition_time is None or node.spec.unschedulable:
+        return None
+    return ready.last_transition_time + _DEVICE_PLUGIN_WAIT
+
+
+def dropped_keys_condition(slot: Node) -> Condition | None:
+    """Return a condition if some of the Node's keys did not fit into the record."""
+    record = RememberedNode.read(slot)
+    if record is None or not record.dropped_count:
+        return None
+    message = (
+        f"the labels, taints and annotations of node {record.name} exceed {MAX_RECORD_BYTES // 1024} KiB, so these are "
+        f"lost when the Node object is deleted: {describe_keys(record.dropped, record.dropped_count)}. Shorten or "
+        "remove some, or set spec.nodeObjects: Keep on the Group"
+    )
+    return new_condition(SlotCondition.NODE_METADATA_DROPPED, True, "RecordTooLarge", message)
+
+
+def _updated_record(snapshot: SlotSnapshot, old: RememberedNode | None) -> RememberedNode | None:
+    """Return the record that the slot should have now."""
+    node = _own_node(snapshot)
+    if node is None or restore_patch(snapshot):
+        return old
+    is_ready = snapshot.power is PowerState.ON
+    if old is None or not _is_same_machine(old, node):
+        # The first Node is recorded even if it is not Ready, because the next boot may delete it.
+        is_replacement = old is None or (is_ready and not snapshot.identity.maybe_wrong_message)
+        return _record_of(snapshot, node, RememberedNode()) if is_replacement else old
+    if node.uid == old.uid:
+        return _record_of(snapshot, node, old)
+    if not is_ready and not _was_restored(node):
+        return old
+    new = _record_of(snapshot, node, RememberedNode(allocatable=old.allocatable))
+    if is_ready:
+        return new
+    # A Node that has never been Ready may have startup taints that no Group lists, so take no new taints from it.
+    known = {(taint.key, taint.effect) for taint in old.taints}
+    taints = [taint for taint in new.taints if (taint.key, taint.effect) in known]
+    return new.model_copy(update={"uid": old.uid, "taints": taints})
+
+
+def _record_of(snapshot: SlotSnapshot, node: CoreNode, previous: RememberedNode) -> RememberedNode:
+    """Build the record of a Node. `previous` is what is already known about it."""
+    labels, annotations = node.metadata.labels, dict(node.metadata.annotations)
+    if names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR in annotations:
+        annotations.pop(names.ANNOTATION_SCALE_DOWN_DISABLED, None)
+    # A key stays on the Node when it is removed from the spec. It must not be mistaken for a user's key then.
+    on_node = _checksums(node.metadata.labels, node.spec.taints)
+    from_spec = on_node & {*_spec_checksums(snapshot), *previous.from_spec}
+
+    settled_at = resources_settled_at(node)
+    allocatable = {name: amount for name, amount in node.status.allocatable.items() if amount != "0"}
+    if settled_at is None or snapshot.now < settled_at:
+        allocatable = previous.allocatable | allocatable
+
+    # Some controllers keep a heartbeat in an annotation. Copying each beat would keep an idle operator writing, so
+    # repeated changes are only recorded once the Node is not Ready, which is before it is deleted.
+    changing = {
+        key
+        for key, value in previous.annotations.items()
+        if key in annotations and (key in previous.changing or annotations[key] != value)
+    }
+    if snapshot.power is PowerState.ON:
+        annotations |= {key: previous.annotations[key] for key in changing.intersection(previous.changing)}
+
+    identity = reported_identity(node)
+    record = RememberedNode(
+        name=node.name,
+        uid=node.uid,
+        system_uuid=identity.system_uuid,
+        machine_id=identity.machine_id,
+        architecture=labels.get(names.LABEL_ARCH, ""),
+        operating_system=labels.get(names.LABEL_OS, ""),
+        allocatable=allocatable,
+        labels=labels,
+        taints=node.spec.taints,
+        annotations=annotations,
+        from_spec=sorted(from_spec),
+        changing=sorted(changing),
+    )
+    return _without_spec_keys(record.sanitized(), snapshot, from_spec).bounded()
+
+
+def _without_spec_keys(record: RememberedNode, snapshot: SlotSnapshot, from_spec: set[int]) -> RememberedNode:
+    """Remove the keys whose checksum is in `from_spec`, and the taints that must be gone when the Node is usable."""
+    temporary = [
+        *snapshot.slot.spec.taints_to_remove,
+        *(snapshot.group.spec.node_readiness_taints if snapshot.group else ()),
+    ]
+    excluded = from_spec | _checksums((), temporary)
+    labels = {key: value for key, value in record.labels.items() if not _checksums([key], ()) & excluded}
+    taints = [taint for taint in record.taints if not _checksums((), [taint]) & excluded]
+    return record.model_copy(update={"labels": labels, "taints": taints})
+
+
+def _spec_checksums(snapshot: SlotSnapshot) -> set[int]:
+    slot, group = snapshot.slot, snapshot.group
+    from_group = _checksums(group.spec.node_labels, group.spec.node_taints) if group else set()
+    return from_group | _checksums(slot.spec.node_labels, slot.spec.node_taints)
+
+
+def _checksums(label_keys: Iterable[str], taints: Iterable[Taint]) -> set[int]:
+    """Return a short, fixed-size stand-in for each label key and each taint's key and effect."""
+    return {zlib.crc32(text.encode()) for text in (*label_keys, *(f"{taint.key}:{taint.effect}" for taint in taints))}
+
+
+def _own_node(snapshot: SlotSnapshot) -> CoreNode | None:
+    """Return the slot's Node, unless it belongs to another slot."""
+    return None if snapshot.identity.wrong_machine_message or snapshot.namespace_conflict else snapshot.node
+
+
+def _was_restored(node: CoreNode) -> bool:
+    return node.metadata.annotations.get(names.ANNOTATION_RESTORED) == node.uid
+
+
+def _is_same_machine(record: RememberedNode, node: CoreNode) -> bool:
+    """Return whether the Node is the recorded machine.
+
+    With a known mainboard, either the installation or the name may differ. Some systems create a new machine ID at each
+    boot. Without one, both must match.
+    """
+    if node.uid == record.uid:
+        return True
+    identity = reported_identity(node)
+    same_name, same_installation = node.name == record.name, identity.machine_id == record.machine_id
+    if record.system_uuid:
+        return identity.system_uuid == record.system_uuid and (same_name or same_installation)
+    return same_name and (same_installation or not record.machine_id)

@@ -1,0 +1,240 @@
+"""The record of a machine's last ready Node, which is stored in a slot annotation and outlives the Node object.
+
+The record holds only user metadata: labels, taints and annotations that nothing would set again on a new Node, or that
+are safe to set early. The same filter applies when a record is written and when it is read. A forged record therefore
+cannot request a reclaim or mark a control plane, even without the admission policy.
+
+See docs/design/remembered-nodes.md.
+"""
+
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+from typing import TYPE_CHECKING, Final, Self
+
+import orjson
+from pydantic import Field
+
+from homelab_api import names
+from homelab_api.control_plane import is_marker
+from homelab_api.core import Taint
+from homelab_api.meta import KubeModel
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from homelab_api.v2alpha1 import Node
+
+MAX_RECORD_BYTES: Final = 32 * 1024
+"""An eighth of the limit that Kubernetes sets for all annotations of an object."""
+_MAX_LISTED_KEYS: Final = 5
+_RESERVED_BYTES: Final = 2048
+"""Room for the names of `_MAX_LISTED_KEYS` dropped keys, each of up to 317 characters."""
+_MAX_RESOURCES: Final = 32
+
+_NAME: Final = "[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?"
+_DNS_LABEL: Final = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
+_KEY: Final = re.compile(rf"((?=[^/]{{1,253}}/){_DNS_LABEL}(\.{_DNS_LABEL})*/)?{_NAME}")
+_VALUE: Final = re.compile(f"({_NAME})?")
+_EFFECTS: Final = frozenset({"NoSchedule", "PreferNoSchedule", "NoExecute"})
+
+# Keys that other components manage. Each entry is a whole key, or a domain that includes its subdomains.
+_MANAGED: Final = (
+    # The operator, including reclaim requests
+    names.GROUP,
+    names.OPERATOR_DOMAIN,
+    "5spot.finos.org",
+    # Network plugins
+    "antrea.io",
+    "cilium.io",
+    "flannel.alpha.coreos.com",
+    "ovn.kubernetes.io",
+    "ovn.org",
+    "projectcalico.org",
+    # Autoscalers and other controllers of a node's lifecycle
+    "cluster-autoscaler.kubernetes.io",
+    "cluster.x-k8s.io",
+    "karpenter.sh",
+    "weave.works",  # kured
+    # Agents that register the node
+    "k3s.io",
+    "rke2.io",
+    "kubevirt.io/schedulable",
+)
+_MANAGED_LABELS: Final = (
+    *_MANAGED,
+    "beta.kubernetes.io",
+    "kubernetes.io/arch",
+    "kubernetes.io/hostname",
+    "kubernetes.io/os",
+    "node.kubernetes.io/instance-type",
+    "node.kubernetes.io/windows-build",
+)
+_MANAGED_TAINTS: Final = (
+    *_MANAGED,
+    names.TAINT_DELETION_CANDIDATE,
+    names.TAINT_TO_BE_DELETED,
+    "cloudprovider.kubernetes.io",
+    "node.kubernetes.io",
+    "readiness.k8s.io",
+)
+_MANAGED_ANNOTATIONS: Final = (
+    *_MANAGED,
+    "capacity.topolvm.io",
+    "cattle.io",
+    "cluster.talos.dev",
+    "k8s.io",
+    "kubernetes.io",
+    "kubevirt.io/heartbeat",
+    "machineconfiguration.openshift.io",
+    "networking.talos.dev",
+)
+_NOT_MANAGED: Final = (
+    # Users set these, although they are in one of the domains above.
+    names.ANNOTATION_SCALE_DOWN_DISABLED,
+    names.LABEL_LAN,
+    "flannel.alpha.coreos.com/public-ip-overwrite",
+    "kubernetes.io/description",
+    "projectcalico.org/RouteReflectorClusterID",
+    # Node Feature Discovery lists its labels here. Without the list, it could not remove a restored label.
+    "nfd.node.kubernetes.io",
+)
+
+
+class RememberedNode(KubeModel):
+    """What a machine's Node looked like."""
+
+    name: str = ""
+    uid: str = ""
+    """The Node that was recorded. Keys that this Node lacks were removed on purpose."""
+    system_uuid: str = Field(default="", alias="systemUUID")
+    machine_id: str = Field(default="", alias="machineID")
+    architecture: str = ""
+    operating_system: str = ""
+    allocatable: dict[str, str] = Field(default_factory=dict)
+    labels: dict[str, str] = Field(default_factory=dict)
+    taints: list[Taint] = Field(default_factory=list)
+    annotations: dict[str, str] = Field(default_factory=dict)
+    from_spec: list[int] = Field(default_factory=list)
+    """Checksums of the label and taint keys on this Node that are, or were, in the spec of the slot or its Group."""
+    changing: list[str] = Field(default_factory=list)
+    """The annotations whose value has changed on this Node. Their later changes are recorded less often."""
+    dropped_count: int = 0
+    """How many keys did not fit into the record."""
+    dropped: list[str] = Field(default_factory=list)
+    """The first few of those keys."""
+
+    @staticmethod
+    def read(slot: Node) -> RememberedNode | None:
+        """Return the slot's record, or None if it is missing or unreadable."""
+        return _parse(slot.metadata.annotations.get(names.ANNOTATION_REMEMBERED_NODE, ""))
+
+    def serialize(self) -> str:
+        """Return the annotation value."""
+        fields = self.model_dump(mode="json", by_alias=True, exclude_defaults=True)
+        return orjson.dumps(fields, option=orjson.OPT_SORT_KEYS).decode()
+
+    @property
+    def metadata_keys(self) -> list[str]:
+        """The keys of all taints, labels and annotations."""
+        return [*(taint.key for taint in self.taints), *self.labels, *self.annotations]
+
+    def sanitized(self) -> Self:
+        """Return a copy without the entries that are invalid or that another component manages."""
+        resources = [
+            (name, amount)
+            for name, amount in self.allocatable.items()
+            if _KEY.fullmatch(name) and _VALUE.fullmatch(amount)
+        ]
+        resources.sort(key=lambda entry: ("/" in entry[0], entry[0]))  # The limit must not drop CPU or memory.
+        taints = {
+            (taint.key, taint.effect): Taint(key=taint.key, effect=taint.effect, value=taint.value or None)
+            for taint in self.taints
+            if _is_user_entry(taint.key, taint.value or "", _MANAGED_TAINTS)
+            and _VALUE.fullmatch(taint.value or "")
+            and taint.effect in _EFFECTS
+        }
+        return self.model_copy(
+            update={
+                "architecture": self.architecture if _VALUE.fullmatch(self.architecture) else "",
+                "operating_system": self.operating_system if _VALUE.fullmatch(self.operating_system) else "",
+                "allocatable": dict(resources[:_MAX_RESOURCES]),
+                "labels": {
+                    key: value
+                    for key, value in self.labels.items()
+                    if _is_user_entry(key, value, _MANAGED_LABELS) and _VALUE.fullmatch(value)
+                },
+                "taints": [taints[identity] for identity in sorted(taints)],
+                "annotations": {
+                    key: value
+                    for key, value in self.annotations.items()
+                    if _is_user_entry(key, value, _MANAGED_ANNOTATIONS)
+                },
+            }
+        )
+
+    def bounded(self) -> Self:
+        """Return a copy that fits into `MAX_RECORD_BYTES`, and that counts the keys that it had to drop.
+
+        Taints get room first, because they keep pods away, and then labels and annotations. Within each kind, shorter
+        entries come first, so that one huge annotation does not displace the others.
+        """
+        if len(self.serialize().encode()) <= MAX_RECORD_BYTES:
+            return self
+        empty = self.model_copy(update={"taints": [], "labels": {}, "annotations": {}, "changing": []})
+        room = MAX_RECORD_BYTES - _RESERVED_BYTES - len(empty.serialize().encode())
+        dropped: list[str] = []
+
+        def fits(key: str, size: int) -> bool:
+            nonlocal room
+            if size > room:
+                dropped.append(key)
+                return False
+            room -= size
+            return True
+
+        def fitting(entries: Mapping[str, str], listed_again: Iterable[str] = ()) -> dict[str, str]:
+            sizes = {key: len(orjson.dumps({key: value})) for key, value in entries.items()}
+            sizes |= {key: sizes[key] + len(orjson.dumps([key])) for key in listed_again}
+            return {
+                key: entries[key] for key in sorted(sizes, key=lambda key: (sizes[key], key)) if fits(key, sizes[key])
+            }
+
+        taints = [taint for taint in self.taints if fits(taint.key, len(orjson.dumps([taint.to_json()])))]
+        labels, annotations = fitting(self.labels), fitting(self.annotations, self.changing)
+        return self.model_copy(
+            update={
+                "taints": taints,
+                "labels": labels,
+                "annotations": annotations,
+                "changing": [key for key in self.changing if key in annotations],
+                "dropped_count": len(dropped),
+                "dropped": dropped[:_MAX_LISTED_KEYS],
+            }
+        )
+
+
+def describe_keys(keys: list[str], count: int) -> str:
+    """List the first few of `count` keys for a message."""
+    listed = keys[:_MAX_LISTED_KEYS]
+    return ", ".join(listed) + (f" and {count - len(listed)} more" if count > len(listed) else "")
+
+
+@lru_cache(maxsize=256)  # Every reconcile of a slot reads its record.
+def _parse(text: str) -> RememberedNode | None:
+    try:
+        return RememberedNode.model_validate_json(text).sanitized() if len(text) <= MAX_RECORD_BYTES else None
+    except ValueError:
+        return None
+
+
+def _is_user_entry(key: str, value: str, managed: Iterable[str]) -> bool:
+    if not _KEY.fullmatch(key) or is_marker(key, value):
+        return False
+    return _is_listed(key, _NOT_MANAGED) or not _is_listed(key, managed)
+
+
+def _is_listed(key: str, entries: Iterable[str]) -> bool:
+    domain = "." + key.rpartition("/")[0]
+    return any(key == entry or domain.endswith(f".{entry}") for entry in entries)

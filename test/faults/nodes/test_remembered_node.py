@@ -1,0 +1,278 @@
+"""A machine keeps its labels, taints and annotations although its Node object is deleted at power-off."""
+
+import json
+from contextlib import contextmanager
+from types import SimpleNamespace
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
+from virtual.queries import is_off_and_idle, operator_writes_to
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.v2alpha1 import Call, Node, SlotCondition
+from homelab_autoscaler.provider.template import template_node
+from homelab_autoscaler.runtime import ForbiddenError, MergePatch, Result
+from homelab_autoscaler.slot.remembered_node import MAX_RECORD_BYTES, RememberedNode
+
+IDS = ("4c4c4544-0042-3510-8052-b4c04f4d4e31", "0123456789abcdef0123456789abcdef")
+OTHER_IDS = ("4c4c4544-0042-3510-8052-b4c04f4d4e32", "fedcba9876543210fedcba9876543210")
+LABELS = {"gpu": "yes", "node-role.kubernetes.io/worker": "", "node-restriction.kubernetes.io/trusted": "true"}
+ANNOTATIONS = {"example.com/rack": 'top "left" ü'}
+TAINT = {"key": "dedicated", "value": "gpu", "effect": "NoSchedule"}
+EVERYTHING = (LABELS, ANNOTATIONS, [TAINT])
+NOTHING = ({}, {}, [])
+GPU = "nvidia.com/gpu"
+
+
+def edit_node(cluster, **metadata):
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": metadata}))
+
+
+def user_metadata(cluster):
+    node = cluster.node()
+    return (
+        {key: value for key, value in node.metadata.labels.items() if key in LABELS},
+        {key: value for key, value in node.metadata.annotations.items() if key in ANNOTATIONS},
+        [taint.to_json() for taint in node.spec.taints if taint.key == TAINT["key"]],
+    )
+
+
+def adopt(cluster, **machine):
+    """Give a running machine a user's metadata, then create its slot."""
+    cluster.apply_group(adoptRunningMachines=True)
+    cluster.add_machine(on=True, create_slot=False, hardware_ids=IDS, **{"boot_seconds": 3.0, **machine})
+    cluster.until("registered", lambda: cluster.node() is not None)
+    cluster.run(10)
+    edit_node(cluster, labels=LABELS, annotations=ANNOTATIONS)
+    cluster.set_taints(TAINT)
+    cluster.client.create_json(Node, cluster.slot_body("m"), NAMESPACE)
+    cluster.until("adopted", lambda: [claim.phase for claim in cluster.claims()] == ["ready"])
+
+
+def release(cluster):
+    cluster.delete_claim(next(claim for claim in cluster.claims() if claim.active))
+
+
+def power_off(cluster):
+    release(cluster)
+    cluster.until("off", lambda: is_off_and_idle(cluster), step=5)
+
+
+def power_cycle(cluster):
+    power_off(cluster)
+    cluster.claim_and_wait_until_ready()
+
+
+@contextmanager
+def memory_controller_stalled(cluster):
+    reconcilers = cluster.operator.reconcilers
+    original, reconcilers["node-memory"] = reconcilers["node-memory"], SimpleNamespace(reconcile=lambda _: Result())
+    yield
+    reconcilers["node-memory"] = original
+
+
+@pytest.mark.requirement("NODEMETA-1", "NODEMETA-2")
+@pytest.mark.matrix
+@pytest.mark.parametrize("boot_seconds", [3.0, 60.0, 300.0])
+def test_metadata_is_restored_before_node_is_ready_in_every_boot(cluster, boot_seconds):
+    adopt(cluster, boot_seconds=boot_seconds)
+    for _ in range(2):
+        power_off(cluster)
+        cluster.restart()
+        since = cluster.writes()[-1].revision
+        cluster.claim_and_wait_until_ready()
+        assert user_metadata(cluster) == EVERYTHING
+        versions = [
+            CoreNode.from_json(write.after)
+            for write in cluster.writes(since)
+            if write.name == "node-m" and write.after.get("kind") == "Node"
+        ]
+        assert all(node.spec.taints for node in versions), "the node never accepted other pods"
+    assert cluster.commands() == ["off", "on", "off", "on"]
+
+
+@pytest.mark.requirement("NODEMETA-2", "NODEMETA-4")
+def test_deletion_and_readiness_gate_do_not_depend_on_memory_controller(cluster):
+    adopt(cluster)
+    with memory_controller_stalled(cluster):
+        release(cluster)
+        cluster.until("off", lambda: cluster.power() == "off")
+        edit_node(cluster, labels={"gpu": None, "late": "yes"})
+        cluster.until("deleted", lambda: is_off_and_idle(cluster), step=5)
+        cluster.claim_and_wait_until_ready()
+    labels = cluster.node().metadata.labels
+    assert (labels.get("gpu"), labels.get("late")) == (None, "yes")
+
+
+@pytest.mark.requirement("NODEMETA-4")
+def test_stale_node_is_remembered_before_a_boot_deletes_it(cluster):
+    adopt(cluster)
+    old_uid = cluster.node().uid
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+    cluster.until("the claim has failed", lambda: not any(claim.holds_machine for claim in cluster.claims()), step=30)
+    with memory_controller_stalled(cluster):
+        edit_node(cluster, labels={"gpu": "two"})
+        cluster.claim_and_wait_until_ready()
+    assert cluster.node().uid != old_uid
+    assert cluster.node().metadata.labels["gpu"] == "two"
+
+
+@pytest.mark.requirement("NODEMETA-4")
+def test_node_is_kept_if_its_record_cannot_be_written(cluster):
+    def deny_record(method, target, body):
+        if names.ANNOTATION_REMEMBERED_NODE.encode() in body:
+            raise ForbiddenError(f"{method} {target} is forbidden", status=403)
+
+    adopt(cluster)
+    cluster.operator.client.transport.before = deny_record
+    edit_node(cluster, labels={"gpu": "two"})
+    release(cluster)
+    cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), step=10)
+    cluster.claim_and_wait_until_ready()
+    assert cluster.node().metadata.labels["gpu"] == "two"
+
+
+@pytest.mark.requirement("NODEMETA-3")
+def test_keys_removed_directly_after_restore_do_not_come_back(cluster):
+    adopt(cluster)
+    power_off(cluster)
+    # The slot still has the record of the old Node, as after a crash directly after the restore.
+    denier = RequestDenier()
+    cluster.create_claim()
+    cluster.until("booting", lambda: cluster.power() != "off")
+    denier.deny(RequestPattern("PATCH", f".*/namespaces/{NAMESPACE}/nodes/m"), RBAC_DENIAL)
+    cluster.intercept_requests(denier.respond)
+    cluster.until("restored", lambda: cluster.node() is not None and user_metadata(cluster) == EVERYTHING)
+    cluster.kill_operator()
+    edit_node(cluster, labels=dict.fromkeys(LABELS), annotations=dict.fromkeys(ANNOTATIONS))
+    cluster.set_taints()
+    denier.rules.clear()
+    cluster.start()
+    cluster.run(60)
+    assert user_metadata(cluster) == NOTHING
+    power_cycle(cluster)
+    assert user_metadata(cluster) == NOTHING
+
+
+@pytest.mark.requirement("NODEMETA-2")
+def test_node_that_registered_while_operator_was_down_gets_only_missing_keys(cluster):
+    adopt(cluster)
+    power_off(cluster)
+    cluster.create_claim()
+    cluster.until("booting", lambda: cluster.power() != "off")
+    cluster.kill_operator()
+    cluster.run(30)
+    edit_node(cluster, labels={"gpu": "no"})
+    cluster.start()
+    cluster.run(1)
+    assert user_metadata(cluster) == (LABELS | {"gpu": "no"}, ANNOTATIONS, [TAINT])
+
+
+@pytest.mark.requirement("NODEMETA-5")
+@pytest.mark.parametrize(
+    ("ids", "is_same"),
+    [(OTHER_IDS, False), ((IDS[0], OTHER_IDS[1]), True), ((OTHER_IDS[0], IDS[1]), False)],
+    ids=["other machine", "reinstalled", "cloned disk"],
+)
+def test_only_the_same_machine_gets_the_metadata(cluster, ids, is_same):
+    adopt(cluster)
+    power_off(cluster)
+    cluster.change_hardware_ids("m", *ids)
+    cluster.claim_and_wait_until_ready()
+    cluster.run(1)
+    assert user_metadata(cluster) == (EVERYTHING if is_same else NOTHING)
+    assert ("NodeMetadataNotRestored" in cluster.reasons("m")) != is_same
+    assert RememberedNode.read(cluster.slot()).uid == cluster.node().uid
+
+
+@pytest.mark.requirement("NODEMETA-6")
+def test_keys_from_spec_and_temporary_keys_are_not_restored(cluster):
+    waiting = {"key": "example.com/waiting", "effect": "NoSchedule"}
+    cluster.apply_group(nodeLabels={"tier": "lab"}, nodeTaints=[TAINT], nodeReadinessTaints=[waiting])
+    cluster.add_machine(boot_seconds=3.0)
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    cluster.run(1)
+    assert names.ANNOTATION_SCALE_DOWN_DISABLED in cluster.node().metadata.annotations
+    cluster.set_taints(TAINT, waiting)
+    cluster.apply_group(nodeLabels=None, nodeTaints=None)
+    power_cycle(cluster)
+    node = cluster.node()
+    assert "tier" not in node.metadata.labels
+    assert node.spec.taints == []
+    assert names.ANNOTATION_SCALE_DOWN_DISABLED not in node.metadata.annotations
+
+
+@pytest.mark.requirement("NODEMETA-7")
+def test_annotation_that_does_not_fit_is_reported_and_the_rest_is_restored(cluster):
+    adopt(cluster)
+    edit_node(cluster, annotations={"example.com/huge": "x" * 100_000})
+    power_off(cluster)
+    assert len(cluster.slot().metadata.annotations[names.ANNOTATION_REMEMBERED_NODE]) <= MAX_RECORD_BYTES
+    assert "example.com/huge" in cluster.condition(cluster.slot(), SlotCondition.NODE_METADATA_DROPPED).message
+    assert "NodeMetadataDropped" in cluster.reasons("m")
+    cluster.claim_and_wait_until_ready()
+    assert user_metadata(cluster) == EVERYTHING
+
+
+@pytest.mark.requirement("NODEMETA-8")
+def test_heartbeat_annotation_causes_no_writes_and_its_last_value_is_restored(cluster):
+    adopt(cluster)
+    for beat in range(8):
+        if beat == 2:
+            since = cluster.writes()[-1].revision
+        edit_node(cluster, annotations={"example.com/beat": str(beat)})
+        cluster.run(60)
+    assert operator_writes_to(cluster, Node, "m", since) + operator_writes_to(cluster, CoreNode, "node-m", since) == []
+    power_cycle(cluster)
+    assert cluster.node().metadata.annotations["example.com/beat"] == "7"
+
+
+@pytest.mark.requirement("NODEMETA-9")
+def test_forged_record_cannot_reclaim_or_protect_a_machine_without_the_policy(cluster):
+    cluster.add_machine(boot_seconds=3.0, slot={"killIfCommands": ["steam"]})
+    forged = {
+        "name": "node-m",
+        "labels": {"gpu": "yes", names.CONTROL_PLANE_LABELS[0]: "", "not a key": "x"},
+        "annotations": {names.ANNOTATION_RECLAIM_REQUESTED: "true"},
+        "taints": [{"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}],
+    }
+    cluster.annotate(cluster.slot(), {names.ANNOTATION_REMEMBERED_NODE: json.dumps(forged)})
+    cluster.claim_and_wait_until_ready()
+    node = cluster.node()
+    assert (node.metadata.labels["gpu"], node.spec.taints) == ("yes", [])
+    assert names.ANNOTATION_RECLAIM_REQUESTED not in node.metadata.annotations
+    power_off(cluster)
+
+
+@pytest.mark.requirement("NODEMETA-9")
+def test_unreadable_record_is_reported_and_rebuilt(cluster):
+    adopt(cluster)
+    cluster.annotate(cluster.slot(), {names.ANNOTATION_REMEMBERED_NODE: "[" * 10_000})
+    cluster.run(1)
+    assert "AnnotationUnreadable" in cluster.reasons("m")
+    assert RememberedNode.read(cluster.slot()).labels == LABELS
+
+
+@pytest.mark.requirement("NODEMETA-11", "NODEMETA-12")
+def test_template_keeps_gpu_through_a_short_boot_and_forgets_a_removed_one(cluster):
+    def template():
+        view = cluster.provider()[0].view("pool")
+        return template_node(view.group, view.slots, [])
+
+    adopt(cluster)
+    edit_node(cluster, labels={names.LABEL_ARCH: "arm64"})
+    resources = {"status": {"allocatable": {GPU: "1", "ephemeral-storage": "100Gi"}}}
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch(resources), subresource="status")
+    cluster.run(1)
+    power_off(cluster)
+    node = template()
+    assert (node.status.nodeInfo.architecture, node.metadata.labels["gpu"]) == ("arm64", "yes")
+    assert [node.status.allocatable[name].string for name in (GPU, "ephemeral-storage")] == ["1", "100Gi"]
+    assert [taint.key for taint in node.spec.taints] == [TAINT["key"]]
+    cluster.claim_and_wait_until_ready()  # The simulated machine has no device plugin.
+    power_cycle(cluster)
+    assert GPU in template().status.allocatable
+    cluster.run(360)
+    assert GPU not in template().status.allocatable

@@ -1,0 +1,58 @@
+"""Which keys the remembered node holds, and its size limit."""
+
+import pytest
+
+from homelab_api import names
+from homelab_api.core import Taint
+from homelab_autoscaler.slot.remembered_node import MAX_RECORD_BYTES, RememberedNode
+
+
+def record(labels=(), taints=(), annotations=()):
+    return RememberedNode(
+        labels=dict.fromkeys(labels, "x"),
+        taints=[Taint(key=key, effect="NoSchedule") for key in taints],
+        annotations=dict.fromkeys(annotations, "x"),
+    )
+
+
+@pytest.mark.requirement("NODEMETA-6")
+def test_keys_that_other_components_manage_are_left_out():
+    managed = record(
+        labels=["kubernetes.io/hostname", "beta.kubernetes.io/arch", names.LABEL_GROUP, names.LABEL_RECLAIM_AGENT],
+        taints=[
+            names.TAINT_UNREACHABLE,
+            names.TAINT_TO_BE_DELETED,
+            names.TAINT_DRAINING,
+            "node.cilium.io/agent-not-ready",
+        ],
+        annotations=[
+            names.ANNOTATION_RECLAIM_REQUESTED,
+            "csi.volume.kubernetes.io/nodeid",
+            "flannel.alpha.coreos.com/backend-data",
+            "projectcalico.org/IPv4Address",
+            "k3s.io/node-args",
+            "etcd.k3s.cattle.io/node-name",
+        ],
+    )
+    assert managed.sanitized().metadata_keys == []
+
+
+@pytest.mark.requirement("NODEMETA-1")
+def test_keys_that_users_set_are_kept():
+    own = record(
+        labels=["notk3s.io/x", "topology.kubernetes.io/zone", names.LABEL_LAN],
+        taints=["nvidia.com/gpu"],
+        annotations=["node.longhorn.io/default-disks-config", names.ANNOTATION_SCALE_DOWN_DISABLED],
+    )
+    assert own.sanitized().metadata_keys == own.metadata_keys
+
+
+@pytest.mark.requirement("NODEMETA-7")
+@pytest.mark.parametrize("kind", ["labels", "taints", "annotations"])
+def test_record_of_huge_node_fits_and_counts_what_it_dropped(kind):
+    keys = [f"{'d' * 250}/{'n' * 55}{number}" for number in range(200)]
+    huge = record(**{"taints": ["dedicated"], kind: ["dedicated", *keys]})
+    bounded = huge.model_copy(update={"changing": list(huge.annotations)}).bounded()
+    assert len(bounded.serialize().encode()) <= MAX_RECORD_BYTES
+    assert bounded.taints[0].key == "dedicated"
+    assert len(bounded.metadata_keys) + bounded.dropped_count == len(huge.metadata_keys)
