@@ -198,8 +198,9 @@ test-web-ui: $(TEST_ENV) $(INSTALLED)-browser ## Test the web UI (installs Chrom
 	@$(BIN)/python -m pytest -m browser test/web
 
 .PHONY: test-monitoring
-test-monitoring: $(TEST_ENV) ## Test the metrics, dashboard and alerts (installs Prometheus)
+test-monitoring: $(TEST_ENV) ## Test the metrics, dashboard and alerts (installs Prometheus and Alertmanager)
 	@{ command -v prometheus && command -v promtool; } >/dev/null || $(call apt,prometheus)
+	@command -v prometheus-alertmanager >/dev/null || $(call apt,prometheus-alertmanager)
 	@$(BIN)/python -m pytest -m monitoring test/monitoring
 
 # A real API server rejects a CRD whose validation rules are too expensive, but the sandbox does not estimate their

@@ -71,6 +71,7 @@ nav:
           - guides/reclaim.md
           - guides/reclaim-agent.md
           - guides/boot-throttling.md
+          - guides/storage.md
       - Monitor:
           - guides/web-ui.md
           - guides/energy.md

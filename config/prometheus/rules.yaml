@@ -151,6 +151,13 @@ spec:
             summary: The node of machine {{ $labels.slot }} has been cordoned since it booted
             description: The machine is powered off 24 hours after the cordon. Finish the upgrade or maintenance, then uncordon the node.
             runbook_url: docs/reference/reasons.md#startuppaused
+        - alert: HomelabAutoscalerPoweredOff
+          expr: max by (group, slot, node) (max_over_time(homelab_autoscaler_node_powered_off[5m])) == 1
+          labels: {severity: none}
+          annotations:
+            summary: Machine {{ $labels.slot }} was powered off by the operator
+            description: This is not a problem. The alert exists to inhibit other alerts for node {{ $labels.node }}.
+            runbook_url: docs/guides/monitoring.md#poweredoff
         - alert: HomelabAutoscalerMassFailure
           expr: max by (group) (homelab_autoscaler_group_condition{condition="MassFailure",status="True"}) == 1
           labels: {severity: critical}

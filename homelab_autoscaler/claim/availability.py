@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.claim.attempts import is_exhausted
-from homelab_autoscaler.phase import observed_power
+from homelab_autoscaler.phase import has_foreign_cordon, observed_power
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.core import CoreNode, Job
-    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_api.v2alpha1 import Group, Node, NodeClaim
     from homelab_autoscaler.settings import Settings
 
 
@@ -34,6 +34,7 @@ class ObstacleKind(StrEnum):
     NEWER_SCHEMA = "too-new"
     """The slot uses a setting or driver that only a newer version of the operator knows."""
     EXHAUSTED = "exhausted"
+    CORDONED = "cordoned"
     ON = "on"
     KUBELET_ALIVE = "speaks"
     JOB_RUNNING = "job"
@@ -64,6 +65,7 @@ class AvailabilityInput:
         node: The machine's Kubernetes node, or None if it is not registered.
         reclaimed: The machine's owner has reclaimed it.
         conflicting_slots: The names of other slots with the same `kubernetesNodeName`.
+        group: The slot's pool. Without it, only the slot's status tells whether the node is kept.
     """
 
     slot: Node
@@ -72,6 +74,7 @@ class AvailabilityInput:
     node: CoreNode | None
     reclaimed: bool
     conflicting_slots: Sequence[str] = ()
+    group: Group | None = None
 
 
 def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings) -> Iterator[Obstacle]:
@@ -109,6 +112,10 @@ def _power_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
     elif ready is not None and ready.status == "False":
         # Only a running kubelet writes Ready=False. Once it stops, the node lifecycle controller writes Unknown.
         yield Obstacle(ObstacleKind.KUBELET_ALIVE, "its kubelet is still sending heartbeats")
+    elif inputs.node is not None and has_foreign_cordon(inputs.node) and inputs.slot.keeps_node(inputs.group):
+        # The cordon would outlast the boot, so the machine could not accept pods.
+        message = f"its node is cordoned. To use the machine, run `kubectl uncordon {inputs.node.name}`"
+        yield Obstacle(ObstacleKind.CORDONED, message)
     if any(not job.finished for job in inputs.jobs):
         yield Obstacle(ObstacleKind.JOB_RUNNING, "one of its Jobs is still running")
     if any(has_pending_shutdown(claim, inputs) for claim in inputs.claims):

@@ -85,6 +85,7 @@ class PowerCycleRunner:
         self._check_preconditions(confirmed=confirmed)
         self._check_access()
         slot_state = self._check_preconditions(confirmed=confirmed)  # The probe took a while.
+        self._print_node_retention()
         # There are two sequences:
         # - The machine is running: release its claim and wait until it is off. Then expire the annotation, which makes
         #   the operator re-create the claim, and measure that boot.
@@ -101,6 +102,7 @@ class PowerCycleRunner:
             claim = original_claim or self._create_claim()
             try:
                 boot_steps = [] if original_claim else self._wait_until_ready(claim)
+                self._print_node_retention()  # The boot may have revealed local storage.
             finally:
                 self._claims.release(claim, Reason.DELETED_BY_HAND)
                 self._print(f"Draining and powering off {self._slot.name}.")
@@ -249,6 +251,13 @@ class PowerCycleRunner:
                 self._printed.add(step.title)
                 self._print(f"{step.seconds:6.0f}s  {step.title}")
         return steps
+
+    def _print_node_retention(self) -> None:
+        """Print whether the power-off deletes the Node object, unless that has already been printed."""
+        for condition in self._client.get(Node, self._slot.name, self._slot.namespace).status.conditions:
+            if condition.type == SlotCondition.NODE_KEPT and condition.message not in self._printed:
+                self._printed.add(condition.message)
+                self._print(f"{condition.message[:1].upper()}{condition.message[1:]}.")
 
     def _print_new_conditions(self, slot: Node) -> None:
         """Print what delays the machine, for example a blocked drain or a Job whose pod cannot start."""

@@ -14,7 +14,8 @@ from homelab_api.v2alpha1 import ClaimPhase, Group, GroupCondition, GroupHealth,
 from homelab_autoscaler.controllers.api_denials import group_denial_key
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey, is_persistent_error
-from homelab_autoscaler.lifecycle.node.patches import has_drain_changes
+from homelab_autoscaler.lifecycle.node.patches import has_drain_changes, has_powered_off_taint
+from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import detect_mass_failure, pool_claims
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
@@ -23,6 +24,7 @@ from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, MergePatch, Request, Result
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.lock import read_lock
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -208,6 +210,9 @@ class GroupReconciler:
     def _is_in_use(self, slot: Node) -> bool:
         """Return whether the slot's machine may be on, has an operation in progress, or was left drained."""
         node = self._deps.nodes.get(slot.spec.kubernetes_node_name)
+        pending = PendingShutdown.read(slot)
+        if (is_suspended(node) or has_powered_off_taint(node)) and not (pending and pending.is_pending):
+            return False  # A kept node stays drained, and its slot keeps the finalizer, while the machine is off.
         has_finalizer_or_lock = names.FINALIZER_SLOT in slot.metadata.finalizers or read_lock(slot) is not None
         is_node_ready = observed_power(node) is PowerState.ON
         return has_finalizer_or_lock or is_node_ready or has_drain_changes(node)

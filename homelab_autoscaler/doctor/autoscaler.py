@@ -10,7 +10,6 @@ from homelab_api.v2alpha1 import GroupCondition
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
 from homelab_autoscaler.provider.autoscaler_status import describe_missing_startup_taints, parse_flags
 from homelab_autoscaler.settings import Settings
-from homelab_autoscaler.slot import annotation_values
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -19,8 +18,6 @@ if TYPE_CHECKING:
 
 _DEFAULT_PROVISION_TIME: Final = timedelta(minutes=15)
 """Cluster Autoscaler's default for --max-node-provision-time."""
-_DEFAULT_UNREADY_COUNT: Final = 3
-"""Cluster Autoscaler's default for --ok-total-unready-count."""
 
 
 def check_autoscaler(state: DoctorState) -> Iterator[Finding]:
@@ -70,27 +67,6 @@ def _find_problems(state: DoctorState, flag_values: dict[str, list[str]]) -> Ite
         yield (
             f"Cluster Autoscaler gives up after {boot_limit.total_seconds():.0f}s, but a boot may take longer.",
             _set_flag(f"--max-node-provision-time={min_boot_window.total_seconds():.0f}s"),
-        )
-    yield from _unready_count_problems(state, flag_values)
-
-
-def _unready_count_problems(state: DoctorState, flag_values: dict[str, list[str]]) -> Iterator[tuple[str, str]]:
-    """Check that `--ok-total-unready-count` covers the machines that keep their Node object while they are off.
-
-    Those Nodes are not Ready, and Cluster Autoscaler stops scaling if too many Nodes are not Ready.
-    """
-    slots_keeping_node = [
-        slot.name
-        for group in state.groups
-        for slot in state.slots
-        if (slot.namespace, slot.group) == (group.namespace, group.name) and slot.keeps_node(group)
-    ]
-    configured = annotation_values.read_count(_last_value(flag_values, "ok-total-unready-count"))
-    limit = _DEFAULT_UNREADY_COUNT if configured is None else configured
-    if len(slots_keeping_node) > limit:
-        yield (
-            f"{len(slots_keeping_node)} machines keep an unready Node while off, but only {limit} are tolerated.",
-            _set_flag(f"--ok-total-unready-count={len(slots_keeping_node) + _DEFAULT_UNREADY_COUNT}"),
         )
 
 

@@ -33,6 +33,7 @@ class DoctorCheck(StrEnum):
     BOOT_TIME = "BootTime"
     POWER_CONTROL = "PowerControl"
     MAC_ADDRESSES = "MACAddresses"
+    NODE_OBJECTS = "NodeObjects"
     CONDITIONS = "Conditions"
     AUTOSCALER = "Autoscaler"
 

@@ -1,4 +1,4 @@
-"""Checks the pools: node names, nodes without a slot, Job placement, boot times and conditions."""
+"""Checks the pools: node names, nodes without a slot, Job placement, boot times, Node objects and conditions."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from homelab_api.conditions import Severity
 from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, SlotCondition
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
+from homelab_autoscaler.lifecycle.node.retention import DELETED_DESPITE_STORAGE, StorageReason
 from homelab_autoscaler.settings import Settings
 
 if TYPE_CHECKING:
@@ -140,6 +141,28 @@ def slow_boot_advice(seconds: float, timeout: float) -> str:
         f"Set spec.maxNodeProvisionTime of the Group to {seconds * 2:.0f}s, and add --max-node-provision-time="
         f"{seconds * 2:.0f}s to Cluster Autoscaler (Helm value clusterAutoscaler.extraArgs)."
     )
+
+
+def check_node_objects(state: DoctorState) -> Iterator[Finding]:
+    """Report for each machine whether its Node object is kept or deleted while the machine is off, and why."""
+    check = DoctorCheck.NODE_OBJECTS
+    machines: dict[tuple[str, str], list[str]] = {}
+    for slot in state.slots:
+        for entry in slot.status.conditions:
+            if entry.type == SlotCondition.NODE_KEPT:
+                machines.setdefault((entry.reason, entry.message), []).append(state.name_of(slot))
+    if not machines:
+        yield check.skipped("No machine reports yet whether its Node object is kept.")
+    for (reason, message), slot_names in machines.items():
+        sentence, subject = f"{message[:1].upper()}{message[1:]}.", ", ".join(slot_names)
+        if reason == DELETED_DESPITE_STORAGE:
+            fix = "A storage system may delete the node's volumes. Set spec.nodeObjects of the Group to Auto."
+            yield check.warning(sentence, subject, fix=fix)
+        elif reason == StorageReason.UNKNOWN:
+            fix = "Check that the operator may list PersistentVolumes and get CSINodes, or set spec.nodeObjects."
+            yield check.warning(sentence, subject, fix=fix)
+        else:
+            yield check.passed(sentence, subject)
 
 
 def check_conditions(state: DoctorState) -> Iterator[Finding]:

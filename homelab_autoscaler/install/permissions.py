@@ -156,7 +156,7 @@ MANAGER_PERMISSIONS: Final = (
         ("delete", "get", "list", "patch", "watch"),
         "informer; cordon, taints, labels, providerID; delete the Node of a powered-off machine",
     ),
-    Permission(PermissionScope.CLUSTER, "", "nodes/status", ("patch",), "mark a retained Node as sleeping"),
+    Permission(PermissionScope.CLUSTER, "", "nodes/status", ("patch",), "mark a kept Node as powered off"),
     Permission(
         PermissionScope.CLUSTER,
         _COORDINATION,
@@ -186,6 +186,10 @@ MANAGER_PERMISSIONS: Final = (
         "volumeattachments",
         ("list",),
         "check attached volumes before a shutdown",
+    ),
+    Permission(PermissionScope.CLUSTER, "", "persistentvolumes", ("list",), "keep a Node that a volume is pinned to"),
+    Permission(
+        PermissionScope.CLUSTER, "storage.k8s.io", "csinodes", ("get",), "keep a Node with a node-local storage driver"
     ),
     Permission(
         PermissionScope.CLUSTER, "", "persistentvolumeclaims", ("get",), "find volumes of pods that stay on the node"

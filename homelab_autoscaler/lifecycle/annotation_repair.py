@@ -10,9 +10,10 @@ Treating a corrupted annotation as empty would be unsafe:
 The safest value is therefore derived from what is still known, such as the slot's Jobs and claims. Each repair has a
 message that shows the old value.
 
-Two annotations are never repaired. An unparsable lock is respected until it expires, and an unparsable pending shutdown
-counts as pending. An invalid `abandon` annotation, which a user sets, is only reported. `node/memory.py` rebuilds
-an unparsable remembered node from the Node.
+Some annotations are not repaired here. An unparsable lock is respected until it expires, an unparsable pending shutdown
+counts as pending, and an unparsable record of local storage keeps the Node until the machine next runs.
+An invalid `abandon` annotation, which a user sets, is only reported.
+`node/memory.py` rebuilds an unparsable remembered node from the Node.
 """
 
 from __future__ import annotations

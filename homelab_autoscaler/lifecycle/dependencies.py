@@ -20,6 +20,7 @@ from homelab_autoscaler.lifecycle.lock import SlotLocks
 from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
 from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
 from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+from homelab_autoscaler.lifecycle.node.retention import NodeRetention
 from homelab_autoscaler.lifecycle.power_status.condition import DeviceCooldown, PowerConditionTracker
 from homelab_autoscaler.lifecycle.shutdown.drain import ShutdownDrainer
 from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
@@ -92,6 +93,7 @@ class Dependencies:
         node_writer: Patches and deletes Kubernetes Nodes.
         evictor: Evicts the pods of a node.
         drainer: Runs the drain before a shutdown, using `evictor`.
+        node_retention: Decides whether the Node of a machine that is off is kept.
         node_deleter: Deletes the Node of a machine that is off, after waiting for its volumes to detach.
     """
 
@@ -134,7 +136,8 @@ class Dependencies:
         # Parts of startup and shutdown that more than one controller uses.
         volumes = VolumeReader(client)
         self.drainer = ShutdownDrainer(self.node_writer, self.evictor, volumes, recorder, settings)
-        self.node_deleter = NodeDeleter(client, self.node_writer, volumes, recorder, settings)
+        self.node_retention = NodeRetention(client, clock)
+        self.node_deleter = NodeDeleter(client, self.node_writer, self.node_retention, volumes, recorder, settings)
         self.startup_throttle = StartupThrottle(cache, client, options.namespace, settings)
         self.startup_canceller = StartupCanceller(self.jobs, self.locks, self.pods, self.unlaunched)
 

@@ -13,12 +13,18 @@ from homelab_api import names
 from homelab_api.v2alpha1 import DisplayStatus, PowerState, SlotCondition
 from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards import first_blocker
-from homelab_autoscaler.phase import ClaimKind, Operation, is_cordoned_by_operator, matching_rule, next_event
+from homelab_autoscaler.phase import (
+    ClaimKind,
+    Operation,
+    has_foreign_cordon,
+    is_being_scaled_down,
+    matching_rule,
+    next_event,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from homelab_api.core import CoreNode
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.phase import Input
@@ -57,7 +63,7 @@ def display_status(snapshot: SlotSnapshot, conditions: Iterable[Condition], sett
 def _status_in_cluster(snapshot: SlotSnapshot) -> DisplayStatus:
     """Return the status of a machine whose claim is ready."""
     node = snapshot.node
-    if node is not None and _is_being_scaled_down(node):
+    if node is not None and is_being_scaled_down(node):
         return DisplayStatus.SCALING_DOWN
     if node is not None and node.spec.unschedulable and snapshot.power is PowerState.ON:
         return DisplayStatus.CORDONED
@@ -72,7 +78,7 @@ def _status_starting(snapshot: SlotSnapshot, inputs: Input) -> DisplayStatus:
     node = snapshot.node
     if node is not None and snapshot.power is PowerState.ON:
         # The readiness gate is about to remove a cordon that the last shutdown left behind.
-        if node.spec.unschedulable and not (is_cordoned_by_operator(node) or _is_being_scaled_down(node)):
+        if has_foreign_cordon(node):
             return DisplayStatus.CORDONED
         if snapshot.owning_claim is not None and not snapshot.owning_claim.status.job_name:
             return DisplayStatus.PENDING  # The machine was already on, so it does not boot.
@@ -104,7 +110,3 @@ def _is_shutdown_blocked(snapshot: SlotSnapshot, inputs: Input, true_conditions:
     return (
         first_blocker(GuardInput(Operation.SHUTDOWN_NODE, snapshot, settings, OperatorState(), claim_uid)) is not None
     )
-
-
-def _is_being_scaled_down(node: CoreNode) -> bool:
-    return any(taint.key == names.TAINT_TO_BE_DELETED for taint in node.spec.taints)

@@ -14,6 +14,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from prometheus_client.registry import Collector
 
 from homelab_api.v2alpha1 import Call, SlotCondition, SlotPhase
+from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status.wording import POWER_REASONS
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.monitoring.energy import energy_families
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
 
     from prometheus_client import Metric
 
+    from homelab_api.core import CoreNode
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
     from homelab_autoscaler.monitoring.energy import LabeledSlot
 
@@ -59,6 +61,7 @@ class FleetSnapshot:
     """The objects for one scrape.
 
     Attributes:
+        nodes: The Kubernetes Nodes.
         label: Computes the value of the `group` label.
         leader_period: When this process became the leader, and the current time. None on a standby, which then exports
             no energy metrics.
@@ -69,6 +72,7 @@ class FleetSnapshot:
     claims: Sequence[NodeClaim] = ()
     label: PoolLabel = field(default_factory=PoolLabel)
     leader_period: tuple[datetime, datetime] | None = None
+    nodes: Sequence[CoreNode] = ()
 
 
 class FleetCollector(Collector):
@@ -86,6 +90,7 @@ class FleetCollector(Collector):
         fleet = self._read()
         slots = [((fleet.label.for_slot(slot), slot.name), slot) for slot in fleet.slots]
         yield from _state_metrics(slots)
+        yield _powered_off_metric(slots, fleet.nodes)
         yield from _attempt_metrics(slots, fleet.claims)
         yield from energy_families(slots, fleet.groups, fleet.leader_period)
         yield from _pool_metrics(fleet)
@@ -118,6 +123,20 @@ def _state_metrics(slots: Sequence[LabeledSlot]) -> Iterator[Metric]:
             for slot_labels, slot in slots
             for condition in slot.status.conditions
             if condition.status == "True" and condition.type in _SLOT_CONDITION_TYPES
+        ),
+    )
+
+
+def _powered_off_metric(slots: Sequence[LabeledSlot], nodes: Sequence[CoreNode]) -> Metric:
+    powered_off = {node.name for node in nodes if is_suspended(node)}
+    return _gauge(
+        "node_powered_off",
+        "1 for each kept Node object whose machine the operator has powered off",
+        ("group", "slot", "node"),
+        (
+            ((*slot_labels, slot.spec.kubernetes_node_name), 1)
+            for slot_labels, slot in slots
+            if slot.spec.kubernetes_node_name in powered_off
         ),
     )
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from homelab_api.core import Job
+from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.monitoring.activity import ActivityMetrics, ActivityRecorder
 from homelab_autoscaler.monitoring.fleet import FleetCollector, FleetSnapshot, PoolLabel
@@ -28,6 +28,7 @@ def add_machine_metrics(manager: Manager, namespace: str | None) -> None:
     groups = cache.require_informer(Group)
     slots = cache.require_informer(Node)
     claims = cache.require_informer(NodeClaim)
+    nodes = cache.require_informer(CoreNode)
     jobs = cache.require_informer(Job)
 
     def read_fleet() -> FleetSnapshot:
@@ -38,7 +39,14 @@ def add_machine_metrics(manager: Manager, namespace: str | None) -> None:
         if not (groups.has_synced() and slots.has_synced() and claims.has_synced()):
             return FleetSnapshot()
         leader_period = (manager.leadership.since, manager.clock.now())  # From becoming the leader until now.
-        return FleetSnapshot(groups.lister.list(), slots.lister.list(), claims.lister.list(), pool_label, leader_period)
+        return FleetSnapshot(
+            groups.lister.list(),
+            slots.lister.list(),
+            claims.lister.list(),
+            pool_label,
+            leader_period,
+            nodes.lister.list(),
+        )
 
     recorder = ActivityRecorder(
         activity=ActivityMetrics(),

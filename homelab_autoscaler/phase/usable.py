@@ -42,13 +42,31 @@ def observed_power(node: CoreNode | None) -> PowerState:
 
 
 def is_cordoned_by_operator(node: CoreNode) -> bool:
-    """Return whether the operator cordoned the node. The operator removes only its own cordons."""
+    """Return whether the operator cordoned the node."""
     return node.spec.unschedulable and node.metadata.annotations.get(names.ANNOTATION_CORDONED_BY) in _OWN_CORDON_VALUES
 
 
+def is_being_scaled_down(node: CoreNode) -> bool:
+    """Return whether Cluster Autoscaler has tainted the node for deletion."""
+    return any(taint.key == names.TAINT_TO_BE_DELETED and not is_powered_off_taint(taint) for taint in node.spec.taints)
+
+
+def is_powered_off_taint(taint: Taint) -> bool:
+    """Return whether this is the taint that the operator puts on a kept node while its machine is off."""
+    return (taint.key, taint.value) == (names.TAINT_TO_BE_DELETED, names.POWERED_OFF_TAINT_VALUE)
+
+
 def has_foreign_cordon(node: CoreNode) -> bool:
-    """Return whether a user or another controller cordoned the node."""
-    return node.spec.unschedulable and not is_cordoned_by_operator(node)
+    """Return whether the node has a cordon that the readiness gate must not remove.
+
+    Cluster Autoscaler cordons a node together with tainting it, and leaves both on a kept node. That cordon belongs to
+    the finished scale-down. Taints are appended, so Kubernetes' `unschedulable` taint comes first only if the node was
+    already cordoned.
+    """
+    if not node.spec.unschedulable or is_cordoned_by_operator(node):
+        return False
+    keys = [taint.key for taint in node.spec.taints]
+    return not is_being_scaled_down(node) or names.TAINT_UNSCHEDULABLE in keys[: keys.index(names.TAINT_TO_BE_DELETED)]
 
 
 def describe_deletion(node: CoreNode) -> str | None:
@@ -83,8 +101,8 @@ def unusable_reason(
     Args:
         node: The machine's node, or None if it is not registered.
         readiness_taints: The Group's `nodeReadinessTaints`. They are compared by key and effect, as in Kubernetes.
-        ignore_own_cordon: Ignore a cordon set by the operator. The readiness gate removes that cordon and then checks
-            again.
+        ignore_own_cordon: Ignore a cordon set by the operator or by a scale-down. The readiness gate removes that
+            cordon and then checks again.
         ignored_taints: Taints that the readiness gate is about to remove. Only those in `KUBERNETES_TAINTS` are
             ignored. Readiness taints must always be waited for.
 
@@ -106,7 +124,7 @@ def unusable_reason(
     taint_message = _describe_blocking_taints(node, readiness_taints, ignored_taints)
     if taint_message is not None:
         return taint_message
-    if node.spec.unschedulable and not (ignore_own_cordon and is_cordoned_by_operator(node)):
+    if node.spec.unschedulable and (has_foreign_cordon(node) or not ignore_own_cordon):
         return f"node {node.name} is cordoned {_describe_cordon_source(node)}"
     return None
 
@@ -115,7 +133,7 @@ def _describe_cordon_source(node: CoreNode) -> str:
     """Describe who cordoned the node. Cluster Autoscaler does so just before it releases the claim."""
     if is_cordoned_by_operator(node):
         return "by the operator"
-    if any(taint.key == names.TAINT_TO_BE_DELETED for taint in node.spec.taints):
+    if not has_foreign_cordon(node):
         return "by Cluster Autoscaler for a scale-down"
     return "by a user or another controller"
 

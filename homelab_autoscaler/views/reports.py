@@ -89,7 +89,7 @@ def _is_available(machine: MachineObjects, slot_schedules: SlotSchedules, settin
     reclaimed = machine.reclaim is not None
     now = machine.at
     availability = AvailabilityInput(
-        machine.slot, machine.claims, machine.jobs, machine.node, reclaimed, machine.duplicate_slots
+        machine.slot, machine.claims, machine.jobs, machine.node, reclaimed, machine.duplicate_slots, machine.group
     )
     return (
         machine.group is not None

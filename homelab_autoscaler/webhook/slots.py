@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.v2alpha1 import Group, Node
-from homelab_api.v2alpha1.power import Sleep
 from homelab_autoscaler.pool_policy import conflicting_taints
 from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
@@ -131,11 +130,6 @@ class SlotValidator:
             yield (
                 f'Group "{slot.group}" does not exist in namespace "{slot.namespace}". The machine is not managed '
                 "until you create it"
-            )
-        if slot.spec.power is not None and slot.spec.power.sleep is Sleep.KEEP_NODE:
-            yield (
-                "spec.power.sleep: keepNode keeps the Node object of a sleeping machine, which Cluster Autoscaler "
-                "before 1.36 counts as unready. Use restart if the machine can restart its kubelet when it wakes"
             )
         if slot.spec.reclaim_pod_spec is not None:
             yield (

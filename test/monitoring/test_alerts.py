@@ -69,6 +69,13 @@ CASES = {
     **{name: slot_case(name, 5) for name in ("WrongMachine", "Protected")},
     "DrainBlocked": slot_case("DrainBlocked", 60),
     "StartupPaused": slot_case("StartupPaused", 60),
+    "PoweredOff": manager_case(
+        'homelab_autoscaler_node_powered_off{group="pool",slot="m",node="node-m"}',
+        2,
+        {**MACHINE, "node": "node-m"},
+        "_ _ 1x90",
+        "_x90",
+    ),
     "MassFailure": pool_case("MassFailure", 0, 'status="True"', 'status="False"'),
     "ClusterAutoscalerDisconnected": pool_case(
         "AutoscalerConnected", 5, 'reason="Disconnected"', 'reason="NeverCalled"'

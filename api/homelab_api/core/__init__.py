@@ -11,9 +11,10 @@ from homelab_api.core.namespace import Namespace
 from homelab_api.core.node import CoreNode, NodeCondition, NodeInfo, NodeSpec, NodeStatus, Taint
 from homelab_api.core.pod import Pod, PodSpec, PodStatus
 from homelab_api.core.secret import Secret
-from homelab_api.core.storage import PersistentVolumeClaim, VolumeAttachment
+from homelab_api.core.storage import CSINode, PersistentVolume, PersistentVolumeClaim, VolumeAttachment
 
 __all__ = [
+    "CSINode",
     "ConfigMap",
     "CoreNode",
     "Job",
@@ -27,6 +28,7 @@ __all__ = [
     "NodeInfo",
     "NodeSpec",
     "NodeStatus",
+    "PersistentVolume",
     "PersistentVolumeClaim",
     "Pod",
     "PodSpec",

@@ -1,4 +1,4 @@
-"""Partial models of VolumeAttachment and PersistentVolumeClaim, used to wait for volumes to detach."""
+"""Partial models of the storage kinds, used to wait for volumes to detach and to find node-local storage."""
 
 from __future__ import annotations
 
@@ -49,3 +49,70 @@ class PersistentVolumeClaim(KubeObject):
     resource: ClassVar[ResourceInfo] = ResourceInfo("", "v1", "PersistentVolumeClaim", "persistentvolumeclaims")
 
     spec: PersistentVolumeClaimSpec = Field(default_factory=PersistentVolumeClaimSpec)
+
+
+class NodeSelectorRequirement(KubeModel):
+    """A condition on one label or field of a node."""
+
+    key: str = ""
+    operator: str = ""
+    values: list[str] = Field(default_factory=list)
+
+
+class NodeSelectorTerm(KubeModel):
+    """Requirements that a node must all meet."""
+
+    match_expressions: list[NodeSelectorRequirement] = Field(default_factory=list)
+    match_fields: list[NodeSelectorRequirement] = Field(default_factory=list)
+
+
+class NodeSelector(KubeModel):
+    """Selects the nodes that match any of the terms."""
+
+    node_selector_terms: list[NodeSelectorTerm] = Field(default_factory=list)
+
+
+class VolumeNodeAffinity(KubeModel):
+    """The nodes from which a volume can be used."""
+
+    required: NodeSelector = Field(default_factory=NodeSelector)
+
+
+class PersistentVolumeSpec(KubeModel):
+    """Where a PersistentVolume can be used."""
+
+    node_affinity: VolumeNodeAffinity = Field(default_factory=VolumeNodeAffinity)
+
+
+class PersistentVolume(KubeObject):
+    """A core/v1 PersistentVolume."""
+
+    resource: ClassVar[ResourceInfo] = ResourceInfo("", "v1", "PersistentVolume", "persistentvolumes", namespaced=False)
+
+    spec: PersistentVolumeSpec = Field(default_factory=PersistentVolumeSpec)
+
+    @property
+    def node_terms(self) -> list[NodeSelectorTerm]:
+        """The terms of the volume's node affinity. Empty if every node can use the volume."""
+        return self.spec.node_affinity.required.node_selector_terms
+
+
+class CSINodeDriver(KubeModel):
+    """A CSI driver that is registered on a node."""
+
+    name: str = ""
+    topology_keys: list[str] | None = None
+
+
+class CSINodeSpec(KubeModel):
+    """The CSI drivers of a node. The API server returns null if there is none."""
+
+    drivers: list[CSINodeDriver] | None = None
+
+
+class CSINode(KubeObject):
+    """A storage.k8s.io/v1 CSINode. It has the name of its Node."""
+
+    resource: ClassVar[ResourceInfo] = ResourceInfo("storage.k8s.io", "v1", "CSINode", "csinodes", namespaced=False)
+
+    spec: CSINodeSpec = Field(default_factory=CSINodeSpec)

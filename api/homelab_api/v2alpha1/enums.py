@@ -134,6 +134,17 @@ class ReclaimSource(StrEnum):
     """The owner powered the machine on manually."""
 
 
+class NodeObjects(StrEnum):
+    """What happens to the Kubernetes Node of a machine that is powered off."""
+
+    AUTO = "Auto"
+    """The Node is kept if it may have node-local storage, and deleted otherwise."""
+    KEEP = "Keep"
+    """The Node is always kept."""
+    DELETE = "Delete"
+    """The Node is deleted. A storage system may then delete the node's volumes."""
+
+
 class GroupHealth(StrEnum):
     """Health of a pool."""
 
@@ -219,6 +230,8 @@ class SlotCondition(ConditionType):
     OBSERVED = "Observed", Polarity.NEUTRAL
     USABLE = "Usable", Polarity.NEUTRAL
     AUTOSCALER = "Autoscaler", Polarity.NEUTRAL
+    NODE_KEPT = "NodeKept", Polarity.NEUTRAL
+    """The Kubernetes Node is kept while the machine is off."""
     UNKNOWN_GROUP = "UnknownGroup", Polarity.PROBLEM_IF_TRUE
     INVALID_SLOT = "InvalidSlot", Polarity.PROBLEM_IF_TRUE
     EXHAUSTED = "Exhausted", Polarity.PROBLEM_IF_TRUE

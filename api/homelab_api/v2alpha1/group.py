@@ -13,7 +13,7 @@ from homelab_api.meta import Conditions, Duration, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import POSITIVE_DURATION, Bounds, CelRule, Fraction, Labels, ListType, Quantities, max_duration
 from homelab_api.v2alpha1.energy import MAX_MANAGER_OUTAGES, ManagerOutage, Tariff
-from homelab_api.v2alpha1.enums import GroupHealth
+from homelab_api.v2alpha1.enums import GroupHealth, NodeObjects
 
 DEFAULT_READINESS_TAINTS = (
     Taint(key="node.cilium.io/agent-not-ready", effect="NoSchedule"),
@@ -107,10 +107,11 @@ class GroupSpec(Spec):
     """Electricity price and time zone for the energy report."""
     adopt_running_machines: bool = False
     """Keep a machine on if it is already running when its slot is created. If false, it is powered off."""
-    delete_node_objects: bool = True
-    """Delete the Node object after powering a machine off. Cluster Autoscaler counts a kept Node as unready.
+    node_objects: NodeObjects = NodeObjects.AUTO
+    """Whether the Node object is kept or deleted when its machine is powered off.
 
-    Set this to false if the machines suspend, or if your storage system treats a deleted node as permanently removed.
+    `Auto` keeps a Node that has a finalizer, a pinned PersistentVolume or a node-local storage driver, or if that
+    cannot be checked. Use `Keep` if scripts suspend the machines. With `Delete`, a storage system may delete volumes.
     """
 
 

@@ -15,7 +15,16 @@ from homelab_api.meta import Conditions, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
 from homelab_api.schema import Bounds, CelRule, DnsLabel, DnsSubdomain, Labels, ListType, Quantities, Rate, SchemaFrom
 from homelab_api.v2alpha1.energy import ClaimEnergy, EnergyRecord, SlotEnergy
-from homelab_api.v2alpha1.enums import Call, ClaimPhase, DisplayStatus, PowerState, Reason, SlotPhase
+from homelab_api.v2alpha1.enums import (
+    Call,
+    ClaimPhase,
+    DisplayStatus,
+    NodeObjects,
+    PowerState,
+    Reason,
+    SlotCondition,
+    SlotPhase,
+)
 from homelab_api.v2alpha1.group import Group, Taints
 from homelab_api.v2alpha1.pod import MinimalPodSpec
 from homelab_api.v2alpha1.power import DEFAULT_TIMEOUT, DRIVER_JOB_TTL, Sleep, SlotPower
@@ -276,9 +285,15 @@ class Node(TolerantObject):
         """Name of the slot's pool, from its group label, or "" if the label is not set."""
         return self.metadata.labels.get(names.LABEL_GROUP, "")
 
-    def keeps_node(self, group: Group | None) -> bool:
-        """Return whether the slot or its pool keeps the core Node object while the machine is off."""
+    def always_keeps_node(self, group: Group | None) -> bool:
+        """Return whether the slot or its pool is configured to keep the core Node while the machine is off."""
         power = self.spec.power
         if power is not None and power.sleep is Sleep.KEEP_NODE:
             return True
-        return group is not None and not group.spec.delete_node_objects
+        return group is not None and group.spec.node_objects is NodeObjects.KEEP
+
+    def keeps_node(self, group: Group | None) -> bool:
+        """Return whether the core Node is kept, as configured or as last reported. Do not base a deletion on this."""
+        return self.always_keeps_node(group) or any(
+            entry.type == SlotCondition.NODE_KEPT and entry.status == "True" for entry in self.status.conditions
+        )

@@ -420,15 +420,21 @@ spec:
                 description: Keep a machine on if it is already running when its slot is created. If false, it is
                   powered off.
                 type: boolean
-              deleteNodeObjects:
-                description: 'Delete the Node object after powering a machine off. Cluster Autoscaler counts a kept
-                  Node as unready.
+              nodeObjects:
+                description: 'Whether the Node object is kept or deleted when its machine is powered off.
 
 
-                  Set this to false if the machines suspend, or if your storage system treats a deleted node as
-                  permanently removed.'
-                type: boolean
-                default: true
+                  `Auto` keeps a Node that has a finalizer, a pinned PersistentVolume or a node-local storage driver,
+                  or if that
+
+                  cannot be checked. Use `Keep` if scripts suspend the machines. With `Delete`, a storage system
+                  may delete volumes.'
+                type: string
+                enum:
+                - Auto
+                - Keep
+                - Delete
+                default: Auto
             x-kubernetes-validations:
             - rule: '!has(self.maxSize) || !has(self.minSize) || self.minSize <= self.maxSize'
               message: 'minSize is greater than maxSize: lower minSize or raise maxSize'

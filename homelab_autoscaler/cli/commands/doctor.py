@@ -47,6 +47,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     pool.check_unmanaged_nodes,
     pool.check_job_placement,
     pool.check_boot_times,
+    pool.check_node_objects,
     devices.check_power_control,
     devices.check_mac_addresses,
     pool.check_conditions,

@@ -17,14 +17,14 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
-from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeObjects, NodeReclaim
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.slot import cleanup, finalizer, operations, pending_shutdown, progress, status
 from homelab_autoscaler.controllers.slot.dry_run import report_dry_run
 from homelab_autoscaler.controllers.slot.result import CONTINUE, MIN_REQUEUE_SECONDS, StepResult
 from homelab_autoscaler.lifecycle.api_denials import DenialKey, is_persistent_error
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
-from homelab_autoscaler.lifecycle.node.sleep import update_suspended_condition
+from homelab_autoscaler.lifecycle.node.powered_off import update_kept_node
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
 
 if TYPE_CHECKING:
@@ -50,6 +50,7 @@ POWER_STEPS: Final[tuple[Step, ...]] = (
     status.report_last_job_failure,
     cleanup.repair_annotations,
     cleanup.record_foreign_lock,
+    cleanup.record_local_storage,
     # Finish what earlier operations have left behind.
     operations.resume_suspended_jobs,
     operations.cancel_unwanted_startup,
@@ -119,8 +120,7 @@ class SlotReconciler:
                     break
             # Show on the claim why its operation is delayed.
             result |= status.copy_waits_to_claim(deps, snapshot, result)
-            # Show on the Kubernetes Node whether its machine is asleep or off. This is unrelated to suspended Jobs.
-            update_suspended_condition(deps, snapshot)
+            update_kept_node(deps, snapshot)
         except ApiError as error:
             if not is_persistent_error(error):
                 raise
@@ -135,11 +135,14 @@ class SlotReconciler:
 
 
 def _with_fallback_group(snapshot: SlotSnapshot) -> SlotSnapshot:
-    """Use default pool settings if the Group is gone, so that a slot deleted after its Group is still shut down."""
+    """Use default pool settings if the Group is gone, so that a slot deleted after its Group is still shut down.
+
+    The Node is kept, because the Group may have required that.
+    """
     if snapshot.group is not None:
         return snapshot
     metadata = {"name": snapshot.slot.group, "namespace": snapshot.slot.namespace}
-    return replace(snapshot, group=Group.from_json({"metadata": metadata, "spec": {}}))
+    return replace(snapshot, group=Group.from_json({"metadata": metadata, "spec": {"nodeObjects": NodeObjects.KEEP}}))
 
 
 def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorReconciler) -> None:

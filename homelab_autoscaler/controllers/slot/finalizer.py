@@ -22,6 +22,7 @@ from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch
+from homelab_autoscaler.lifecycle.node.powered_off import clear_suspended
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.phase.energy import power_unknown_since
 from homelab_autoscaler.reclaim.request import clear_request
@@ -50,8 +51,10 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
         return _finalize_reclaimed(deps, snapshot)
     if claim_holds_machine or snapshot.unfinished_jobs():
         return False
-    if _may_be_running(snapshot) and not _belongs_to_other_slot(deps, snapshot):
-        return False
+    if not _belongs_to_other_slot(deps, snapshot):
+        if _may_be_running(snapshot):
+            return False
+        _clean_up_node(deps, snapshot)
     _remove_finalizer(deps, slot)
     return True
 
@@ -72,6 +75,18 @@ def _belongs_to_other_slot(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     return conditions.find_older_slot(snapshot.slot, slots_with_same_node) is not None
 
 
+def _clean_up_node(deps: Dependencies, snapshot: SlotSnapshot) -> None:
+    """Undo the operator's changes that keep pods off the node, so that the machine can be used without a slot."""
+    node = snapshot.node
+    if node is None or snapshot.identity.wrong_machine_message:
+        return
+    _, error = deps.node_writer.try_apply(node, cleanup_patch(node))
+    if error is not None:
+        message = f"cannot uncordon node {node.name}: {error.message}. Run `kubectl uncordon {node.name}`"
+        deps.recorder.event(snapshot.slot, "Warning", events.UNCORDON_DENIED, message)
+    clear_suspended(deps, node)
+
+
 def _remove_finalizer(deps: Dependencies, slot: Node) -> None:
     patch_slot_metadata(deps.client, slot, {"finalizers": pending_shutdown.without_finalizer(slot)})
 
@@ -88,14 +103,7 @@ def _finalize_reclaimed(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     """
     for job in snapshot.unfinished_jobs():
         deps.jobs.delete(job)
-    if snapshot.node is not None:
-        _, error = deps.node_writer.try_apply(snapshot.node, cleanup_patch(snapshot.node))
-        if error is not None:
-            message = (
-                f"cannot uncordon node {snapshot.node.name}: {error.message}. Run `kubectl uncordon "
-                f"{snapshot.node.name}`"
-            )
-            deps.recorder.event(snapshot.slot, "Warning", events.UNCORDON_DENIED, message)
+    _clean_up_node(deps, snapshot)
     if snapshot.unfinished_jobs() or any(claim.holds_machine for claim in snapshot.claims):
         return False  # Wait until a later reconcile finds them gone.
     try:

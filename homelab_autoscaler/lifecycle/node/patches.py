@@ -10,12 +10,16 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.control_plane import is_control_plane
 from homelab_api.core import CoreNode, Taint
 from homelab_api.meta import format_time
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.sources import source_of
-from homelab_autoscaler.phase import is_cordoned_by_operator
+from homelab_autoscaler.phase import (
+    has_foreign_cordon,
+    is_being_scaled_down,
+    is_cordoned_by_operator,
+    is_powered_off_taint,
+)
 from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotFoundError
 
 if TYPE_CHECKING:
@@ -92,12 +96,12 @@ def ready_patch(node: CoreNode, slot: Node, group: Group, claim: NodeClaim, *, s
 
     It adds the configured labels and taints and updates `scale-down-disabled` (see `should_disable_scale_down` for
     `scheduled`). It removes the operator's own cordon, the draining and returning taints, the autoscaler's leftover
-    deletion taints and the slot's `taintsToRemove`.
+    cordon and deletion taints, and the slot's `taintsToRemove`.
     """
     labels = _changed_entries(node.metadata.labels, _desired_labels(node, slot, group))
     annotations = _scale_down_annotations(node, disable=should_disable_scale_down(claim, scheduled=scheduled))
     spec: JsonObject = {}
-    if is_cordoned_by_operator(node):
+    if node.spec.unschedulable and not has_foreign_cordon(node):
         spec["unschedulable"] = None
     if names.ANNOTATION_CORDONED_BY in node.metadata.annotations:
         annotations[names.ANNOTATION_CORDONED_BY] = None
@@ -213,17 +217,47 @@ def returning_patch(node: CoreNode) -> JsonObject:
 
 
 def cleanup_patch(node: CoreNode) -> JsonObject:
-    """Return a patch that removes the cordon and all taints that a drain or a reclaim added."""
+    """Return a patch that removes the cordon and all taints that a drain, a scale-down or a reclaim added."""
     patch = undrain_patch(node)
-    taints = _without_lifecycle_taints(node)
+    spec = patch.get("spec", {})
+    if node.spec.unschedulable and not has_foreign_cordon(node):
+        spec["unschedulable"] = None
+    taints = [taint for taint in _without_lifecycle_taints(node) if taint.key not in _AUTOSCALER_TAINTS]
     if taints != node.spec.taints:
-        patch = {**patch, "spec": {**patch.get("spec", {}), "taints": [taint.to_json() for taint in taints]}}
-    return patch
+        spec["taints"] = [taint.to_json() for taint in taints]
+    return _without_empty({**patch, "spec": spec})
 
 
 def _without_lifecycle_taints(node: CoreNode) -> list[Taint]:
     lifecycle_keys = {names.TAINT_DRAINING, names.TAINT_RECLAIMED, names.TAINT_RETURNING}
     return [taint for taint in node.spec.taints if taint.key not in lifecycle_keys]
+
+
+def has_powered_off_taint(node: CoreNode | None) -> bool:
+    """Return whether the Node has the taint of `powered_off_patch`."""
+    return node is not None and any(map(is_powered_off_taint, node.spec.taints))
+
+
+def powered_off_patch(node: CoreNode) -> JsonObject:
+    """Return a patch that taints a kept Node, so that Cluster Autoscaler does not count it as unready.
+
+    If a user has uncordoned the Node, the patch also drops the evidence of who cordoned it. A later cordon then counts
+    as the user's.
+    """
+    patch: JsonObject = {}
+    if not node.spec.unschedulable and names.ANNOTATION_CORDONED_BY in node.metadata.annotations:
+        patch["metadata"] = {"annotations": {names.ANNOTATION_CORDONED_BY: None}}
+    if has_powered_off_taint(node) or (node.spec.unschedulable and is_being_scaled_down(node)):
+        return patch
+    taint = Taint(key=names.TAINT_TO_BE_DELETED, value=names.POWERED_OFF_TAINT_VALUE, effect="NoSchedule")
+    others = [other for other in node.spec.taints if other.key != taint.key]
+    return {**patch, "spec": {"taints": [entry.to_json() for entry in (*others, taint)]}}
+
+
+def powered_on_patch(node: CoreNode) -> JsonObject:
+    """Return a patch that removes the taint of `powered_off_patch`."""
+    taints = [taint.to_json() for taint in node.spec.taints if not is_powered_off_taint(taint)]
+    return {"spec": {"taints": taints}} if has_powered_off_taint(node) else {}
 
 
 def has_drain_changes(node: CoreNode | None) -> bool:
@@ -279,23 +313,6 @@ class NodeWriter:
         except (NotFoundError, ConflictError):
             return None
         return error
-
-    def may_delete(self, node: CoreNode, slot: Node, group: Group | None) -> bool:
-        """Return whether the slot, the Group and the Node's role allow deleting the Node after a power-off."""
-        must_keep = is_control_plane(node) or slot.keeps_node(group) or foreign_namespace(node, slot)
-        return group is not None and not must_keep
-
-    def delete_if_allowed(self, node: CoreNode, slot: Node, group: Group | None) -> None:
-        """Delete the Node of a machine that is confirmed off, if `may_delete` allows it.
-
-        A leftover Node counts as unready for Cluster Autoscaler, and keeps its old age, taints and cordon at the next
-        boot.
-
-        Raises:
-            ConflictError: See `delete`.
-        """
-        if not node.deleting and self.may_delete(node, slot, group):
-            self.delete(node)
 
     def delete(self, node: CoreNode) -> None:
         """Delete the Node of a machine that is off, only if the Node has not changed since it was read.

@@ -287,5 +287,5 @@ def _contradicts_cluster(snapshot: SlotSnapshot, reported: Action | None) -> boo
         return False
     power = snapshot.slot.spec.power
     # A pool or slot that keeps the Node object while the machine is off may be putting the machine to sleep.
-    may_sleep = snapshot.slot.keeps_node(snapshot.group) or (power is not None and power.sleep is not None)
+    may_sleep = snapshot.slot.always_keeps_node(snapshot.group) or (power is not None and power.sleep is not None)
     return snapshot.shutdown_succeeded_since_boot and not snapshot.is_kubelet_running and not may_sleep

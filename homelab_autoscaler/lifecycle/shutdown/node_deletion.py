@@ -18,7 +18,9 @@ from homelab_autoscaler.runtime import ApiError
 if TYPE_CHECKING:
     from datetime import datetime
 
+    from homelab_api.core import CoreNode
     from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.node.retention import NodeRetention
     from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client, EventRecorder
@@ -29,19 +31,30 @@ class NodeDeleter:
     """Deletes the Nodes of machines that are confirmed off."""
 
     def __init__(
-        self, client: Client, nodes: NodeWriter, volumes: VolumeReader, recorder: EventRecorder, settings: Settings
+        self,
+        client: Client,
+        nodes: NodeWriter,
+        retention: NodeRetention,
+        volumes: VolumeReader,
+        recorder: EventRecorder,
+        settings: Settings,
     ) -> None:
         self._client = client
         self._nodes = nodes
+        self._retention = retention
         self._volumes = volumes
         self._recorder = recorder
         self._settings = settings
 
-    def delete_or_wait(self, snapshot: SlotSnapshot, off_since: datetime | None) -> datetime | None:
-        """Delete the slot's Node, unless it must be kept.
+    def may_delete_before_boot(self, snapshot: SlotSnapshot, node: CoreNode) -> bool:
+        """Return whether the Node of an earlier boot may be deleted now.
 
-        For example, it is kept if it is a control plane node, if the slot or its Group is configured to keep it (see
-        `NodeWriter.may_delete`), or if it turned out to be the Node of another slot's machine.
+        A boot does not wait for volumes to detach. If any may still be attached, the kubelet reuses the Node.
+        """
+        return self._retention.may_delete(snapshot, node) and self._volumes.attached(node) == []
+
+    def delete_or_wait(self, snapshot: SlotSnapshot, off_since: datetime | None) -> datetime | None:
+        """Delete the slot's Node, unless `NodeRetention` keeps it.
 
         Args:
             snapshot: The slot's snapshot. The machine is confirmed off.
@@ -57,7 +70,7 @@ class NodeDeleter:
         node = snapshot.node
         if node is None or node.deleting:
             return None  # A terminating Node is only waiting for other controllers' finalizers.
-        if snapshot.identity.wrong_machine_message or not self._nodes.may_delete(node, snapshot.slot, snapshot.group):
+        if not self._retention.may_delete(snapshot, node):
             return None
         deadline = snapshot.now if off_since is None else off_since + timedelta(seconds=self._settings.node_detach_wait)
         attached_volumes = self._volumes.attached(node)
@@ -73,7 +86,7 @@ class NodeDeleter:
             )
         try:
             remember_node(self._client, self._recorder, snapshot)
-            self._nodes.delete_if_allowed(node, snapshot.slot, snapshot.group)
+            self._nodes.delete(node)
         except ApiError as error:
             if not error.refused:  # Not a denial that lasts, such as missing RBAC permissions.
                 raise

@@ -30,11 +30,11 @@ class VolumeReader:
     def __init__(self, client: Client) -> None:
         self._client = client
 
-    def attached(self, node: CoreNode) -> list[str]:
+    def attached(self, node: CoreNode) -> list[str] | None:
         """Return the names of the volumes attached to the Node.
 
         VolumeAttachments have no field selector for the Node, so all of them are listed. If the list is denied, the
-        result is empty, so that the shutdown can continue. `ApiDenials` sees the response and reports the denial.
+        result is None, so that the shutdown can continue. `ApiDenials` sees the response and reports the denial.
         """
         try:
             attachments = self._client.list(VolumeAttachment).items
@@ -42,7 +42,7 @@ class VolumeReader:
             if not error.refused:
                 raise
             log.warning("cannot list VolumeAttachments", node=node.name, error=error.message)
-            return []
+            return None
         return sorted(attachment.volume for attachment in attachments if attachment.spec.node_name == node.name)
 
     def awaiting_detach(self, node: CoreNode) -> list[str]:

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
-from homelab_api.control_plane import is_control_plane
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
@@ -126,7 +125,7 @@ def add_claim_finalizer(ctx: TransitionContext) -> None:
 
 
 def delete_stale_node(ctx: TransitionContext) -> None:
-    """Delete the previous boot's Node. If reused, it would keep its old age, taints and cordon."""
+    """Delete the previous boot's Node, unless it has to be kept."""
     deps, snapshot, node = ctx.deps, ctx.snapshot, ctx.snapshot.node
     if node is not None and _is_stale_node(deps, snapshot, node) and _try_delete_node(deps, snapshot, node):
         message = f"deleted node {node.name}, which was left over from an earlier boot"
@@ -238,12 +237,9 @@ def _is_stale_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -
 
     The heartbeat must have stopped, because a running kubelet does not register again.
     """
-    group = snapshot.group
-    if group is None or snapshot.slot.keeps_node(group):
+    if snapshot.power is PowerState.ON or not deps.node_deleter.may_delete_before_boot(snapshot, node):
         return False
-    if is_control_plane(node) or snapshot.identity.wrong_machine_message:
-        return False
-    return snapshot.power is PowerState.OFF and deps.heartbeats.read(node, verify_lease=True) is Heartbeat.STOPPED
+    return deps.heartbeats.read(node, verify_lease=True) is Heartbeat.STOPPED
 
 
 def _try_delete_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:

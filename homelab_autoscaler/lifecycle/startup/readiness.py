@@ -92,11 +92,11 @@ def check(
     start = _exclude_pauses(snapshot, start)
     node = snapshot.node
     extra_seconds = deps.settings.extra_provision_time(group.spec.max_node_provision_time)
-    if node is None:
+    if node is None or _is_silent_since_power_request(node, claim):
         return _wait_for_registration(deps, snapshot, claim, start, extra_seconds)
     registered_at = max(start.at, node.metadata.creation_timestamp or start.at)
     timeout = timedelta(seconds=deps.settings.gate_timeout + extra_seconds)
-    deadline = registered_at + timeout
+    deadline = max(registered_at, _reused_node_due_at(deps, snapshot, claim, start, extra_seconds)) + timeout
     if snapshot.claim_found_machine_running:
         deadline = snapshot.now + timedelta(seconds=deps.settings.monitor_poll)  # Only the time of the next check.
     can_retry = snapshot.now < deadline
@@ -148,6 +148,33 @@ def _patch_node(deps: Dependencies, node: CoreNode, patch: JsonObject, *, can_re
     return patched, f"cannot update the labels, taints and annotations of node {node.name}: {error.message}"
 
 
+def _reused_node_due_at(
+    deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, start: GateStart, extra_seconds: float
+) -> datetime:
+    """Return the registration deadline if the Node is from an earlier boot, or else the start of the gate.
+
+    Only the machine's own clock shows when the kubelet of such a Node came back, so it gets the whole time to register.
+    """
+    created_at = snapshot.node.metadata.creation_timestamp if snapshot.node else None
+    requested_at = claim.status.power_requested_at
+    if start.power_requested_at is None or created_at is None or requested_at is None or created_at >= requested_at:
+        return start.at
+    return start.power_requested_at + _registration_timeout(deps, snapshot, extra_seconds)
+
+
+def _is_silent_since_power_request(node: CoreNode, claim: NodeClaim) -> bool:
+    """Return whether a kept Node has had no heartbeat since before this boot, which counts as not registered."""
+    ready, requested_at = node.condition("Ready"), claim.status.power_requested_at
+    if ready is None or ready.status != "Unknown" or ready.last_transition_time is None or requested_at is None:
+        return False
+    return ready.last_transition_time <= requested_at
+
+
+def _registration_timeout(deps: Dependencies, snapshot: SlotSnapshot, extra_seconds: float) -> timedelta:
+    job_timeout = deps.settings.effective_job_timeout(snapshot.slot.spec.startup_timeout)
+    return timedelta(seconds=job_timeout + deps.settings.registration_wait + extra_seconds)
+
+
 def _wait_for_registration(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, start: GateStart, extra_seconds: float
 ) -> OperationEnd | datetime:
@@ -158,8 +185,7 @@ def _wait_for_registration(
     """
     if start.power_requested_at is None:  # Only the claim's deadline ends this wait.
         return snapshot.now + timedelta(seconds=deps.settings.monitor_poll)
-    job_timeout = deps.settings.effective_job_timeout(snapshot.slot.spec.startup_timeout)
-    timeout = timedelta(seconds=job_timeout + deps.settings.registration_wait + extra_seconds)
+    timeout = _registration_timeout(deps, snapshot, extra_seconds)
     deadline = start.power_requested_at + timeout
     if snapshot.now < deadline:
         return deadline

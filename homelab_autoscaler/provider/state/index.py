@@ -15,11 +15,11 @@ import threading
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from homelab_api import names
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.meta import KubeObject
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.provider.state.store import ObjectKey, OverlayStore, WatchPosition, key_of
 from homelab_autoscaler.runtime.cache import is_older
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
@@ -315,6 +315,7 @@ def _is_equivalent_node(before: CoreNode, after: CoreNode) -> bool:
         and before.spec == after.spec
         and before.metadata.labels == after.metadata.labels
         and before.deleting == after.deleting
+        and has_foreign_cordon(before) == has_foreign_cordon(after)
         and before.status.capacity == after.status.capacity
         and before.status.allocatable == after.status.allocatable
         and _readiness(before) == _readiness(after)
@@ -325,13 +326,3 @@ def _is_equivalent_node(before: CoreNode, after: CoreNode) -> bool:
 def _readiness(node: CoreNode) -> tuple[str, str]:
     ready = node.condition("Ready")
     return (ready.status, ready.reason) if ready else ("", "")
-
-
-def has_taint(node: CoreNode | None, key: str) -> bool:
-    """Return whether the node has a taint with this key."""
-    return node is not None and any(taint.key == key for taint in node.spec.taints)
-
-
-def is_being_deleted_by_autoscaler(node: CoreNode | None) -> bool:
-    """Return whether the autoscaler has tainted the node for deletion."""
-    return has_taint(node, names.TAINT_TO_BE_DELETED)

@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, PowerState
 from homelab_autoscaler.claim.names import parse_claim_provider_id
-from homelab_autoscaler.phase import find_owning_claim, observed_power
+from homelab_autoscaler.phase import find_owning_claim, is_being_scaled_down, observed_power
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
-from homelab_autoscaler.provider.state.index import is_being_deleted_by_autoscaler
 from homelab_autoscaler.provider.state.store import ObjectKey, key_of
 from homelab_autoscaler.provider.state.view import (
     GroupView,
     build_view,
     is_node_ready_or_new,
+    is_reused_node_starting,
     is_unacknowledged_boot_failure,
 )
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -164,8 +164,9 @@ class PoolState:
     def group_of(self, ref: NodeRef) -> GroupView | None:
         """Return the group of a node or instance, or None if the autoscaler should not manage it.
 
-        Reclaimed machines and machines without an active claim have no group. However, a node that the autoscaler is
-        deleting keeps its group until it is gone, because older autoscaler releases crash otherwise.
+        Reclaimed machines, machines without an active claim and kept nodes that are still booting have no group.
+        However, a node that the autoscaler is deleting keeps its group until it is gone or its machine is off, because
+        older autoscaler releases crash otherwise.
         """
         with self.index.lock:
             self.index.prune_overlay()
@@ -249,8 +250,8 @@ class PoolState:
         node = self.index.node(slot.spec.kubernetes_node_name)
         claim = self._owning_claim(slot)
         if claim is not None and claim.active and not self.index.is_reclaimed(key_of(slot)):
-            return True
-        if not is_being_deleted_by_autoscaler(node):
+            return not is_reused_node_starting(claim, node)
+        if node is None or not is_being_scaled_down(node):
             return False
         group = self.index.groups.objects.get(ObjectKey(slot.namespace, slot.group))
         # If the slot keeps its Node object, the node is never deleted. It leaves the group once the machine is off.

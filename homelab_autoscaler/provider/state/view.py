@@ -15,7 +15,7 @@ from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKin
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.claim.transitions import can_hand_over
-from homelab_autoscaler.phase import find_owning_claim, observed_power, unusable_reason
+from homelab_autoscaler.phase import find_owning_claim, has_foreign_cordon, observed_power, unusable_reason
 from homelab_autoscaler.provider.state.ranking import SlotRank, exhaustion_ends_at, lock_expiry_times, slot_rank
 from homelab_autoscaler.provider.state.store import ObjectKey, key_of
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
@@ -287,6 +287,7 @@ def availability_input(index: PoolIndex, slot: Node, claims: Sequence[NodeClaim]
         node=index.node(node_name),
         reclaimed=index.is_reclaimed(key),
         conflicting_slots=conflicting_slots,
+        group=index.groups.objects.get(ObjectKey(slot.namespace, slot.group)),
     )
 
 
@@ -308,8 +309,8 @@ def _instance_state(claim: NodeClaim) -> InstanceState:
 def _instance_id(index: PoolIndex, slot: Node, claim: NodeClaim) -> str:
     """Return the node's provider ID, or a placeholder until there is one. The autoscaler compares IDs exactly.
 
-    A node left over from an earlier boot is ignored. It will be deleted, so using its ID would make the instance ID
-    change in the middle of the boot.
+    A node left over from an earlier boot is ignored until it is Ready. The autoscaler then sees an unregistered
+    instance, as it does if there is no node.
     """
     node = index.node(claim.status.node_name or slot.spec.kubernetes_node_name)
     if node is None or not node.spec.provider_id or not is_node_of_current_boot(claim, node):
@@ -328,6 +329,19 @@ def is_node_of_current_boot(claim: NodeClaim, node: CoreNode | None) -> bool:
         return True
     awaits_power_on = claim.phase in {None, ClaimPhase.PENDING} and not source_of(claim).machine_already_running
     return is_registered_since_claim(claim, node) if awaits_power_on else is_node_ready_or_new(claim, node)
+
+
+def is_reused_node_starting(claim: NodeClaim, node: CoreNode | None) -> bool:
+    """Return whether the node is from an earlier boot and has not passed the readiness gate in this one.
+
+    The autoscaler expects only young nodes to become ready. It would count this node as broken or full, and request a
+    second machine for the same pods. A Ready node that waits for a user is not starting, because that can take days.
+    """
+    if node is None or claim.phase is ClaimPhase.READY or is_registered_since_claim(claim, node):
+        return False
+    if observed_power(node) is PowerState.OFF:
+        return True
+    return claim.phase is ClaimPhase.BOOTING and not has_foreign_cordon(node)
 
 
 def is_node_ready_or_new(claim: NodeClaim, node: CoreNode | None) -> bool:

@@ -299,6 +299,7 @@ class SlotBackend:
             node=snapshot.node,
             reclaimed=snapshot.is_reclaimed and not snapshot.is_returning,
             conflicting_slots=other_slots,
+            group=snapshot.group,
         )
         powered_on = snapshot.power is PowerState.ON
         for obstacle in find_obstacles(state, now, self._deps.settings):

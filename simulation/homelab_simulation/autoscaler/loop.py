@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.runtime.errors import ApiError
 from homelab_simulation.autoscaler.context import AutoscalerContext, ClusterSnapshot, IterationAbortedError
-from homelab_simulation.autoscaler.node_groups import is_cluster_healthy
 from homelab_simulation.autoscaler.observe import ObserveStep
 from homelab_simulation.autoscaler.provider_client import CallError
 from homelab_simulation.autoscaler.recovery import RecoveryStep
@@ -108,7 +107,7 @@ class Autoscaler:
         self._recovery.handle_new_create_errors(snapshot)
         if self._recovery.remove_long_unregistered(snapshot):
             raise IterationAbortedError("unregistered instances were removed")
-        if not is_cluster_healthy(snapshot.ready, options.ok_total_unready, options.max_total_unready_percentage):
+        if not self._observer.is_cluster_healthy(snapshot):
             raise IterationAbortedError("the cluster is not ready for autoscaling: too many nodes are unready")
         self._recovery.delete_failed_instances(snapshot)
         self._recovery.fix_target_sizes(snapshot)

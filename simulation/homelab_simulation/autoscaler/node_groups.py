@@ -10,6 +10,7 @@ simulated.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from enum import Enum, auto
 from typing import TYPE_CHECKING, Final
 
 from homelab_simulation.autoscaler.provider_client import provider_id
@@ -17,10 +18,11 @@ from kube_sandbox.apimachinery import objects
 from kube_sandbox.scheduling.fit import NodeState
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Collection, Iterable
     from datetime import datetime
 
     from homelab_api.meta import JsonObject
+    from homelab_simulation.autoscaler.options import Generation
     from homelab_simulation.autoscaler.provider_client import GroupOptions, InstanceInfo, NodeGroup
 
 TO_BE_DELETED_TAINT: Final = "ToBeDeletedByClusterAutoscaler"
@@ -55,7 +57,7 @@ class GroupState:
         starting: Unready nodes that are still within the startup time.
         unready: Unready nodes that are past the startup time.
         being_deleted: Nodes with the deletion taint.
-        suspended: Unready nodes with the Suspended condition, which marks a sleeping machine.
+        suspended: Nodes with the Suspended condition, which marks a sleeping machine.
         unregistered: Instances that have no node yet and are still within the provision time.
         overdue: Instances that did not register within the provision time.
         failed_instances: Instances with a creation error.
@@ -86,6 +88,17 @@ class GroupState:
     def registered(self) -> list[JsonObject]:
         """The group's nodes that are not being deleted."""
         return [*self.ready, *self.starting, *self.unready, *self.suspended]
+
+    def add(self, node: JsonObject, node_readiness: Readiness) -> None:
+        """Add a registered node to the matching list."""
+        lists = {
+            Readiness.BEING_DELETED: self.being_deleted,
+            Readiness.SUSPENDED: self.suspended,
+            Readiness.READY: self.ready,
+            Readiness.STARTING: self.starting,
+            Readiness.UNREADY: self.unready,
+        }
+        lists[node_readiness].append(node)
 
     def missing_node_count(self) -> int:
         """Return how many nodes of the target size have not arrived yet.
@@ -138,18 +151,27 @@ def stable_for(node: JsonObject, now: datetime) -> float:
     return (now - since).total_seconds() if since else node_age(node, now)
 
 
-def classify_node(group_state: GroupState, node: JsonObject, *, ready: bool, now: datetime) -> None:
-    """Add a registered node to the matching list of the group's state."""
+class Readiness(Enum):
+    """How the autoscaler counts a registered node."""
+
+    BEING_DELETED = auto()
+    SUSPENDED = auto()
+    READY = auto()
+    STARTING = auto()
+    UNREADY = auto()
+
+
+def readiness(
+    node: JsonObject, generation: Generation, startup_time: float, *, ready: bool, now: datetime
+) -> Readiness:
+    """Classify a node. Only its age makes it STARTING, so a reused Node object is UNREADY while it boots."""
     if has_taint(node, TO_BE_DELETED_TAINT):
-        group_state.being_deleted.append(node)
-    elif ready:
-        group_state.ready.append(node)
-    elif objects.condition_is(node, "Suspended"):
-        group_state.suspended.append(node)
-    elif node_age(node, now) < group_state.options.startup_time:
-        group_state.starting.append(node)
-    else:
-        group_state.unready.append(node)
+        return Readiness.BEING_DELETED
+    if generation.knows_suspended_nodes and objects.condition_is(node, "Suspended"):
+        return Readiness.SUSPENDED
+    if ready:
+        return Readiness.READY
+    return Readiness.STARTING if node_age(node, now) < startup_time else Readiness.UNREADY
 
 
 def unregistered_instances(instances: Iterable[InstanceInfo], nodes: Iterable[JsonObject]) -> list[InstanceInfo]:
@@ -181,16 +203,16 @@ def template_states(template: JsonObject, count: int, first_number: int = 0) -> 
     return states
 
 
-def is_cluster_healthy(ready: Mapping[str, bool], ok_unready: int, percentage: float) -> bool:
-    """Return whether few enough nodes are unready. All nodes count, including those outside any group.
+def is_cluster_healthy(nodes: Collection[Readiness], ok_unready: int, percentage: float) -> bool:
+    """Return whether few enough nodes are UNREADY. All nodes count, including those outside any group.
 
     Args:
-        ready: Whether each node is ready, by node name.
+        nodes: The readiness of each node.
         ok_unready: The number of unready nodes that is always tolerated.
         percentage: The percentage of unready nodes that is tolerated if there are more than `ok_unready`.
     """
-    unready = sum(not value for value in ready.values())
-    return unready <= ok_unready or unready <= len(ready) * percentage / 100
+    unready = sum(value is Readiness.UNREADY for value in nodes)
+    return unready <= ok_unready or unready <= len(nodes) * percentage / 100
 
 
 def _is_transient_taint(key: str) -> bool:

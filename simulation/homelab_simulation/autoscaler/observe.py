@@ -184,12 +184,20 @@ class ObserveStep(LoopStep):
             self._state.unneeded_since.clear()  # Restart the scale-down timers of all nodes.
             raise IterationAbortedError(str(error)) from error
         group_state = GroupState(group, target, options)
-        now = self._clock.now()
         for node in snapshot.nodes:
             if snapshot.group_of_node.get(objects.name(node)) == group.id:
-                ready = snapshot.ready[objects.name(node)]
-                node_groups.classify_node(group_state, node, ready=ready, now=now)
+                group_state.add(node, self._readiness(snapshot, node, options.startup_time))
         return group_state
+
+    def is_cluster_healthy(self, snapshot: ClusterSnapshot) -> bool:
+        """Return whether few enough nodes of the whole cluster are unready to scale at all."""
+        nodes = [self._readiness(snapshot, node, self._times.max_node_startup_time) for node in snapshot.nodes]
+        options = self._options
+        return node_groups.is_cluster_healthy(nodes, options.ok_total_unready, options.max_total_unready_percentage)
+
+    def _readiness(self, snapshot: ClusterSnapshot, node: JsonObject, startup_time: float) -> node_groups.Readiness:
+        ready = snapshot.ready.get(objects.name(node), False)
+        return node_groups.readiness(node, self._options.generation, startup_time, ready=ready, now=self._clock.now())
 
     def _instances(self, group_id: str) -> list[InstanceInfo]:
         if group_id in self._state.scale_up_requests:

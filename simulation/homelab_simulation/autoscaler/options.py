@@ -72,6 +72,11 @@ class Generation(Enum):
         return self is Generation.V1_36
 
     @property
+    def knows_suspended_nodes(self) -> bool:
+        """Whether a node with the Suspended condition counts as neither ready nor unready."""
+        return self is Generation.V1_36
+
+    @property
     def queries_template_after_delete(self) -> bool:
         """Whether the release requests the group's template after a successful deletion."""
         return self is Generation.V1_36

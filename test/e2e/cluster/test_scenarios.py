@@ -198,6 +198,43 @@ def test_drain_waits_until_pdb_allows_eviction(pool, installation, cluster, work
     installation.doctor()
 
 
+@pytest.mark.kubelet
+def test_local_volume_and_its_data_survive_power_cycle(pool, installation, cluster, workload, machines):
+    machine = machines[0]
+    pool.define(machine)
+    pool.create_claim(machine)
+    pool.until_ready(machine)
+    # /var is on disk in a kind node, and /tmp is not.
+    directory = "/var/lib/homelab-e2e-volume"
+    machine.run(f"rm -rf {directory}; install -d -m 777 {directory}")
+    volume = workload.mount_local_volume(machine.node_name, directory)
+    workload.scale(1)
+    (first_pod,) = workload.running()
+    cluster.until("the pod has written", lambda: first_pod in machine.run(f"cat {directory}/* || true"))
+    identities = uid(machine.node()), uid(cluster.get(volume))
+
+    pool.delete_claim(machine)
+    cluster.until("the node is kept", lambda: not pool.claims(machine) and condition_is(machine.node(), "Suspended"))
+    assert not machine.is_on()
+    assert condition_is(pool.slot(machine), "NodeKept")
+    installation.doctor()
+    pool.create_claim(machine, "again")
+    pool.until_ready(machine)
+
+    (second_pod,) = cluster.until("the pod runs again", workload.running)
+    cluster.until(
+        "both pods have written", lambda: machine.run(f"cat {directory}/*").split() == [first_pod, second_pod]
+    )
+    assert (uid(machine.node()), uid(cluster.get(volume))) == identities
+    assert pool.commands(machine) == ["on", "off", "on"]
+    installation.doctor()
+
+    # Without the volume, the next power-off deletes the Node again.
+    workload.remove()
+    pool.delete_claim(machine)
+    pool.until_off(machine)
+
+
 def test_operator_crash_during_startup_and_shutdown_repeats_no_command(pool, installation, cluster, machines):
     machine, other = machines
     pool.define(machine)

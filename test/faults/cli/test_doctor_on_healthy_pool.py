@@ -44,7 +44,7 @@ def stays_healthy_until(cluster, phase):
 
 @pytest.mark.parametrize("power_control", ["script", "driver", "suspend"])
 def test_doctor_passes_throughout_a_power_cycle(cluster, power_control):
-    cluster.apply_group(deleteNodeObjects=power_control != "suspend")
+    cluster.apply_group(nodeObjects="Keep" if power_control == "suspend" else "Auto")
     cluster.add_machine(
         boot_seconds=10,
         suspends=power_control == "suspend",

@@ -96,7 +96,7 @@ def test_shutdown_is_not_confirmed_while_second_machine_uses_same_node_name(clus
 @pytest.mark.requirement("FAULT-64", "FIELD-100")
 @pytest.mark.parametrize("keeps_node", [False, True])
 def test_autoscaler_sees_current_provider_id_after_second_boot(cluster, keeps_node):
-    cluster.apply_group(deleteNodeObjects=not keeps_node)
+    cluster.apply_group(nodeObjects="Keep" if keeps_node else "Auto")
     cluster.add_machine()
     first = cluster.claim_and_wait_until_ready()
     earlier = cluster.node().spec.provider_id

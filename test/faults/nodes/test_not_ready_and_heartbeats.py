@@ -308,7 +308,7 @@ def test_kubelet_message_with_changing_duration_is_not_rewritten(cluster):
 @pytest.mark.slow
 def test_leases_of_ready_and_off_machines_are_not_read(cluster):
     """No Lease is read for a Ready node or for an unclaimed machine that is off."""
-    cluster.apply_group(deleteNodeObjects=False)
+    cluster.apply_group(nodeObjects="Keep")
     cluster.add_machine("ready")
     cluster.add_machine("off")
     cluster.claim_and_wait_until_ready("ready")

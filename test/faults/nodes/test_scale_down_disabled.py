@@ -19,7 +19,7 @@ SET_BY_OPERATOR = names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR
 
 @pytest.fixture
 def suspending_cluster(cluster):
-    cluster.apply_group(deleteNodeObjects=False)
+    cluster.apply_group(nodeObjects="Keep")
     cluster.add_machine(boot_seconds=5, stop_seconds=3, suspends=True)
     return cluster
 

@@ -8,6 +8,12 @@ from homelab_autoscaler.runtime import MergePatch
 FOREIGN_FINALIZER = "example.com/disks"
 
 
+@pytest.fixture(autouse=True)
+def _pool_deletes_nodes(cluster):
+    """By default, a Node with a finalizer is kept."""
+    cluster.apply_group(nodeObjects="Delete")
+
+
 def set_node_finalizers(cluster, *finalizers, machine="m"):
     patch = MergePatch({"metadata": {"finalizers": list(finalizers) or None}})
     cluster.client.patch(CoreNode, f"node-{machine}", None, patch)

@@ -357,7 +357,7 @@ def test_device_is_probed_after_a_boot_and_again_only_if_it_contradicts(interval
 def test_device_on_after_shutdown_is_mismatch_unless_machine_may_sleep(answer, keeps_node, count):
     with VirtualCluster(settings=Settings(probe_after=60)) as cluster:
         cluster.start()
-        cluster.apply_group(deleteNodeObjects=not keeps_node)
+        cluster.apply_group(nodeObjects="Keep" if keeps_node else "Auto")
         cluster.add_machine(slot=redfish_slot_spec("m"), boot_seconds=2)
         for action in ("on", "off"):
             cluster.set_power_script(action, "m")

@@ -21,7 +21,7 @@ pytestmark = pytest.mark.faults
 @pytest.fixture
 def suspend_cluster(cluster):
     """A cluster that keeps Node objects, with one machine that suspends when it is shut down."""
-    cluster.apply_group(deleteNodeObjects=False)
+    cluster.apply_group(nodeObjects="Keep")
     cluster.add_machine(boot_seconds=5, stop_seconds=3, suspends=True)
     return cluster
 
@@ -259,7 +259,7 @@ def test_machine_whose_node_was_deleted_during_sleep_fails_claim_and_is_suspende
     """A resumed kubelet does not register again, so the claim fails. The machine must not stay on."""
     cluster = suspend_cluster
     claim = cluster.claim_and_wait_until_ready()
-    cluster.apply_group(deleteNodeObjects=True)
+    cluster.apply_group(nodeObjects="Delete")
     cluster.delete_claim(claim)
     cluster.until("gone", lambda: cluster.get(CoreNode, "node-m", None) is None)
     second = cluster.create_claim()

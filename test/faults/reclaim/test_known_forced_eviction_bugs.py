@@ -91,7 +91,7 @@ def test_pod_is_force_deleted_ten_seconds_after_grace_period_when_kubelet_hangs(
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-185")
 def test_stale_ready_condition_is_ignored_after_power_loss_during_drain(cluster):
-    cluster.apply_group(deleteNodeObjects=False)
+    cluster.apply_group(nodeObjects="Keep")
     cluster.add_machine()
     first = cluster.claim_and_wait_until_ready()
     cluster.create_pod("stale")

@@ -323,7 +323,7 @@ def reclaim_while_powering_off(cluster):
 def test_machine_can_be_reclaimed_and_returned_in_every_phase(workstation, reclaim_in_phase):
     cluster = workstation
     cluster.apply_group(
-        deleteNodeObjects=False
+        nodeObjects="Keep"
     )  # Keep the Node object so that it can be annotated while the machine is off.
     if reclaim_in_phase in {reclaim_while_pending, reclaim_while_startup_job_suspended, reclaim_while_booting}:
         ready_claim = cluster.claim_and_wait_until_ready()

@@ -17,7 +17,7 @@ ALWAYS_OPEN = {"windows": [{"from": "00:00", "to": "24:00"}]}
 @pytest.fixture
 def workstation(cluster):
     """A cluster that keeps Node objects, with one machine that has the reclaim agent enabled."""
-    cluster.apply_group(deleteNodeObjects=False)
+    cluster.apply_group(nodeObjects="Keep")
     cluster.add_machine(slot={"killIfCommands": ["steam"]})
     return cluster
 

@@ -119,7 +119,7 @@ def test_manual_cordon_during_boot_blocks_readiness_until_removed(cluster):
 @pytest.mark.requirement("CLAIM-84", "CLAIM-155", "STATE-130")
 def test_lasting_manual_cordon_fails_the_boot_and_is_kept(cluster):
     cluster.add_machine()
-    cluster.apply_group(deleteNodeObjects=False)
+    cluster.apply_group(nodeObjects="Keep")
     claim = cluster.create_claim()
     cluster.until("Node registered", lambda: cluster.node() is not None)
     cordon(cluster)
@@ -178,7 +178,7 @@ def test_drain_blocked_by_pdb_reports_the_pod(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-154", "CLAIM-186", "STATE-128", "FIELD-94")
 def test_kept_node_is_uncordoned_and_untainted_on_next_boot(cluster):
-    cluster.apply_group(deleteNodeObjects=False)
+    cluster.apply_group(nodeObjects="Keep")
     cluster.add_machine()
     first = cluster.claim_and_wait_until_ready()
     cluster.delete_claim(first)

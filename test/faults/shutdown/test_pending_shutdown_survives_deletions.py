@@ -249,7 +249,7 @@ def test_shutdown_is_not_repeated_when_succeeded_job_is_deleted_immediately(clus
 
 @pytest.mark.slow
 def test_pending_shutdown_is_marked_done_before_claim_is_removed(cluster):
-    cluster.apply_group(deleteNodeObjects=False)
+    cluster.apply_group(nodeObjects="Keep")
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.set_power_script("off", "m", seconds=30.0)

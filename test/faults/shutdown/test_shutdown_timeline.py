@@ -414,7 +414,7 @@ class TestVolumesAndNodeObject:
             found = cluster.node().condition("Suspended")
             return found and (found.status, found.reason)
 
-        cluster.apply_group(deleteNodeObjects=False)
+        cluster.apply_group(nodeObjects="Keep")
         claim = start_machine(cluster)
         cluster.set_behaviour("m", suspends=True)
         trigger_shutdown(cluster, claim)

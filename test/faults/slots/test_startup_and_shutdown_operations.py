@@ -295,7 +295,7 @@ def test_registration_or_readiness_timeout_fails_claim_and_powers_off(cluster, s
 @pytest.mark.requirement("CLAIM-155", "STATE-130")
 def test_readiness_gate_timeout_removes_operator_cordon(cluster):
     """The cordon is removed, because Cluster Autoscaler ignores a cordoned node and the machine could stay on."""
-    cluster.apply_group(deleteNodeObjects=False)
+    cluster.apply_group(nodeObjects="Keep")
     cluster.add_machine(startup_taints=(CILIUM_TAINT,), startup_taints_clear=None)
     cluster.add_machine("spare")
     claim = cluster.create_claim()

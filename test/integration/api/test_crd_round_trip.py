@@ -151,7 +151,7 @@ FULL_OBJECTS = [
             ),
             drain=Drain(timeout=timedelta(seconds=90.5), force=False),
             adopt_running_machines=True,
-            delete_node_objects=False,
+            node_objects="Keep",
         ),
         status=GroupStatus(
             manager_away=[{"from": TIMESTAMP, "until": TIMESTAMP}],
@@ -346,7 +346,7 @@ def test_example_sets_every_schema_field(full):
     crd = next(crd for crd in definitions() if crd["spec"]["names"]["kind"] == full.resource.kind)
     schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
     body = full.to_json()
-    set_to_false = {".spec.drain.force", ".spec.deleteNodeObjects"}
+    set_to_false = {".spec.drain.force"}
     for part in ("spec", "status"):
         for path in field_paths(schema["properties"][part], f".{part}"):
             if path.startswith(".spec.power"):

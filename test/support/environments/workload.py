@@ -12,6 +12,7 @@ NAMESPACE = "homelab-e2e"
 _NAME = "work"
 _LABELS = {"app": _NAME}
 _DEPLOYMENTS = f"/apis/apps/v1/namespaces/{NAMESPACE}/deployments"
+_VOLUME = f"/api/v1/persistentvolumes/{NAMESPACE}"
 _PDBS = f"/apis/policy/v1/namespaces/{NAMESPACE}/poddisruptionbudgets"
 
 
@@ -38,6 +39,30 @@ class Workload:
         spec = {"replicas": 0, "selector": {"matchLabels": _LABELS}, "template": template}
         self._cluster.create("/api/v1/namespaces", {"metadata": {"name": NAMESPACE}})
         self._cluster.create(_DEPLOYMENTS, {"metadata": {"name": _NAME}, "spec": spec})
+
+    def mount_local_volume(self, node_name: str, directory: str) -> str:
+        """Give the pods a local volume, to which each appends its name. Return the path of the PersistentVolume."""
+        on_node = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node_name]}]}
+        shared = {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}
+        volume = {
+            "capacity": {"storage": "1Mi"},
+            "local": {"path": directory},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [on_node]}},
+        }
+        claim = {"volumeName": NAMESPACE, "resources": {"requests": {"storage": "1Mi"}}}
+        self._cluster.create("/api/v1/persistentvolumes", {"metadata": {"name": NAMESPACE}, "spec": shared | volume})
+        claims = f"/api/v1/namespaces/{NAMESPACE}/persistentvolumeclaims"
+        self._cluster.create(claims, {"metadata": {"name": _NAME}, "spec": shared | claim})
+        script = (
+            "import os, signal; print(os.environ['HOSTNAME'], file=open('/data/pods', 'a'), flush=True); signal.pause()"
+        )
+        mounted = {"command": ["python", "-c", script], "volumeMounts": [{"name": "data", "mountPath": "/data"}]}
+        pod = {
+            "containers": [self._container | mounted],
+            "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": _NAME}}],
+        }
+        self._cluster.patch(f"{_DEPLOYMENTS}/{_NAME}", {"spec": {"template": {"spec": pod}}})
+        return _VOLUME
 
     def set_replicas(self, replicas: int) -> None:
         self._cluster.patch(f"{_DEPLOYMENTS}/{_NAME}/scale", {"spec": {"replicas": replicas}})
@@ -68,3 +93,5 @@ class Workload:
         path = f"/api/v1/namespaces/{NAMESPACE}"
         self._cluster.delete(path)
         self._cluster.until("the workload is gone", lambda: not self._cluster.get(path))
+        self._cluster.delete(_VOLUME)
+        self._cluster.until("the volume is gone", lambda: not self._cluster.get(_VOLUME))

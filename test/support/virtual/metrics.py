@@ -2,7 +2,7 @@
 
 from prometheus_client import CollectorRegistry
 
-from homelab_api.core import Job
+from homelab_api.core import CoreNode, Job
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.monitoring.activity import ActivityMetrics, ActivityRecorder
 from homelab_autoscaler.monitoring.fleet import FleetCollector, FleetSnapshot, PoolLabel
@@ -14,6 +14,7 @@ class MetricsProbe:
     def __init__(self, cluster, *, is_leader=True):
         operator = cluster.operator
         groups, slots, claims, jobs = map(operator.cache.lister, (Group, Node, NodeClaim, Job))
+        nodes = operator.cache.lister(CoreNode)
         activity = ActivityMetrics()
         observer = ActivityRecorder(
             activity=activity,
@@ -33,7 +34,9 @@ class MetricsProbe:
             operator.handlers[kind].append(("metrics", None, handler))  # A predicate that never enqueues.
         self.registry = CollectorRegistry()
         self.registry.register(activity)
-        self.registry.register(FleetCollector(lambda: FleetSnapshot(groups.list(), slots.list(), claims.list())))
+        self.registry.register(
+            FleetCollector(lambda: FleetSnapshot(groups.list(), slots.list(), claims.list(), nodes=nodes.list()))
+        )
 
     def samples(self):
         """Return all samples of one scrape."""

@@ -95,7 +95,7 @@ def healthy(bundle):
     return DoctorState(
         target=DoctorTarget(("pool",), autoscaler=("kube-system", "ca")),
         groups=(group(),),
-        slots=(slot("one", "w1", [condition("Observed")]),),
+        slots=(slot("one", "w1", [condition("Observed"), condition("NodeKept")]),),
         nodes=(node("w1", {names.LABEL_GROUP: "rack"}), node("cp", {"node-role.kubernetes.io/control-plane": ""})),
         at=NOW,
         crds={crd["metadata"]["name"]: CrdWithSchemas.from_json(crd) for crd in definitions()},
@@ -239,16 +239,15 @@ CASES = {
         lambda _: {"autoscaler": deployment("--cloud-provider=externalgrpc", "--max-node-provision-time=5m")},
         (DoctorCheck.AUTOSCALER, FAIL, "--max-node-provision-time=730s"),
     ),
-    "nodes are kept": (
+    "node is deleted although it has storage": (
         lambda _: {
-            "groups": (group(deleteNodeObjects=False),),
-            "slots": tuple(slot(f"s{number}", f"w{number}") for number in range(4)),
+            "slots": (slot("one", "w1", [condition("NodeKept", "False") | {"reason": "DeletedDespiteStorage"}]),)
         },
-        (DoctorCheck.AUTOSCALER, FAIL, "--ok-total-unready-count=7"),
+        (DoctorCheck.NODE_OBJECTS, WARN, "Set spec.nodeObjects of the Group to Auto"),
     ),
-    "nodes of sleeping machines are kept": (
-        lambda _: {"slots": (redfish_slot(sleep="keepNode"),) * 4},
-        (DoctorCheck.AUTOSCALER, FAIL, "--ok-total-unready-count=7"),
+    "storage cannot be checked": (
+        lambda _: {"slots": (slot("one", "w1", [condition("NodeKept") | {"reason": "StorageUnknown"}]),)},
+        (DoctorCheck.NODE_OBJECTS, WARN, "list PersistentVolumes"),
     ),
 }
 

@@ -207,7 +207,7 @@ def test_repeated_delete_of_a_garbage_collected_claim_keeps_the_next_claim(env):
 
 
 def test_retained_node_with_an_old_provider_id_deletes_the_current_claim(env):
-    env.group(deleteNodeObjects=False)
+    env.group(nodeObjects="Keep")
     (slot,) = env.slots(1)
     env.claim(slot, name="new", phase="ready")
     env.node("lab-0", provider_id="homelab://pool/lab-0/first", created=env.later(-3600))

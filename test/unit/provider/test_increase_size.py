@@ -196,7 +196,7 @@ def test_unavailable_slot_is_not_claimed_or_counted_in_max_size(env, occupy, mes
 
 
 def test_slot_with_a_retained_node_is_free_once_heartbeats_stop(env):
-    env.group(deleteNodeObjects=False)
+    env.group(nodeObjects="Keep")
     (slot,) = env.slots(1)
     env.node(slot.name, ready="Unknown", reason="NodeStatusUnknown")
     assert [claim.slot_name for claim in env.scaler.increase("lab", 1)] == [slot.name]

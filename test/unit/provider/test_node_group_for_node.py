@@ -84,7 +84,7 @@ def test_reclaimed_machine_keeps_its_group_while_the_autoscaler_deletes_it(env, 
 
 
 def test_retained_node_of_a_powered_off_machine_has_no_group(env):
-    env.group(deleteNodeObjects=False)
+    env.group(nodeObjects="Keep")
     env.slots(1)
     env.node("lab-0", ready="Unknown", taints=[names.TAINT_TO_BE_DELETED])
     assert group_of(env, "lab-0") == ""

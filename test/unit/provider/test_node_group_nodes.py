@@ -96,7 +96,7 @@ def test_completed_claim_is_not_listed(env):
 
 @pytest.mark.requirement("CLAIM-193")
 def test_active_claim_replaces_a_failed_boot_with_the_same_id(env):
-    env.group(deleteNodeObjects=False)
+    env.group(nodeObjects="Keep")
     (slot,) = env.slots(1)
     failed = env.claim(slot, name="old", phase="failed", reason="ReadinessGateTimeout")
     env.node("lab-0", provider_id=claim_provider_id(failed))
@@ -162,7 +162,7 @@ def test_instance_id_is_stable_until_the_node_of_this_boot_registers(env, old_no
 
 
 def test_retained_node_provides_the_id_once_it_is_ready(env):
-    env.group(deleteNodeObjects=False)
+    env.group(nodeObjects="Keep")
     (slot,) = env.slots(1)
     kept = env.node("lab-0", provider_id="k3s://lab-0", ready="Unknown")
     claim = env.claim(slot, phase="booting", node_name="lab-0", created=env.later(60))

@@ -248,13 +248,6 @@ def test_pool_without_capacity_gives_warning(make):
     assert not admission(review(make.group(template={"capacity": {"cpu": "4", "memory": "8Gi"}}))).warnings
 
 
-def test_keep_node_sleep_mode_gives_warning(make):
-    power = {"redfish": {"address": "http://bmc", "secretName": "bmc"}, "sleep": "keepNode"}
-    slot = make.slot(spec={"power": power})
-    (result,) = slot_admission(make)(review(slot)).warnings
-    assert "Use restart" in result
-
-
 @pytest.mark.requirement("RECLAIM-47")
 def test_reclaim_pod_spec_warns_that_startup_must_rejoin_cluster(make):
     slot = make.slot(spec={"reclaimPodSpec": {"image": "local"}})

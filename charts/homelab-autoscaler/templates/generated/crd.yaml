@@ -95,13 +95,6 @@ spec:
                     - message: 'too long: use at most 10m'
                       messageExpression: '''"'' + string(self) + ''" is too long: use at most 10m'''
                       rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''10m'')'
-                deleteNodeObjects:
-                  default: true
-                  description: |-
-                    Delete the Node object after powering a machine off. Cluster Autoscaler counts a kept Node as unready.
-
-                    Set this to false if the machines suspend, or if your storage system treats a deleted node as permanently removed.
-                  type: boolean
                 drain:
                   default: {}
                   description: 'How a node is drained before its machine is powered off.'
@@ -199,6 +192,18 @@ spec:
                     - message: 'keys must be NAME or DOMAIN/NAME, such as example.com/rack'
                       messageExpression: '''"'' + self.filter(key, !(key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$'')))[0] + ''" is not a valid key: use NAME or DOMAIN/NAME, such as example.com/rack'''
                       rule: 'self.all(key, key.matches(''^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'') && key.matches(''^([^/]{1,253}/)?[^/]*$''))'
+                nodeObjects:
+                  default: Auto
+                  description: |-
+                    Whether the Node object is kept or deleted when its machine is powered off.
+
+                    `Auto` keeps a Node that has a finalizer, a pinned PersistentVolume or a node-local storage driver, or if that
+                    cannot be checked. Use `Keep` if scripts suspend the machines. With `Delete`, a storage system may delete volumes.
+                  enum:
+                    - Auto
+                    - Keep
+                    - Delete
+                  type: string
                 nodeReadinessTaints:
                   default:
                     - effect: NoSchedule

@@ -197,6 +197,14 @@ spec:
           for: '1h'
           labels:
             severity: warning
+        - alert: HomelabAutoscalerPoweredOff
+          annotations:
+            description: 'This is not a problem. The alert exists to inhibit other alerts for node {{ "{{" }} $labels.node }}.'
+            runbook_url: 'docs/guides/monitoring.md#poweredoff'
+            summary: 'Machine {{ "{{" }} $labels.slot }} was powered off by the operator'
+          expr: 'max by (group, slot, node) (max_over_time(homelab_autoscaler_node_powered_off[5m])) == 1'
+          labels:
+            severity: none
         - alert: HomelabAutoscalerMassFailure
           annotations:
             description: 'Automatic shutdowns are delayed. Check what the machines share, such as a network switch or a circuit breaker.'

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from homelab_api import names
-from homelab_api.core import CoreNode
+from homelab_api.core import CoreNode, CSINode
 from homelab_autoscaler.runtime import MergePatch
 
 if TYPE_CHECKING:
@@ -164,6 +164,18 @@ def suspend(pool: PoolClient, machine: str) -> None:
     pool.until("gone", lambda: pool.phase(claim) == "gone")
 
 
+def local_storage(pool: PoolClient, machine: str) -> None:
+    """A storage driver deregisters during the shutdown. The Node is kept."""
+    node_name = f"node-{machine}"
+    drivers = [{"name": "driver.longhorn.io", "nodeID": node_name}]
+    pool.client.create_json(CSINode, {"metadata": {"name": node_name}, "spec": {"drivers": drivers}}, None)
+    (claim,) = pool.claims()
+    pool.delete_claim(claim)
+    pool.until("the node is cordoned", lambda: pool.node(node_name).spec.unschedulable)
+    pool.client.delete(CSINode, node_name)
+    pool.until("gone", lambda: pool.phase(claim) == "gone")
+
+
 def _boot_and_sleep(pool: PoolClient, machine: str) -> None:
     boot_and_shut_down(pool, machine)
     wait_until_asleep(pool, machine)
@@ -253,11 +265,12 @@ LIFECYCLE_SCENARIOS = (
         suspend,
         before=_boot_and_sleep,
         machine={"suspends": True},
-        group={"deleteNodeObjects": False},
+        group={"nodeObjects": "Keep"},
         # As with the default settings, a killed manager's lock is cleared only after the previous sleep has settled.
         settings={"lock_timeout": 40.0},
         wait_for_end=wait_until_asleep,
     ),
+    Scenario(local_storage, before=boot, wait_for_end=wait_until_asleep, virtual_only=True),
 )
 
 

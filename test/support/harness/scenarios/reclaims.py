@@ -203,7 +203,7 @@ def _wait_until_slot_removed(pool: PoolClient, machine: str) -> None:
     pool.until("its Node is uncordoned", lambda: not pool.node(f"node-{machine}").spec.unschedulable)
 
 
-_KEEP_NODES: Final = {"deleteNodeObjects": False}
+_KEEP_NODES: Final = {"nodeObjects": "Keep"}
 
 RECLAIM_SCENARIOS: Final = (
     Scenario(

@@ -8,7 +8,7 @@ from homelab_autoscaler.cli.output.status_table import powered_on_machines
 from homelab_autoscaler.views.snapshot import PoolSnapshot
 
 GROUP = Group.from_json({"metadata": {"name": "rack"}, "spec": {}})
-GROUP_KEEPING_NODES = Group.from_json({"metadata": {"name": "rack"}, "spec": {"deleteNodeObjects": False}})
+GROUP_KEEPING_NODES = Group.from_json({"metadata": {"name": "rack"}, "spec": {"nodeObjects": "Keep"}})
 POWER_UNKNOWN = {"conditions": [{"type": "PowerUnknown", "status": "True"}]}
 
 

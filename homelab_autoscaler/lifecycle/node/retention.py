@@ -1,0 +1,247 @@
+"""Decides whether a machine's Kubernetes Node is kept or deleted while the machine is off.
+
+Storage systems treat a deleted Node as permanently removed, and some then delete its volumes. With `nodeObjects: Auto`,
+the Node is therefore kept if it has any sign of node-local storage. A CSI driver deregisters when its pod stops, so the
+answer is stored on the slot while the machine runs. The Node is deleted only if neither the stored nor the current
+answer requires it. See docs/guides/storage.md.
+"""
+
+from __future__ import annotations
+
+import json
+import threading
+from dataclasses import dataclass
+from datetime import timedelta
+from enum import StrEnum
+from fnmatch import fnmatchcase
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.conditions import new_condition, sanitize_message
+from homelab_api.control_plane import is_control_plane
+from homelab_api.core import CSINode, PersistentVolume
+from homelab_api.v2alpha1 import NodeObjects, PowerState, SlotCondition
+from homelab_autoscaler.phase import is_being_scaled_down
+from homelab_autoscaler.runtime import ApiError, NotFoundError
+from homelab_autoscaler.slot import annotation_values
+
+if TYPE_CHECKING:
+    from homelab_api.core import CoreNode
+    from homelab_api.core.storage import NodeSelectorTerm
+    from homelab_api.meta import Condition
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.runtime import Client, Clock
+
+DELETED_DESPITE_STORAGE: Final = "DeletedDespiteStorage"
+"""The reason of the `NodeKept` condition if `nodeObjects: Delete` overrides a finding."""
+
+_LOCAL_DRIVERS: Final = (
+    "driver.longhorn.io",
+    "*topolvm*",
+    "*openebs*",
+    "linstor.csi.linbit.com",
+    "directpv-min-io",
+    "pxd.portworx.com",
+    "*hostpath*",
+)
+"""CSI drivers that store data on their nodes. Other such drivers are recognized by their topology keys."""
+_SHARED_LABEL_NAMES: Final = frozenset({"zone", "region", "os", "arch"})
+"""The last part of label keys that many nodes share. Any other key may single out one node."""
+_DRIVER_STARTUP_TIME: Final = timedelta(minutes=10)
+"""For this long after a boot, a missing CSI driver may just not have registered yet."""
+_VOLUME_LIST_MAX_AGE: Final = 60.0
+"""Seconds for which all slots share one list of PersistentVolumes. A deletion always uses a new list."""
+_MAX_DETAIL_LENGTH: Final = 400
+
+
+class StorageReason(StrEnum):
+    """Why `Auto` keeps a Node. The values are reasons of the `NodeKept` condition."""
+
+    DRIVER = "StorageDriver"
+    FINALIZER = "Finalizer"
+    VOLUME = "PinnedVolume"
+    UNKNOWN = "StorageUnknown"
+
+
+@dataclass(frozen=True, slots=True)
+class StorageFinding:
+    """A sign that the Node must not be deleted. `detail` is a clause for messages."""
+
+    reason: StorageReason
+    detail: str
+
+    @classmethod
+    def read(cls, slot: Node) -> StorageFinding | None:
+        """Return the finding that is stored on the slot, or None. An unreadable annotation keeps the Node."""
+        text = slot.metadata.annotations.get(names.ANNOTATION_LOCAL_STORAGE)
+        if text is None:
+            return None
+        try:
+            body = annotation_values.parse_json(text)
+            return cls(StorageReason(body["reason"]), sanitize_message(str(body["detail"]), _MAX_DETAIL_LENGTH))
+        except (ValueError, TypeError, KeyError):
+            return cls(StorageReason.UNKNOWN, f"annotation {names.ANNOTATION_LOCAL_STORAGE} of the slot is unreadable")
+
+    def serialize(self) -> str:
+        """Return the value of the annotation."""
+        return json.dumps({"reason": self.reason, "detail": self.detail}, separators=(",", ":"))
+
+
+class NodeRetention:
+    """Looks for node-local storage. It writes nothing.
+
+    It uses no informers, because a denied watch would keep the operator from starting.
+    """
+
+    def __init__(self, client: Client, clock: Clock) -> None:
+        self._client = client
+        self._clock = clock
+        self._lock = threading.Lock()
+        self._volumes: list[PersistentVolume] = []
+        self._volumes_listed_at = float("-inf")
+
+    def may_delete(self, snapshot: SlotSnapshot, node: CoreNode) -> bool:
+        """Return whether the Node may be deleted, given that its machine is off. Every deletion must ask this."""
+        if not _is_own_node(snapshot) or _configured_reason(snapshot) is not None:
+            return False
+        if _policy(snapshot) is NodeObjects.DELETE:
+            return True
+        return StorageFinding.read(snapshot.slot) is None and self._inspect(node, max_list_age=0) is None
+
+    def assess(self, snapshot: SlotSnapshot) -> tuple[StorageFinding | None, Condition]:
+        """Return the finding to store on the slot, and the slot's `NodeKept` condition.
+
+        A running machine is inspected whatever the pool's setting is, because that can change while the machine is off.
+        """
+        stored = finding = StorageFinding.read(snapshot.slot)
+        node = snapshot.node
+        if node is not None and _is_own_node(snapshot) and not snapshot.shutdown_record.in_progress:
+            if snapshot.power is PowerState.ON:
+                current = self._inspect(node, _VOLUME_LIST_MAX_AGE)
+                stored = finding = current if _replaces(current, stored, snapshot) else stored
+            elif stored is None and _policy(snapshot) is NodeObjects.AUTO and _configured_reason(snapshot) is None:
+                finding = self._inspect(node, _VOLUME_LIST_MAX_AGE)
+                # Storing the finding ends the reads for a machine that is off. A failed read is repeated instead.
+                stored = None if finding is None or finding.reason is StorageReason.UNKNOWN else finding
+        return stored, _condition(snapshot, finding)
+
+    def _inspect(self, node: CoreNode, max_list_age: float) -> StorageFinding | None:
+        """Return the current finding. The driver comes first, because it is the only sign that a shutdown removes."""
+        errors = []
+        reason, detail = StorageReason.UNKNOWN, ""
+        try:
+            if driver := self._find_local_driver(node):
+                reason, detail = StorageReason.DRIVER, f"the node uses the node-local storage driver {driver}"
+        except ApiError as error:
+            errors.append(f"its CSINode cannot be read: {error.message}")
+        if not detail and node.metadata.finalizers:
+            reason, detail = StorageReason.FINALIZER, f"the node has the finalizer {node.metadata.finalizers[0]}"
+        try:
+            if not detail and (volume := self._find_pinned_volume(node, max_list_age)):
+                reason, detail = StorageReason.VOLUME, f"PersistentVolume {volume} is pinned to the node"
+        except ApiError as error:
+            errors.append(f"PersistentVolumes cannot be listed: {error.message}")
+        if not detail and errors:
+            detail = f"the node may have local storage, and {errors[0]}"
+        return StorageFinding(reason, sanitize_message(detail, _MAX_DETAIL_LENGTH)) if detail else None
+
+    def _find_local_driver(self, node: CoreNode) -> str | None:
+        try:
+            drivers = self._client.get(CSINode, node.name).spec.drivers or []
+        except NotFoundError:
+            return None
+        local_drivers = (
+            driver.name
+            for driver in drivers
+            if any(fnmatchcase(driver.name, pattern) for pattern in _LOCAL_DRIVERS)
+            or any(map(_may_identify_node, driver.topology_keys or []))
+        )
+        return min(local_drivers, default=None)
+
+    def _find_pinned_volume(self, node: CoreNode, max_list_age: float) -> str | None:
+        with self._lock:
+            now = self._clock.monotonic()
+            if now - self._volumes_listed_at >= max_list_age:
+                self._volumes = [volume for volume in self._client.list(PersistentVolume).items if volume.node_terms]
+                self._volumes_listed_at = now
+            volumes = self._volumes
+        pinned = (volume.name for volume in volumes if any(_pins(term, node) for term in volume.node_terms))
+        return min(pinned, default=None)
+
+
+def _may_identify_node(label_key: str) -> bool:
+    return label_key.rpartition("/")[2] not in _SHARED_LABEL_NAMES
+
+
+def _pins(term: NodeSelectorTerm, node: CoreNode) -> bool:
+    """Return whether a term of a volume's node affinity selects the Node by more than, for example, its zone.
+
+    The Node's name counts even if the label is missing, because a driver may not have set its label yet.
+    """
+    requirements = [
+        entry
+        for entry in (*term.match_expressions, *term.match_fields)
+        if entry.operator == "In" and _may_identify_node(entry.key)
+    ]
+    if any(node.name in entry.values for entry in requirements):
+        return True
+    return bool(requirements) and all(node.metadata.labels.get(entry.key) in entry.values for entry in requirements)
+
+
+def _replaces(current: StorageFinding | None, stored: StorageFinding | None, snapshot: SlotSnapshot) -> bool:
+    """Return whether the current answer for a Ready Node replaces the stored one.
+
+    A driver is also missing after a drain, after Cluster Autoscaler has evicted its pod, and for a while after a boot.
+    So a stored finding is dropped only while the node is in normal use.
+    """
+    if stored is None or (current is not None and current.reason is StorageReason.DRIVER):
+        return True
+    if current is not None and current.reason is StorageReason.UNKNOWN:
+        return False
+    if snapshot.node is None or snapshot.unusable_reason is not None or is_being_scaled_down(snapshot.node):
+        return False
+    if stored.reason is not StorageReason.DRIVER:
+        return True
+    claim = snapshot.owning_claim
+    ready_at = claim.status.ready_at if claim is not None and claim.wants_machine else None
+    return ready_at is not None and snapshot.now >= ready_at + _DRIVER_STARTUP_TIME
+
+
+def _is_own_node(snapshot: SlotSnapshot) -> bool:
+    return not snapshot.identity.wrong_machine_message and not snapshot.namespace_conflict
+
+
+def _policy(snapshot: SlotSnapshot) -> NodeObjects:
+    """Return the pool's setting. The Node is kept if the Group is missing or needs a newer version of the operator."""
+    group = snapshot.group
+    return NodeObjects.KEEP if group is None or group.spec.unsupported_reason else group.spec.node_objects
+
+
+def _configured_reason(snapshot: SlotSnapshot) -> tuple[str, str] | None:
+    """Return the condition reason and a clause if the Node is kept regardless of its storage, or None."""
+    if snapshot.node is not None and is_control_plane(snapshot.node):
+        return "ControlPlane", "it is a control plane node"
+    if _policy(snapshot) is NodeObjects.KEEP:
+        return "PoolSetting", "the Group sets nodeObjects: Keep"
+    if snapshot.slot.always_keeps_node(snapshot.group):
+        return "Sleep", "the slot sets power.sleep: keepNode"
+    return None
+
+
+def _condition(snapshot: SlotSnapshot, finding: StorageFinding | None) -> Condition:
+    kept = _configured_reason(snapshot)
+    if kept is None and finding is not None and _policy(snapshot) is NodeObjects.AUTO:
+        kept = finding.reason, finding.detail
+    if kept is not None:
+        reason, clause = kept
+        message = f"the Node object is kept while the machine is off, because {clause}"
+        return new_condition(SlotCondition.NODE_KEPT, True, reason, message)
+    if _policy(snapshot) is NodeObjects.AUTO:
+        reason, clause = "NoLocalStorage", "no node-local storage has been found"
+    elif finding is None or finding.reason is StorageReason.UNKNOWN:
+        reason, clause = "PoolSetting", "the Group sets nodeObjects: Delete"
+    else:
+        reason, clause = DELETED_DESPITE_STORAGE, f"the Group sets nodeObjects: Delete, although {finding.detail}"
+    message = f"the Node object is deleted after a power-off, because {clause}"
+    return new_condition(SlotCondition.NODE_KEPT, False, reason, message)

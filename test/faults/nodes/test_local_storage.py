@@ -1,0 +1,186 @@
+"""Which Node objects are kept while their machine is off."""
+
+import pytest
+from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
+
+from homelab_api import names
+from homelab_api.core import CoreNode, CSINode, PersistentVolume, VolumeAttachment
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+
+def add_finalizer(cluster):
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"finalizers": ["topolvm.io/node"]}}))
+
+
+def add_volume(cluster, key="kubernetes.io/hostname", value="node-m", kind="matchExpressions"):
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"labels": {"zone": "a", "disk": "7"}}}))
+    term = {kind: [{"key": key, "operator": "In", "values": [value]}]}
+    spec = {"local": {"path": "/data"}, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}
+    cluster.client.create_json(PersistentVolume, {"metadata": {"name": "data"}, "spec": spec}, None)
+
+
+def add_driver(cluster, name="driver.longhorn.io", topology_keys=None):
+    drivers = [{"name": name, "nodeID": "node-m", "topologyKeys": topology_keys}]
+    cluster.client.create_json(CSINode, {"metadata": {"name": "node-m"}, "spec": {"drivers": drivers}}, None)
+
+
+def remove_driver(cluster):
+    cluster.client.patch(CSINode, "node-m", None, MergePatch({"spec": {"drivers": None}}))
+
+
+def deny_reads(cluster, path):
+    cluster.intercept_requests(RequestDenier([(RequestPattern("GET", path), RBAC_DENIAL)]).respond)
+
+
+def attach_volume(cluster):
+    spec = {"attacher": "csi.example", "nodeName": "node-m", "source": {"persistentVolumeName": "shared"}}
+    cluster.client.create_json(VolumeAttachment, {"metadata": {"name": "csi-shared"}, "spec": spec}, None)
+
+
+def boot(cluster):
+    if cluster.slot() is None:
+        cluster.add_machine(boot_seconds=5)
+    return cluster.claim_and_wait_until_ready()
+
+
+def power_off(cluster, claim, during_drain=lambda: None):
+    cluster.delete_claim(claim)
+    cluster.until("cordoned", lambda: cluster.node().spec.unschedulable)
+    during_drain()
+    cluster.until("gone", lambda: cluster.phase(claim) == "gone", step=5)
+    cluster.run(5)
+    assert cluster.power() == "off"
+
+
+def outcome(cluster):
+    """Return whether the Node is intact, and the reason that the slot reports."""
+    (condition,) = [entry for entry in cluster.slot().status.conditions if entry.type == "NodeKept"]
+    is_kept = cluster.node() is not None and not cluster.node().deleting
+    assert condition.status == str(is_kept)
+    return is_kept, condition.reason
+
+
+DELETED = (False, "NoLocalStorage")
+STORAGE = {
+    "finalizer": (add_finalizer, (True, "Finalizer")),
+    "volume": (add_volume, (True, "PinnedVolume")),
+    "volume by field": (lambda c: add_volume(c, "metadata.name", kind="matchFields"), (True, "PinnedVolume")),
+    "volume by own label": (lambda c: add_volume(c, "disk", "7"), (True, "PinnedVolume")),
+    "volume of another node": (lambda c: add_volume(c, value="node-other"), DELETED),
+    "volume of a zone": (lambda c: add_volume(c, "zone", "a"), DELETED),
+    "known driver": (add_driver, (True, "StorageDriver")),
+    "driver with node topology": (lambda c: add_driver(c, "lvm.test", ["lvm.test/node"]), (True, "StorageDriver")),
+    "network driver": (lambda c: add_driver(c, "nfs.csi.k8s.io", ["topology.kubernetes.io/zone"]), DELETED),
+}
+
+
+@pytest.mark.matrix(short=3)
+@pytest.mark.requirement("STORAGE-1")
+@pytest.mark.parametrize("storage", STORAGE)
+def test_auto_keeps_only_node_with_local_storage(cluster, storage):
+    add_storage, expected = STORAGE[storage]
+    claim = boot(cluster)
+    add_storage(cluster)
+    power_off(cluster, claim)
+    assert outcome(cluster) == expected
+
+
+@pytest.mark.requirement("STORAGE-1")
+@pytest.mark.parametrize(
+    ("setting", "add_storage", "expected"),
+    [("Keep", lambda _: None, (True, "PoolSetting")), ("Delete", add_driver, (False, "DeletedDespiteStorage"))],
+)
+def test_pool_setting_overrides_storage(cluster, setting, add_storage, expected):
+    cluster.apply_group(nodeObjects=setting)
+    claim = boot(cluster)
+    add_storage(cluster)
+    power_off(cluster, claim)
+    assert outcome(cluster) == expected
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("STORAGE-2")
+@pytest.mark.parametrize("path", [".*/persistentvolumes", ".*/csinodes/.*"])
+def test_node_is_kept_if_storage_cannot_be_checked(cluster, path):
+    deny_reads(cluster, path)
+    power_off(cluster, boot(cluster))
+    assert outcome(cluster) == (True, "StorageUnknown")
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("STORAGE-2")
+@pytest.mark.parametrize(
+    "value", ["", "null", "[1]", '{"reason":[],"detail":1}', "[" * 5000], ids=lambda text: text[:9]
+)
+def test_unreadable_stored_answer_keeps_node(cluster, value):
+    power_off(cluster, boot(cluster), lambda: cluster.annotate(cluster.slot(), {names.ANNOTATION_LOCAL_STORAGE: value}))
+    assert outcome(cluster) == (True, "StorageUnknown")
+
+
+@pytest.mark.requirement("STORAGE-3")
+def test_driver_that_deregisters_keeps_node_until_machine_has_run_without_it(cluster):
+    claim = boot(cluster)
+    add_driver(cluster)
+    power_off(cluster, claim, lambda: (remove_driver(cluster), cluster.restart()))
+    assert outcome(cluster) == (True, "StorageDriver")
+
+    power_off(cluster, boot(cluster))  # Before the driver could register again.
+    assert outcome(cluster) == (True, "StorageDriver")
+
+    claim = boot(cluster)
+    cluster.until("forgotten", lambda: not cluster.condition(cluster.slot(), "NodeKept"), step=60)
+    power_off(cluster, claim)
+    assert outcome(cluster) == DELETED
+
+
+@pytest.mark.requirement("STORAGE-3")
+def test_volume_that_appears_during_drain_keeps_node_until_it_is_deleted(cluster):
+    power_off(cluster, boot(cluster), lambda: add_volume(cluster))
+    assert outcome(cluster) == (True, "PinnedVolume")
+    claim = boot(cluster)
+    cluster.client.delete(PersistentVolume, "data")
+    power_off(cluster, claim)
+    assert outcome(cluster) == DELETED
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("STORAGE-3")
+def test_change_from_keep_to_auto_while_off_keeps_node_with_storage(cluster):
+    cluster.apply_group(nodeObjects="Keep")
+    claim = boot(cluster)
+    add_driver(cluster)
+    power_off(cluster, claim, lambda: remove_driver(cluster))
+    cluster.apply_group(nodeObjects="Auto")
+    cluster.run(5)
+    assert outcome(cluster) == (True, "StorageDriver")
+
+
+@pytest.mark.matrix(short=2)
+@pytest.mark.requirement("STORAGE-4")
+@pytest.mark.parametrize(
+    ("setting", "prepare", "is_reused"),
+    [
+        ("Auto", add_finalizer, True),
+        ("Auto", add_volume, True),
+        ("Auto", add_driver, True),
+        ("Auto", attach_volume, True),
+        ("Auto", lambda cluster: deny_reads(cluster, ".*/volumeattachments"), True),
+        ("Delete", attach_volume, True),
+        ("Delete", add_volume, False),
+    ],
+)
+def test_boot_reuses_stale_node_with_storage(cluster, setting, prepare, is_reused):
+    cluster.apply_group(nodeObjects=setting)
+    cluster.kill_operator()
+    cluster.add_machine(on=True, boot_seconds=2)
+    cluster.until("registered", cluster.node)
+    stale = cluster.node()
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+    cluster.run(60)
+    prepare(cluster)
+    claim = cluster.create_claim()
+    cluster.start()
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready")
+    assert (cluster.node().uid == stale.uid) is is_reused
