@@ -138,6 +138,26 @@ def test_failed_startup_job_fails_claim_and_slot_returns_to_off(lab, create_slot
             lab.kubectl("delete", "nodeclaim", claim["metadata"]["name"], "--timeout=60s")
 
 
+@pytest.mark.parametrize("mounts_secret", [False, True])
+def test_failed_script_shows_its_log_only_if_it_mounts_no_secret(lab, create_slot, wait_until, mounts_secret):
+    name = f"log-{str(mounts_secret).lower()}"
+    body = slot(name)
+    del body["spec"]["power"]
+    body["spec"]["startupPodSpec"] = script("seq 1000; echo the plug is out >&2; exit 1")
+    body["spec"]["shutdownPodSpec"] = script("exit 0")
+    if mounts_secret:
+        volume = {"name": "login", "mountPath": "/login", "secretName": pool.credentials()["metadata"]["name"]}
+        body["spec"]["startupPodSpec"]["volumes"] = [volume]
+    create_slot(body)
+    lab.until_phase(name, "off")
+
+    error = lab.cli("claim", name, "--wait", check=False).stderr
+
+    assert ("the plug is out" in error, "kubectl logs job/" in error) == (not mounts_secret, mounts_secret), error
+    lab.until_phase(name, "off")
+    wait_until(lambda: not any(claim["metadata"].get("finalizers") for claim in lab.get("nodeclaims")))
+
+
 def test_manager_without_crds_exits_with_install_command(bare_sandbox):
     done = bare_sandbox.cli(*bare_sandbox.manager_arguments(), check=False)
 

@@ -24,10 +24,11 @@ class PodVolume(KubeModel):
 
 
 class PodContainer(KubeModel):
-    """The name and image of a container."""
+    """The fields of a container that identify it and explain its failure."""
 
     name: str = ""
     image: str = ""
+    termination_message_policy: str = ""
 
 
 class PodSpec(KubeModel):
@@ -35,6 +36,7 @@ class PodSpec(KubeModel):
 
     node_name: str = ""
     containers: list[PodContainer] = Field(default_factory=list)
+    init_containers: list[PodContainer] = Field(default_factory=list)
     volumes: list[PodVolume] = Field(default_factory=list)
 
 

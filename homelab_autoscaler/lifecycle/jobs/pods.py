@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from datetime import datetime
 
+    from homelab_api.core.pod import ContainerStatus
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.settings import Settings
 
@@ -338,6 +339,7 @@ _COMMAND_LINE_AS_EXECUTABLE: Final = re.compile(r"""(exec: \\?"|executable file 
 The match ends after the first word. For example, in `exec: "tool -P secret": not found` it is `exec: "tool`.
 """
 _MAX_PROBLEM_LENGTH: Final = 600
+_MAX_LOG_LENGTH: Final = 500
 
 
 def problem_from_status(pod: Pod) -> str:
@@ -352,12 +354,27 @@ def problem_from_status(pod: Pod) -> str:
         location = f" in container {entry.name}" if len(statuses) > 1 else ""
         code, message = entry.terminated or (0, "")
         if code:
-            return _format_problem(f"{entry.termination_reason or 'Error'} (exit code {code}){location}", message)
+            reason = f"{entry.termination_reason or 'Error'} (exit code {code}){location}"
+            return _format_problem(reason, _explain_exit(pod, entry, message))
         if entry.waiting_reason and entry.waiting_reason not in STARTING_REASONS:
             waiting = entry.state["waiting"] or {}
             return _format_problem(entry.waiting_reason + location, str(waiting.get("message") or ""))
     unschedulable = (entry for entry in status.conditions if (entry.type, entry.status) == ("PodScheduled", "False"))
     return next((_format_problem(entry.reason, entry.message) for entry in unschedulable), "")
+
+
+def _explain_exit(pod: Pod, container: ContainerStatus, message: str) -> str:
+    """Return the end of a failed container's log if the kubelet reports it, or else the command that shows the log."""
+    if container.termination_reason != "Error":
+        return message  # The message comes from the container runtime.
+    if len(message) > _MAX_LOG_LENGTH:
+        return f"…{message[-_MAX_LOG_LENGTH:]}"  # A script prints its error last.
+    owner = pod.metadata.controller_owner()
+    specs = (*pod.spec.containers, *pod.spec.init_containers)
+    policy = next((spec.termination_message_policy for spec in specs if spec.name == container.name), "")
+    if message or policy != "File" or owner is None or owner.kind != "Job":
+        return message
+    return f"to see its log, run `kubectl logs job/{owner.name} -c {container.name} -n {pod.namespace}`"
 
 
 def problem_from_events(pod_events: Sequence[CoreEvent]) -> str:

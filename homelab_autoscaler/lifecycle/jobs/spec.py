@@ -176,9 +176,22 @@ def _pod_spec(  # noqa: PLR0917 - see build_job
         spec["initContainers"] = init_containers
     if pod.service_account and token_not_mounted_reason(pod, options.token_accounts) is None:
         mount_service_account_token(spec, pod)
+    _report_logs_on_error(spec, except_container=CONTAINER if command.request is not None else "")
     if options.priority_class:
         spec["priorityClassName"] = options.priority_class
     return spec
+
+
+def _report_logs_on_error(spec: JsonObject, except_container: str) -> None:
+    """Make the end of a failed script's log its termination message, unless the script can read credentials.
+
+    The message is copied to conditions, events and notifications, which more users can read than the log.
+    """
+    credentials = {volume["name"] for volume in spec["volumes"] if "configMap" not in volume}
+    for container in (*spec.get("initContainers", ()), *spec["containers"]):
+        mounted = {mount["name"] for mount in container["volumeMounts"]}
+        if container["name"] != except_container and not mounted & credentials:
+            container["terminationMessagePolicy"] = "FallbackToLogsOnError"
 
 
 def _container(name: str, spec: ContainerSpec, job_env: Mapping[str, str]) -> JsonObject:

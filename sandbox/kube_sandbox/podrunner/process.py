@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from kube_sandbox.podrunner.logs import LogWriter
 
 _READ_SIZE: Final = 64 * 1024
+_MAX_LOG_TAIL_BYTES: Final = 2048
 _MAX_TERMINATION_MESSAGE_BYTES: Final = 4096
 _OUTPUT_DRAIN_SECONDS: Final = 2.0
 """How long to keep reading output after the process exits. Its group has been killed, so no new output comes."""
@@ -36,6 +37,8 @@ class ContainerProcess:
         clock: SandboxClock,
         termination_log: Path,
         on_exit: Callable[[], None],
+        *,
+        logs_on_error: bool,
     ) -> None:
         """Supervise a process that `start_process` has just started."""
         self._process = process
@@ -44,6 +47,8 @@ class ContainerProcess:
         self._clock = clock
         self._termination_log = termination_log
         self._on_exit = on_exit
+        self._logs_on_error = logs_on_error
+        self._output_tail = b""
         self._result = asyncio.get_running_loop().create_task(self._supervise(), name=f"process {process.pid}")
 
     @property
@@ -89,13 +94,17 @@ class ContainerProcess:
             self._on_exit()
         now: datetime = self._clock.now()
         if code >= 0:
-            return ContainerExit(code, now, message=_read_termination_message(self._termination_log))
+            message = _read_termination_message(self._termination_log)
+            if code and not message and self._logs_on_error:
+                message = self._output_tail.decode(errors="replace")
+            return ContainerExit(code, now, message=message)
         signal_number = -code
         return ContainerExit(128 + signal_number, now, message=f"terminated by {signal.Signals(signal_number).name}")
 
     async def _read(self) -> None:
         while data := await self._output_reader.read(_READ_SIZE):
             self._writer.feed(data)
+            self._output_tail = (self._output_tail + data)[-_MAX_LOG_TAIL_BYTES:]
 
 
 async def start_process(
@@ -107,11 +116,12 @@ async def start_process(
     clock: SandboxClock,
     termination_log: Path,
     on_exit: Callable[[], None],
+    logs_on_error: bool = False,
 ) -> ContainerProcess:
     """Start a process in its own process group.
 
-    Whatever the process writes to `termination_log` becomes its termination message. `on_exit` is called when the
-    process exits or fails to start.
+    Whatever the process writes to `termination_log` becomes its termination message. With `logs_on_error`, the end of
+    its output is used if it fails without writing one. `on_exit` is called when the process exits or fails to start.
 
     Raises:
         StartError: The process cannot be started. The message uses a container runtime's wording.
@@ -140,7 +150,9 @@ async def start_process(
     transport, _ = await loop.connect_read_pipe(
         lambda: asyncio.StreamReaderProtocol(output), os.fdopen(read_fd, "rb", buffering=0)
     )
-    return ContainerProcess(process, (output, transport), writer, clock, termination_log, on_exit)
+    return ContainerProcess(
+        process, (output, transport), writer, clock, termination_log, on_exit, logs_on_error=logs_on_error
+    )
 
 
 def _read_termination_message(path: Path) -> str:

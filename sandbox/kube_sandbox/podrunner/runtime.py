@@ -112,6 +112,7 @@ class ProcessRuntime:
             clock=self._clock,
             termination_log=termination_log,
             on_exit=lambda: self._logs.mark_complete(uid, name, attempt),
+            logs_on_error=container.get("terminationMessagePolicy") == "FallbackToLogsOnError",
         )
         self._processes.add(process)
         return process

@@ -184,6 +184,20 @@ def test_token_is_mounted_only_for_allowed_service_accounts(make):
     assert mounts[-1] == {"name": projected["name"], "mountPath": TOKEN_MOUNT_PATH, "readOnly": True}
 
 
+@pytest.mark.parametrize(
+    ("pod_fields", "reports_log"),
+    [
+        ({}, True),
+        ({"volumes": [{"name": "script", "mountPath": "/script", "configMapName": "script"}]}, True),
+        ({"volumes": [{"name": "login", "mountPath": "/login", "secretName": "login"}]}, False),
+        ({"serviceAccount": "power"}, False),
+    ],
+)
+def test_failed_script_reports_its_log_only_if_it_has_no_credentials(make, pod_fields, reports_log):
+    (container,) = build_pod_spec(make, JobOptions(token_accounts=("*",)), **pod_fields)["containers"]
+    assert (container.get("terminationMessagePolicy") == "FallbackToLogsOnError") == reports_log
+
+
 @pytest.mark.parametrize(("job_timeout", "token_lifetime"), [(60, 600), (300, 600), (601, 601), (86400, 86400)])
 def test_token_lifetime_is_job_timeout_but_at_least_ten_minutes(make, job_timeout, token_lifetime):
     options = JobOptions(token_accounts=("*",))
