@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 import structlog
 
 from homelab_api import names
-from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_api.v2alpha1 import Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.lifecycle import events
@@ -26,7 +26,7 @@ from homelab_autoscaler.lifecycle.node.powered_off import clear_suspended
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.phase.energy import power_unknown_since
 from homelab_autoscaler.reclaim.request import clear_request
-from homelab_autoscaler.runtime import ConflictError, NotFoundError, Result
+from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError, Result
 from homelab_autoscaler.slot import pending_shutdown
 
 if TYPE_CHECKING:
@@ -45,6 +45,7 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
         # The finalizer is already gone, for example removed by a user. Keep managing a machine that may be on.
         return not (claim_holds_machine or snapshot.has_pending_shutdown)
     if conditions.is_abandoned(slot):
+        _abandon_claims(deps, snapshot)
         _remove_finalizer(deps, slot)
         return True
     if snapshot.reclaim is not None:
@@ -57,6 +58,15 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
         _clean_up_node(deps, snapshot)
     _remove_finalizer(deps, slot)
     return True
+
+
+def _abandon_claims(deps: Dependencies, snapshot: SlotSnapshot) -> None:
+    """Copy the `abandon` annotation to the slot's claims, which cannot read it once the slot is gone."""
+    for claim in snapshot.claims:
+        if claim.holds_machine and claim.metadata.annotations.get(names.ANNOTATION_ABANDON) != claim.uid:
+            patch = MergePatch({"metadata": {"uid": claim.uid, "annotations": {names.ANNOTATION_ABANDON: claim.uid}}})
+            with contextlib.suppress(NotFoundError):
+                deps.client.patch(NodeClaim, claim.name, claim.namespace, patch)
 
 
 def _may_be_running(snapshot: SlotSnapshot) -> bool:

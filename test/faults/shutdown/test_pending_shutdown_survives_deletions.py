@@ -267,3 +267,18 @@ def test_pending_shutdown_is_marked_done_before_claim_is_removed(cluster):
     assert record is not None
     assert record.claim_uid == claim.uid
     assert not record.is_pending
+
+
+@pytest.mark.parametrize("operator_is_running", [True, False])
+def test_abandoning_a_deleted_slot_also_frees_its_claim(cluster, operator_is_running):
+    cluster.add_machine(boot_seconds=3.0)
+    cluster.set_power_script("off", "m", image_missing=True)
+    cluster.claim_and_wait_until_ready()
+    if not operator_is_running:
+        cluster.kill_operator()
+    cluster.client.delete(Node, "m", "lab")
+    cluster.run(20)
+    cluster.annotate(cluster.slot(), {names.ANNOTATION_ABANDON: cluster.slot().uid})
+    cluster.restart()
+    cluster.until("both are gone", lambda: cluster.slot() is None and not cluster.claims(), within=30)
+    assert cluster.power() == "up"

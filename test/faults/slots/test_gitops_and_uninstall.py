@@ -123,9 +123,7 @@ def test_namespace_deletion_with_running_machine_needs_human_until_abandoned(clu
     cluster.run(120)
     assert cluster.phase(claim) == "ready"
     assert is_claim_deleting(cluster, claim)
-    for found in (cluster.refetch(claim), cluster.slot()):
-        patch = {"metadata": {"annotations": {names.ANNOTATION_ABANDON: found.uid}}}
-        cluster.client.patch(type(found), found.name, "lab", MergePatch(patch))
+    cluster.annotate(cluster.slot(), {names.ANNOTATION_ABANDON: cluster.slot().uid})
     cluster.until("all objects are gone", lambda: cluster.slot() is None and cluster.claims() == [])
     assert cluster.node() is not None, "the node of a machine that may be on is left alone"
 
