@@ -6,6 +6,7 @@ The manager writes one ConfigMap per node. The file format is that of https://gi
 from __future__ import annotations
 
 import logging
+import re
 import tomllib
 from dataclasses import dataclass, replace
 from http import HTTPStatus
@@ -23,6 +24,9 @@ if TYPE_CHECKING:
 
 _MIN_POLL_INTERVAL_MS: Final = 20
 """Minimum poll interval in milliseconds. Faster polling would take too much CPU from the machine's owner."""
+_MAX_POLL_INTERVAL_MS: Final = 60_000
+_LONG_DOTTED_KEY: Final = re.compile(r"^[^=#\n.]*(?:\.[^=\n.]*){100}", re.MULTILINE)
+"""The TOML parser needs quadratic memory for a key such as `a.a.a`. A long one would exceed the pod's limit."""
 
 
 class AgentConfigError(ValueError):
@@ -68,15 +72,20 @@ def parse_config(text: str) -> AgentConfig:
     Raises:
         AgentConfigError: The text is malformed. Unknown keys are rejected, because they may be typos.
     """
+    if _LONG_DOTTED_KEY.search(text):
+        raise AgentConfigError("keys are nested too deeply")
     try:
         values: dict[str, Any] = tomllib.loads(text)
-    except tomllib.TOMLDecodeError as error:
+    except RecursionError as error:
+        raise AgentConfigError("values are nested too deeply") from error
+    except ValueError as error:  # Invalid TOML, or an integer with too many digits.
         raise AgentConfigError(str(error)) from error
     commands = _pop_patterns(values, "match_commands")
     arguments = _pop_patterns(values, "match_argv_substrings")
     interval = values.pop("poll_interval_ms", POLL_INTERVAL_MS)
-    if type(interval) is not int or interval <= 0:
-        raise AgentConfigError(f"poll_interval_ms must be a positive integer, got {interval!r}")
+    if type(interval) is not int or not 0 < interval <= _MAX_POLL_INTERVAL_MS:
+        # The value is left out, because formatting a huge or deeply nested one can fail too.
+        raise AgentConfigError(f"poll_interval_ms must be an integer from 1 to {_MAX_POLL_INTERVAL_MS}")
     if values:
         raise AgentConfigError(f"unknown key {', '.join(sorted(values))}")
     return AgentConfig(commands, arguments, max(interval, _MIN_POLL_INTERVAL_MS) / 1000)

@@ -15,6 +15,7 @@ import select
 import socket
 import struct
 import sys
+import time
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -42,12 +43,24 @@ _BUFFER_SIZE: Final = 1 << 20
 _MAX_MESSAGE_SIZE: Final = 4096
 _DISCARD_STDOUT: Final = ((os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0),)
 """The `posix_spawn` file action that redirects file descriptor 1 to /dev/null."""
-_ACK_TIMEOUT: Final = 0.2
+_ACK_TIMEOUT: Final = 1.0
 """Seconds to wait for the acknowledgement. Only very old kernels send it asynchronously."""
 
 
 class EventsUnavailableError(Exception):
     """Kernel process events are not available to this process. The message says why."""
+
+
+def _describe_wrong_network_namespace() -> str:
+    """Explain why the kernel has no process connector in this network namespace."""
+    try:
+        # The files in /proc/PID/net belong to the network namespace. Unlike /proc/PID/ns, every user may read them.
+        shares_node_network = Path("/proc/1/net/dev").stat().st_ino == Path("/proc/self/net/dev").stat().st_ino
+    except OSError:
+        shares_node_network = False
+    if shares_node_network and os.getpid() != 1:
+        return "process events are not available, because the node itself runs in a container, for example with kind"
+    return "process events are only available in the host's network namespace (set hostNetwork: true on the pod)"
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,14 +100,10 @@ class KernelEvents:
         except OSError as error:
             self._socket.close()
             if error.errno == errno.ECONNREFUSED:
-                message = (
-                    "process events are only available in the host's network namespace (set hostNetwork: true on the "
-                    "pod)"
-                )
-                raise EventsUnavailableError(message) from error
+                raise EventsUnavailableError(_describe_wrong_network_namespace()) from error
             raise EventsUnavailableError(
                 f"the kernel denied access to process events ({error.strerror}). Older kernels require CAP_NET_ADMIN: "
-                "set the Helm value agent.olderKernels=true, or apply config/agent-older-kernels with Kustomize"
+                "set the Helm value agent.olderKernels=true, or use config/agent-older-kernels with Kustomize"
             ) from error
         if not acknowledged:
             self._socket.close()
@@ -190,7 +199,9 @@ class KernelEvents:
         self._send(request, request_id)
         poll = select.poll()
         poll.register(self._socket, select.POLLIN)
-        while poll.poll(_ACK_TIMEOUT * 1000):
+        # Other subscribers' events arrive here too, so the timeout must not start again after each message.
+        deadline = time.monotonic() + _ACK_TIMEOUT
+        while (time_left := deadline - time.monotonic()) > 0 and poll.poll(time_left * 1000):
             try:
                 data = self._socket.recv(_MAX_MESSAGE_SIZE)
             except OSError as error:

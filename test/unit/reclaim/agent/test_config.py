@@ -66,3 +66,23 @@ def test_malformed_config_is_ignored_and_missing_config_disables_matching():
     assert wanted.update({"data": {}}).is_empty
     wanted.update(config_map("match_commands = ['java']"))
     assert wanted.update(None).is_empty
+
+
+@pytest.mark.requirement("AGENT-2")
+@pytest.mark.parametrize(
+    "text",
+    [
+        pytest.param(f"match_commands = {'[' * 5000}{']' * 5000}", id="nested arrays"),
+        pytest.param(f"a = {'{a = ' * 5000}1{'}' * 5000}", id="nested tables"),
+        pytest.param(f"poll_interval_ms{'.a' * 200_000} = 1", id="nested keys"),
+        pytest.param(f"poll_interval_ms = {'9' * 5000}", id="too many digits"),
+        pytest.param(f"poll_interval_ms = {'9' * 400}", id="too large for a float"),
+        pytest.param(f"poll_interval_ms = 0x{'f' * 5000}", id="too large to print"),
+        pytest.param(f"poll_interval_ms = {2**40}", id="too large for poll"),
+    ],
+)
+def test_hostile_config_keeps_the_last_valid_one(text):
+    store = ConfigStore("agents", "rack-1", lambda _: None)
+    valid = store.update(config_map(render_config(["java", "a." * 120])))
+    assert valid.commands == (b"java",)
+    assert store.update(config_map(text)) == valid

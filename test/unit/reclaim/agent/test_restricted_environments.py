@@ -4,10 +4,14 @@ Each test runs a real subprocess. If the host does not permit the restriction, t
 events are unavailable on such a host too, and the subprocess must report that.
 """
 
+import socket
 import subprocess
 import sys
+from types import SimpleNamespace
 
 import pytest
+
+from homelab_autoscaler.reclaim.agent import kernel_events
 
 PROGRAM = """
 import os, sys, subprocess
@@ -93,3 +97,24 @@ def test_agent_detects_hidepid_mount(run_restricted):
     hide = f'mount -t proc -o hidepid=2 proc /proc && exec {drop_privileges} "$@"'
     output = run_restricted("unshare", "--mount", "sh", "-c", hide, "sh")
     assert output is None or "blind: /proc is mounted with hidepid" in output
+
+
+def test_agent_on_a_node_in_a_container_does_not_ask_for_host_network(run_restricted):
+    """As on a kind node, the agent shares its network namespace with PID 1, and that namespace is not the host's."""
+    output = run_restricted("unshare", "--net", "--pid", "--fork", "--mount-proc", "sh", "-c", '"$@"; true', "sh")
+    assert output is None or ("the node itself runs in a container" in output and "hostNetwork" not in output)
+
+
+def test_wait_for_acknowledgement_ends_although_other_events_keep_arriving(monkeypatch):
+    monkeypatch.setattr(kernel_events, "_ACK_TIMEOUT", 0.05)
+    ours, kernel = socket.socketpair(type=socket.SOCK_DGRAM)
+    with ours, kernel:
+        kernel.send(b"an unrelated event")
+        endless = SimpleNamespace(
+            fileno=ours.fileno,
+            recv=lambda size: ours.recv(size, socket.MSG_PEEK),
+            **dict.fromkeys(("setsockopt", "bind", "setblocking", "send", "close"), lambda *_: None),
+        )
+        monkeypatch.setattr(socket, "socket", lambda *_: endless)
+        with pytest.raises(kernel_events.EventsUnavailableError, match="did not acknowledge"):
+            kernel_events.KernelEvents()
