@@ -21,9 +21,11 @@ EXIT_FAILED = 1
 
 def exit_now(code: int = EXIT_FAILED) -> NoReturn:
     """Exit immediately, without running exit handlers, waiting for threads or releasing the leader election Lease."""
-    for stream in (sys.stdout, sys.stderr):
-        stream.flush()
-    os._exit(code)
+    try:
+        for stream in (sys.stderr, sys.stdout):
+            stream.flush()
+    finally:  # A flush fails on a closed pipe, or in a signal handler that interrupted a write.
+        os._exit(code)
 
 
 def stop_on_signals(stop: StopSignal, on_second_signal: Callable[[], None] = exit_now) -> None:

@@ -126,3 +126,10 @@ def test_paused_leader_starts_no_write_after_another_takes_over(embedded, client
     # Leader election does not fence. One request that had passed the leadership check before SIGSTOP can still be sent.
     assert patch_count(client, "first") - before <= 1
     assert holder(client) == "second"
+
+
+def test_exit_now_exits_even_if_the_output_cannot_be_flushed():
+    program = (
+        "import sys; from homelab_autoscaler.runtime.manager.process import exit_now; sys.stdout.close(); exit_now(7)"
+    )
+    assert subprocess.run([sys.executable, "-c", program], check=False).returncode == 7
