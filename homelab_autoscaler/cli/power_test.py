@@ -163,7 +163,7 @@ class PowerCycleRunner:
             max_node_provision_time=get_max_provision_time(self._client, self._slot.group, self._slot.namespace),
         )
         try:
-            return self._claims.create(self._slot, request, read_at=self._clock.monotonic())
+            return self._claims.create(self._slot, request, read_at=None)
         except SlotUnavailableError as error:
             raise CommandError(str(error)) from error
 

@@ -27,8 +27,11 @@ from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.display_status import display_status
+from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
+from homelab_autoscaler.lifecycle.guards import protected_node
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.drain import claim_drain_timeout, current_drain_start, effective_drain_spec
+from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.views.explain_details import blocking_message, detail_lines
@@ -234,7 +237,13 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
     if is_booting and claim is not None and claim.spec.deadline_at:
         yield Deadline(claim.spec.deadline_at, "The claim fails if the node is not ready by then.")
     if claim is not None and claim.wants_machine and claim.spec.expires_at:
-        yield Deadline(claim.spec.expires_at, "The claim expires, and the machine is drained and powered off.")
+        expires_at = claim.spec.expires_at
+        is_frozen_then = freeze is not None and (freeze.until is None or freeze.until > expires_at)
+        inputs = GuardInput(Operation.SHUTDOWN_NODE, snapshot, settings, OperatorState(), claim.uid)
+        if is_frozen_then or protected_node(inputs):
+            yield Deadline(expires_at, "The claim expires. The machine stays on while its shutdown is blocked.")
+        else:
+            yield Deadline(expires_at, "The claim expires, and the machine is drained and powered off.")
     drain_spec, drain_start = effective_drain_spec(snapshot), current_drain_start(snapshot)
     if status is DisplayStatus.DRAINING and drain_spec and drain_start:
         field = "drain.timeout of the pool" if claim_drain_timeout(snapshot) is None else "drainTimeout of the claim"

@@ -2,6 +2,7 @@
 
 import json
 from contextlib import nullcontext
+from datetime import timedelta
 
 import pytest
 import yaml
@@ -9,7 +10,7 @@ from typer.testing import CliRunner
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Call, Node, NodeReclaim
+from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as explain_command
 from homelab_autoscaler.runtime import MergePatch
@@ -144,3 +145,14 @@ def test_advice_follows_from_a_shutdown_job_that_cannot_start(cluster, explain):
     assert "ImagePullBackOff" in output
     assert "Its power Job cannot start" in output
     assert "describe pods -l job-name=m-shutdown-1" in output
+
+
+@pytest.mark.parametrize("blocker", ["freeze", "control plane"])
+def test_expiry_announces_no_shutdown_that_a_guard_would_block(cluster, explain, blocker):
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.clock.now() + timedelta(hours=1))
+    assert "The claim expires, and the machine is drained" in " ".join(explain("m").split())
+    if blocker == "freeze":
+        cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2026-03-04T12:00:00Z"})
+    else:
+        patch_node(cluster, {"metadata": {"labels": {"node-role.kubernetes.io/control-plane": ""}}})
+    assert "The claim expires. The machine stays on" in " ".join(explain("m").split())

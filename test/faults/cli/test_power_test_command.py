@@ -12,7 +12,7 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
-from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.runtime import MergePatch, NotFoundError
 
 pytestmark = pytest.mark.faults
 
@@ -210,3 +210,24 @@ def test_invalid_power_test_annotation_does_not_block_scale_up(cluster, text):
     cluster.run(5)
     assert cluster.claims() == []
     assert cluster.increase_size()
+
+
+def test_claim_is_not_created_from_a_slot_that_was_read_before_a_pause(cluster):
+    """The user's computer can suspend between the read of the slot and the creation of the claim."""
+    cluster.add_machine()
+    cluster.run(1)
+
+    def delete_slot_during_pause(method, target, _body):
+        if method == "GET" and "/groups/" in target:
+            cluster.client.transport.before = lambda *_: None
+            cluster.client.delete(Node, "m", "lab")
+            cluster.run(60)
+
+    def after_annotation(method, _target, body):
+        if method == "PATCH" and b"until" in body:
+            cluster.client.transport.before = delete_slot_during_pause
+
+    cluster.client.transport.after = after_annotation
+    with pytest.raises((CommandError, NotFoundError)):
+        run_power_test(cluster)
+    assert not [write for write in cluster.writes() if write.resource == "nodeclaims"]
