@@ -67,6 +67,7 @@ def test_claim_and_unclaim_wait_for_all_machines(lab):
     assert "rack-3 has no active claim" in released.stderr
     assert set(statuses(lab).values()) == {"Off"}
     assert lab.commands("rack-1")[-1] == lab.commands("rack-2")[-1] == "off"
+    lab.assert_healthy()
 
 
 def test_wait_times_out_with_the_reason_and_keeps_the_claim(lab):
@@ -79,6 +80,7 @@ def test_wait_times_out_with_the_reason_and_keeps_the_claim(lab):
     lab.cli("unfreeze", "rack", "--wait")
     lab.cli("claim", "rack-3", "--wait")
     lab.cli("unclaim", "rack-3", "--wait")
+    lab.assert_healthy()
 
 
 def test_wait_fails_with_the_reason_when_the_startup_fails(bare_sandbox):
@@ -126,6 +128,7 @@ def test_reclaim_lists_pods_and_deletes_them_only_after_confirmation(lab):
     lab.cli("return", "rack-1", "--wait")
     assert not lab.get("nodereclaims")
     lab.until_phase("rack-1", "off", within=120)
+    lab.assert_healthy()
 
 
 @pytest.mark.usefixtures("installed_scripts")

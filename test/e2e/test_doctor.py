@@ -83,3 +83,4 @@ def test_documented_power_commands_work_and_do_not_leak_password(lab):
     assert any("created probe Job" in log for log in logs), "and so is the manager's log"
     for form in (password, *(base64.b64encode(text.encode()).decode() for text in (password, f"demo:{password}"))):
         assert form not in everything
+    lab.assert_healthy()

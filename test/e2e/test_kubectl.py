@@ -112,6 +112,7 @@ def test_slot_watch_shows_each_phase(lab, wait_until):
         watch.communicate(timeout=60)
 
     assert seen.index("pending") < seen.index("booting") < seen.index("ready")
+    lab.assert_healthy()
 
 
 @pytest.mark.slow
@@ -172,6 +173,7 @@ def test_idle_operator_writes_nothing_for_five_minutes(lab, wait_until):
     written = lab.manager_writes()[before:]
 
     assert [(write["resource"], write["name"], write["fields"]) for write in written] == []
+    lab.assert_healthy()
 
 
 def kubectl_path(lab):

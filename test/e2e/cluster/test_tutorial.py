@@ -65,7 +65,9 @@ def uninstalled(installation, empty_pool, e2e_environment, cluster, machines):
 
 
 @pytest.mark.usefixtures("uninstalled")
-def test_tutorial_ends_with_a_pending_pod_waking_a_machine(empty_pool, e2e_environment, cluster, machines, tmp_path):
+def test_tutorial_ends_with_a_pending_pod_waking_a_machine(
+    empty_pool, installation, e2e_environment, cluster, machines, tmp_path
+):
     machine, other = machines
     images = {"image": e2e_environment.image, "clusterAutoscaler.image": autoscaler_image(e2e_environment, cluster)}
     chart = f"{CHART} --values={e2e_environment.values or os.devnull}"
@@ -107,3 +109,4 @@ def test_tutorial_ends_with_a_pending_pod_waking_a_machine(empty_pool, e2e_envir
     assert power_states == [True, True, True, False, False, True, False]
     assert [entry.sender.partition(" from")[0] for entry in empty_pool.ledger()[-2:]] == ["magic packet"] * 2
     assert (empty_pool.commands(machine), empty_pool.commands(other)) == (["on", "on"], [])
+    installation.doctor()
