@@ -57,6 +57,7 @@ spec:
             - sh
             - -c
             - test $(($(date +%s) - $(stat -c %Y /run/reclaim-agent/alive))) -lt 150
+          initialDelaySeconds: 20
           periodSeconds: 30
           timeoutSeconds: 10
         resources:

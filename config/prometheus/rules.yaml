@@ -158,6 +158,14 @@ spec:
             summary: Machine {{ $labels.slot }} was powered off by the operator
             description: This is not a problem. The alert exists to inhibit other alerts for node {{ $labels.node }}.
             runbook_url: docs/guides/monitoring.md#poweredoff
+        - alert: HomelabAutoscalerAgentNotReady
+          expr: max by (node) (homelab_autoscaler_node_agent_not_ready) == 1
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: Node {{ $labels.node }} has no ready reclaim agent
+            description: The programs in killIfCommands do not take the machine out of the cluster. Run "homelab-autoscaler doctor" to see why.
+            runbook_url: docs/reference/reasons.md#agentnotready
         - alert: HomelabAutoscalerMassFailure
           expr: max by (group) (homelab_autoscaler_group_condition{condition="MassFailure",status="True"}) == 1
           labels: {severity: critical}

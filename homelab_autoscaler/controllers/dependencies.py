@@ -80,6 +80,7 @@ class ControllerDependencies(Dependencies):
         schedule_disabler: Disables a machine's schedule when the owner requests a reclaim.
         agent_config: Writes the node label and the ConfigMap for the reclaim agent.
         reclaim_protection: Finds the nodes from which a reclaim must eject nothing, such as control plane nodes.
+        nodes_without_agent: The names of the nodes that should have a ready reclaim agent and have none.
         ejector: Removes the workloads from a reclaimed machine.
 
     This module also uses the following attributes, which are inherited from `Dependencies`:
@@ -127,6 +128,7 @@ class ControllerDependencies(Dependencies):
         self.schedule_disabler = ScheduleDisabler(client, recorder)
         self.agent_config = AgentConfigWriter(client, options.agent_namespace, options.namespace)
         self.reclaim_protection = ReclaimProtection(options.own_node, options.own_pod, self.nodes.list)
+        self.nodes_without_agent: set[str] = set()
         self.ejector = Ejector(self, self.schedule_disabler, self.agent_config, self.reclaim_protection)
 
     def with_denial_reporting(

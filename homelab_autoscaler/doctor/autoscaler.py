@@ -23,19 +23,21 @@ _DEFAULT_PROVISION_TIME: Final = timedelta(minutes=15)
 def check_autoscaler(state: DoctorState) -> Iterator[Finding]:
     """Check that Cluster Autoscaler is connected and that its flags suit the pools."""
     check = DoctorCheck.AUTOSCALER
-    if state.target.autoscaler is None:
+    if state.autoscaler is None and state.target.autoscaler is None:
         yield check.skipped(
-            "To check Cluster Autoscaler, name its Deployment. For the one that the chart installs, add "
-            "--autoscaler homelab-autoscaler-system/homelab-cluster-autoscaler."
+            "The chart's Cluster Autoscaler was not found. To check another one, add --autoscaler NAMESPACE/NAME."
         )
         return
-    name = "/".join(state.target.autoscaler)
     if state.autoscaler is None:
         yield check.failed(
             "The Deployment does not exist, or you do not have permission to read it.",
-            name,
+            "/".join(state.target.autoscaler or ()),
             fix="Check the value of --autoscaler, or install it with the Helm value clusterAutoscaler.enabled=true.",
         )
+        return
+    name = f"{state.autoscaler.namespace}/{state.autoscaler.name}"
+    if state.autoscaler.spec.replicas == 0 and state.target.autoscaler is None:
+        yield check.skipped("Cluster Autoscaler is scaled to 0, so pending pods do not start machines.", name)
         return
     problems = _find_problems(state, parse_flags(state.autoscaler))
     yield from [check.failed(message, name, fix=fix) for message, fix in problems] or [

@@ -34,6 +34,7 @@ class DoctorCheck(StrEnum):
     POWER_CONTROL = "PowerControl"
     MAC_ADDRESSES = "MACAddresses"
     NODE_OBJECTS = "NodeObjects"
+    RECLAIM_AGENT = "ReclaimAgent"
     CONDITIONS = "Conditions"
     AUTOSCALER = "Autoscaler"
 

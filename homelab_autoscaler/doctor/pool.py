@@ -1,4 +1,4 @@
-"""Checks the pools: node names, nodes without a slot, Job placement, boot times, Node objects and conditions."""
+"""Checks the pools: node names, unmanaged nodes, Job placement, boot times, Node objects, agents and conditions."""
 
 from __future__ import annotations
 
@@ -7,10 +7,12 @@ from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.conditions import Severity
-from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, SlotCondition
+from homelab_api.v2alpha1 import ClaimCondition, GroupCondition, PowerState, SlotCondition
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
 from homelab_autoscaler.lifecycle.node.retention import DELETED_DESPITE_STORAGE, StorageReason
+from homelab_autoscaler.phase import observed_power
+from homelab_autoscaler.reclaim.agent_health import find_agent_problem
 from homelab_autoscaler.settings import Settings
 
 if TYPE_CHECKING:
@@ -163,6 +165,28 @@ def check_node_objects(state: DoctorState) -> Iterator[Finding]:
             yield check.warning(sentence, subject, fix=fix)
         else:
             yield check.passed(sentence, subject)
+
+
+def check_reclaim_agents(state: DoctorState) -> Iterator[Finding]:
+    """Check the agent's pod on each running node that has the agent's label. This includes Cluster API machines."""
+    check = DoctorCheck.RECLAIM_AGENT
+    nodes = [
+        node
+        for node in state.nodes
+        if names.LABEL_RECLAIM_AGENT in node.metadata.labels and observed_power(node) is PowerState.ON
+    ]
+    if not nodes:
+        return  # Most pools use no agent. If it is not installed, the slots' conditions report that.
+    if state.agent_pods is None:
+        yield check.skipped(f"You do not have permission to list pods in namespace {names.AGENT_NAMESPACE}.")
+        return
+    findings = []
+    for node in nodes:
+        if problem := find_agent_problem(node.name, state.agent_pods):
+            report = check.warning if problem.may_be_starting else check.failed
+            message = f"killIfCommands has no effect because {problem.cause}."
+            findings.append(report(message, f"node/{node.name}", fix=f"{problem.fix}."))
+    yield from findings or [check.passed(f"The reclaim agent is ready on {len(nodes)} node(s).")]
 
 
 def check_conditions(state: DoctorState) -> Iterator[Finding]:

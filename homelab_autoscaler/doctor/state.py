@@ -11,12 +11,15 @@ from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
 
 from pydantic import Field
 
-from homelab_api.core import CoreNode, Lease
+from homelab_api import names
+from homelab_api.core import CoreNode, Lease, Pod
 from homelab_api.core.apps import Deployment
 from homelab_api.meta import JsonObject, KubeModel, KubeObject, ResourceInfo
 from homelab_api.names import OPERATOR_ONLY_ANNOTATIONS
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.install.permissions import LEADER_LEASE
+from homelab_autoscaler.install.roles import AUTOSCALER
+from homelab_autoscaler.reclaim.agent_health import list_agent_pods
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, KindNotServedError, NotFoundError
 from homelab_autoscaler.runtime.certs.serving import ValidatingWebhookConfiguration
 from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME
@@ -67,7 +70,7 @@ class DoctorTarget:
     Attributes:
         namespaces: The pools' namespaces.
         operator_namespace: The operator's namespace, or None to find it.
-        autoscaler: The `(namespace, name)` of Cluster Autoscaler's Deployment, or None to skip its check.
+        autoscaler: The `(namespace, name)` of Cluster Autoscaler's Deployment, or None to find the chart's.
     """
 
     namespaces: tuple[str, ...]
@@ -89,7 +92,8 @@ class DoctorState:
         webhook: The webhook configuration, or None if it is missing or may not be read.
         leader_leases: The operator's leader election Leases, or None if they may not be read.
         kubelet_leases: The kubelet Leases by node name, or None if they may not be read.
-        autoscaler: Cluster Autoscaler's Deployment, or None if it was not named, is missing or may not be read.
+        autoscaler: Cluster Autoscaler's Deployment, or None if it is missing or may not be read.
+        agent_pods: The pods of the reclaim agents, or None if they may not be read.
         probes: The result of each slot's probe. `read_doctor_state` runs no probes and leaves this empty.
         mac_probes: The result of each MAC address lookup, or None if the user did not request them.
     """
@@ -108,6 +112,7 @@ class DoctorState:
     leader_leases: Sequence[Lease] | None = None
     kubelet_leases: dict[str, Lease] | None = None
     autoscaler: Deployment | None = None
+    agent_pods: Sequence[Pod] | None = None
     probes: Sequence[tuple[Node, ProbeResult]] = ()
     mac_probes: Sequence[tuple[Node, ProbeResult]] | None = None
 
@@ -145,6 +150,7 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         ),
         kubelet_leases=None if leases is None else {lease.name: lease for lease in leases},
         autoscaler=_read_autoscaler(client, target),
+        agent_pods=_read_if_permitted(lambda: list_agent_pods(client, names.AGENT_NAMESPACE)),
         at=clock.now(),
     )
 
@@ -158,7 +164,11 @@ def _list_in_pools(client: Client, kind: type[K], target: DoctorTarget) -> tuple
 
 def _read_autoscaler(client: Client, target: DoctorTarget) -> Deployment | None:
     if target.autoscaler is None:
-        return None
+        selector = f"metadata.name={AUTOSCALER}"
+        found = _read_if_permitted(
+            lambda: client.list(Deployment, target.operator_namespace, field_selector=selector).items
+        )
+        return found[0] if found else None
     namespace, name = target.autoscaler
     return _read_if_available(lambda: client.get(Deployment, name, namespace))
 

@@ -10,7 +10,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_autoscaler.install.roles import AGENT, AGENT_LABELS, MANAGER, InstallNamespaces, agent_roles
+from homelab_autoscaler.install.roles import AGENT, MANAGER, InstallNamespaces, agent_roles
+from homelab_autoscaler.reclaim.config_map import AGENT_LABELS
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -171,6 +172,8 @@ def agent_daemon_set(image: str = IMAGE, *, older_kernels: bool = False) -> Json
                     f"test $(($(date +%s) - $(stat -c %Y {_ALIVE_FILE}))) -lt {_ALIVE_MAX_AGE}",
                 ]
             },
+            # A probe that runs before the agent has created the file would cause a Warning event.
+            "initialDelaySeconds": 20,
             "periodSeconds": 30,
             "timeoutSeconds": 10,
         },

@@ -166,7 +166,11 @@ MANAGER_PERMISSIONS: Final = (
         (FIVE_SPOT_LEASE,),
     ),
     Permission(
-        PermissionScope.CLUSTER, "", "pods", ("delete", "list"), "drain timeout; leftover pods of finished Jobs"
+        PermissionScope.CLUSTER,
+        "",
+        "pods",
+        ("delete", "list"),
+        "drain timeout; leftover pods of finished Jobs; state of the agents",
     ),
     Permission(
         PermissionScope.CLUSTER,

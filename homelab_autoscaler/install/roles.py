@@ -18,6 +18,7 @@ from homelab_autoscaler.install.permissions import (
     Permission,
     PermissionScope,
 )
+from homelab_autoscaler.reclaim.config_map import AGENT_LABELS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -33,8 +34,6 @@ POOLS_NAMESPACE: Final = "homelab-pools"
 """The default namespace for pools."""
 AGENT: Final = "reclaim-agent"
 """The name of the agent's ServiceAccount and DaemonSet."""
-AGENT_LABELS: Final = {"app.kubernetes.io/name": MANAGER, "app.kubernetes.io/component": AGENT}
-"""The labels on all of the agent's objects."""
 
 AUTOSCALER: Final = "homelab-cluster-autoscaler"
 """The name of the bundled Cluster Autoscaler's Deployment, ServiceAccount, roles and Lease. Not the upstream name."""

@@ -37,6 +37,8 @@ the Helm upgrade that fixes its cause.
 def ready_condition(snapshot: SlotSnapshot, conditions: Iterable[Condition]) -> Condition:
     """Return the slot's Ready condition, given its other conditions."""
     problems = [entry for entry in conditions if SlotCondition.severity(entry) is Severity.PROBLEM]
+    # A missing reclaim agent never explains why a machine is not in its intended state.
+    problems = [entry for entry in problems if entry.type != SlotCondition.AGENT_NOT_READY]
     if snapshot.in_intended_state:
         problems = [entry for entry in problems if entry.type in _STATE_UNCERTAIN]
     if problems:

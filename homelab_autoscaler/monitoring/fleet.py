@@ -65,6 +65,7 @@ class FleetSnapshot:
         label: Computes the value of the `group` label.
         leader_period: When this process became the leader, and the current time. None on a standby, which then exports
             no energy metrics.
+        nodes_without_agent: The names of the nodes that should have a ready reclaim agent and have none.
     """
 
     groups: Sequence[Group] = ()
@@ -73,6 +74,7 @@ class FleetSnapshot:
     label: PoolLabel = field(default_factory=PoolLabel)
     leader_period: tuple[datetime, datetime] | None = None
     nodes: Sequence[CoreNode] = ()
+    nodes_without_agent: Sequence[str] = ()
 
 
 class FleetCollector(Collector):
@@ -94,6 +96,12 @@ class FleetCollector(Collector):
         yield from _attempt_metrics(slots, fleet.claims)
         yield from energy_families(slots, fleet.groups, fleet.leader_period)
         yield from _pool_metrics(fleet)
+        yield _gauge(  # The label is the node, because a Cluster API machine has no slot.
+            "node_agent_not_ready",
+            "1 for each node whose machine has killIfCommands and no ready reclaim agent",
+            ("node",),
+            (((node,), 1) for node in fleet.nodes_without_agent),
+        )
 
 
 def _state_metrics(slots: Sequence[LabeledSlot]) -> Iterator[Metric]:

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Manager
 
 
-def add_machine_metrics(manager: Manager, namespace: str | None) -> None:
+def add_machine_metrics(manager: Manager, namespace: str | None, nodes_without_agent: set[str]) -> None:
     """Register the machine metrics. They use the informer caches and need no thread or API request.
 
     Only the leader reports machines, so that a sum over all replicas is correct.
@@ -21,6 +21,7 @@ def add_machine_metrics(manager: Manager, namespace: str | None) -> None:
     Args:
         manager: A manager that has the controllers' informers and has not started yet.
         namespace: The pools' namespace, or None for all namespaces.
+        nodes_without_agent: The nodes that have no ready reclaim agent. The agent controller keeps the set up to date.
     """
     cache = manager.cache
     # Pools in different namespaces can have the same name.
@@ -46,6 +47,7 @@ def add_machine_metrics(manager: Manager, namespace: str | None) -> None:
             pool_label,
             leader_period,
             nodes.lister.list(),
+            tuple(nodes_without_agent),
         )
 
     recorder = ActivityRecorder(

@@ -6,18 +6,19 @@ node even while no manager is running. See docs/design/reclaim.md.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode
 from homelab_api.meta import ObjectMeta, OwnerReference
-from homelab_autoscaler.reclaim.config_map import CONFIG_KEY, config_map_name, render_config
+from homelab_autoscaler.reclaim.config_map import AGENT_LABELS, CONFIG_KEY, config_map_name, render_config
 from homelab_autoscaler.runtime import (
     AlreadyExistsError,
     ApiError,
     ConflictError,
     DeniedError,
     ForbiddenError,
+    InvalidError,
     MergePatch,
     NotFoundError,
 )
@@ -26,8 +27,6 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from homelab_autoscaler.runtime import Client
-
-_LABELS: Final = {"app.kubernetes.io/name": "homelab-autoscaler", "app.kubernetes.io/component": "reclaim-agent"}
 
 
 class AgentConfigWriter:
@@ -102,12 +101,13 @@ class AgentConfigWriter:
         """Create or update the ConfigMap. Return False if the agents' namespace does not exist."""
         name = config_map_name(node.name)
         owner = OwnerReference(api_version="v1", kind="Node", name=node.name, uid=node.uid)
+        metadata = ObjectMeta(name=name, namespace=self._namespace, labels=dict(AGENT_LABELS), owner_references=[owner])
+        desired = ConfigMap(metadata=metadata, data={CONFIG_KEY: text})
         try:
             existing = self._client.get(ConfigMap, name, self._namespace)
         except NotFoundError:
-            metadata = ObjectMeta(name=name, namespace=self._namespace, labels=dict(_LABELS), owner_references=[owner])
             try:
-                self._client.create(ConfigMap(metadata=metadata, data={CONFIG_KEY: text}))
+                self._client.create(desired)
             except AlreadyExistsError:
                 return self._apply_config_map(node, text)
             except NotFoundError:
@@ -116,7 +116,11 @@ class AgentConfigWriter:
         owner_uids = [entry.uid for entry in existing.metadata.owner_references]
         if existing.data.get(CONFIG_KEY) != text or owner_uids != [node.uid]:
             body = {"metadata": {"ownerReferences": [owner.to_json()]}, "data": {CONFIG_KEY: text}}
-            self._client.patch(ConfigMap, name, self._namespace, MergePatch(body))
+            try:
+                self._client.patch(ConfigMap, name, self._namespace, MergePatch(body))
+            except InvalidError:  # For example, someone has made the ConfigMap immutable.
+                self._client.delete(ConfigMap, name, self._namespace, uid=existing.uid)
+                self._client.create(desired)
         return True
 
     def _set_label(self, node: CoreNode, value: str | None) -> CoreNode:

@@ -15,6 +15,8 @@ from homelab_autoscaler.claim.names import truncate_name
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+AGENT_LABELS: Final = {"app.kubernetes.io/name": "homelab-autoscaler", "app.kubernetes.io/component": "reclaim-agent"}
+"""The labels on all of the agent's objects."""
 CONFIG_KEY: Final = "reclaim.toml"
 """The only key in the ConfigMap."""
 POLL_INTERVAL_MS: Final = 250

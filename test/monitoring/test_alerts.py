@@ -76,6 +76,12 @@ CASES = {
         "_ _ 1x90",
         "_x90",
     ),
+    "AgentNotReady": (
+        5,
+        {"node": "desk"},
+        {f'homelab_autoscaler_node_agent_not_ready{{node="desk",pod="{pod}"}}': "1x90" for pod in "ab"},
+        {'homelab_autoscaler_node_agent_not_ready{node="desk",pod="a"}': "1 1 stale"},
+    ),
     "MassFailure": pool_case("MassFailure", 0, 'status="True"', 'status="False"'),
     "ClusterAutoscalerDisconnected": pool_case(
         "AutoscalerConnected", 5, 'reason="Disconnected"', 'reason="NeverCalled"'

@@ -34,6 +34,7 @@ class Template(KubeModel):
 class DeploymentSpec(KubeModel):
     """The spec of a Deployment."""
 
+    replicas: int = 1
     template: Template = Field(default_factory=Template)
 
 

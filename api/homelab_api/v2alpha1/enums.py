@@ -259,6 +259,7 @@ class SlotCondition(ConditionType):
     NODE_METADATA_DROPPED = "NodeMetadataDropped", Polarity.NOTICE_IF_TRUE
     CIRCUIT_LIMITS_DIFFER = "CircuitLimitsDiffer", Polarity.PROBLEM_IF_TRUE
     TOKEN_NOT_MOUNTED = "TokenNotMounted", Polarity.PROBLEM_IF_TRUE
+    AGENT_NOT_READY = "AgentNotReady", Polarity.PROBLEM_IF_TRUE
 
 
 class GroupCondition(ConditionType):

@@ -50,6 +50,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     pool.check_node_objects,
     devices.check_power_control,
     devices.check_mac_addresses,
+    pool.check_reclaim_agents,
     pool.check_conditions,
     autoscaler.check_autoscaler,
 )
@@ -67,7 +68,10 @@ def doctor(
     cluster_autoscaler: Annotated[
         str,
         typer.Option(
-            "--autoscaler", metavar="NAMESPACE/NAME", help="Check the flags of this Cluster Autoscaler Deployment."
+            "--autoscaler",
+            metavar="NAMESPACE/NAME",
+            help="The Deployment of Cluster Autoscaler.",
+            show_default="the one that the chart installs",
         ),
     ] = "",
     operator_namespace: Annotated[

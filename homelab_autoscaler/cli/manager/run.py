@@ -183,9 +183,9 @@ def _build_manager(
         autoscaler_calls=provider.call_tracker if provider else None,
         dry_run=flags.dry_run,
     )
-    setup_controllers(manager, settings, controller_options)
+    deps = setup_controllers(manager, settings, controller_options)
     if flags.ports.metrics:
-        add_machine_metrics(manager, pools_namespace)
+        add_machine_metrics(manager, pools_namespace, deps.nodes_without_agent)
     add_notifications(manager, flags.notifications)
     expiry_monitor = CertificateExpiryMonitor(
         manager.cache.lister(Group), manager.recorder, manager.clock, flags.time_factor

@@ -1,19 +1,23 @@
 """The agent controller: enables the reclaim agent only on nodes whose slot or schedule sets `killIfCommands`.
 
 `killIfCommands` is a list of process patterns. The agent runs on a machine and requests a reclaim when a process
-matches one of them. A label on the node enables the agent, and a ConfigMap passes it the patterns.
+matches one of them. A label on the node enables the agent, and a ConfigMap passes it the patterns. The controller also
+reports a node that should have an agent and has no ready one.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
+from homelab_api.conditions import new_condition
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, MachineReason, ScheduledMachine
-from homelab_api.v2alpha1 import Node, NodeReclaim
+from homelab_api.v2alpha1 import Node, NodeReclaim, PowerState, SlotCondition
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
+from homelab_autoscaler.phase import observed_power
+from homelab_autoscaler.reclaim.agent_health import NOT_INSTALLED, AgentProblem, find_agent_problem, list_agent_pods
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.runtime import DEDUPE_BY_REASON, ControllerBuilder, Manager, Result
 from homelab_autoscaler.runtime.controller.predicate import annotations_changed, any_of, labels_changed
@@ -27,7 +31,14 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Request
 
-_NOT_INSTALLED_RETRY_INTERVAL = 3600.0
+_POLL_INTERVAL: Final = 30.0
+"""Seconds between checks of a node's ConfigMap and agent pod.
+
+They are not watched, because the agent's namespace is optional and a watch that cannot start blocks the operator.
+"""
+_START_TIME: Final = 120.0
+"""Seconds that an agent's pod may take to become ready before it is reported."""
+_EVENT_INTERVAL: Final = 3600.0
 
 
 class AgentReconciler:
@@ -35,42 +46,67 @@ class AgentReconciler:
 
     def __init__(self, deps: ControllerDependencies) -> None:
         self._deps = deps
+        self._not_ready_since: dict[str, float] = {}  # Monotonic time, by node name.
 
     def reconcile(self, request: Request) -> Result:
-        """Update the agent configuration of one node."""
+        """Update the agent configuration of one node, and report whether its agent is ready."""
         node = self._deps.nodes.get(request.name)
-        if node is None:
-            return Result()
-        node_slots = self._deps.slots.by_index(INDEX_NODE_NAME, node.name)
+        node_slots = self._deps.slots.by_index(INDEX_NODE_NAME, request.name)
         # If several slots name the node, the oldest one counts.
         slot = next((slot for slot in node_slots if find_older_slot(slot, node_slots) is None), None)
+        if node is None:
+            self._report(request.name, slot, configured_by=None, problem=None)
+            return Result()
         snapshot = self._deps.snapshots.read(slot.namespace, slot.name) if slot is not None else None
         if slot is not None:
             self._warn_invalid_patterns(slot)
         configured_by, patterns = _configured_patterns(node, snapshot, self._deps.cluster_api_schedules(node.name))
         # The validating webhook may not be installed, and a blank pattern would match nearly every command line.
         valid = [pattern for pattern in patterns if not any(validate_patterns([pattern]))]
-        # The operator refuses to eject pods from a protected node, such as a control-plane node, so it gets no agent.
-        desired = () if self._deps.reclaim_protection.protection_reason(node, slot) else valid
-        synced = self._deps.agent_config.sync(node, desired)  # False if the node needs an agent and none is installed.
-        if synced or configured_by is None:
-            if not patterns:
-                return Result()
-            # The protection of the operator's own node can change without an event for that node.
-            return Result(requeue_after=self._deps.reclaim_protection.recheck_after(node.name))
-        message = (
-            "killIfCommands has no effect because the reclaim agent is not installed. Set the Helm value "
-            "agent.enabled=true, or apply config/agent with Kustomize"
+        problem = self._sync_agent(node, slot, valid)
+        self._report(node.name, slot, configured_by, problem)
+        return Result(requeue_after=_POLL_INTERVAL if valid else None)
+
+    def _sync_agent(self, node: CoreNode, slot: Node | None, patterns: Sequence[str]) -> AgentProblem | None:
+        """Write the node's label and ConfigMap. Return why the node has no ready agent although it should have one."""
+        deps = self._deps
+        # The operator refuses to eject pods from a protected node, such as a control plane node, so it gets no agent.
+        protection_reason = deps.reclaim_protection.protection_reason(node, slot)
+        if not deps.agent_config.sync(node, () if protection_reason else patterns):
+            return NOT_INSTALLED
+        if not patterns or observed_power(node) is not PowerState.ON:
+            return None
+        if protection_reason:
+            return AgentProblem(events.NODE_PROTECTED, protection_reason, "Remove killIfCommands for this machine")
+        namespace = deps.options.agent_namespace
+        return find_agent_problem(node.name, list_agent_pods(deps.client, namespace, node.name), namespace)
+
+    def _report(
+        self,
+        node_name: str,
+        slot: Node | None,
+        configured_by: Node | ScheduledMachine | None,
+        problem: AgentProblem | None,
+    ) -> None:
+        """Show the problem in an event, a metric and the slot's AgentNotReady condition, or clear them."""
+        deps, now = self._deps, self._deps.clock.monotonic()
+        if problem is None or configured_by is None:
+            self._not_ready_since.pop(node_name, None)
+            deps.nodes_without_agent.discard(node_name)
+            if slot is not None:
+                deps.slot_conditions.remove(slot, SlotCondition.AGENT_NOT_READY)
+            return
+        since = self._not_ready_since.setdefault(node_name, now)
+        if problem.may_be_starting and now < since + _START_TIME:
+            return
+        deps.nodes_without_agent.add(node_name)
+        reason = events.AGENT_NOT_INSTALLED if problem is NOT_INSTALLED else SlotCondition.AGENT_NOT_READY
+        deps.recorder.event(
+            configured_by, "Warning", reason, problem.message, dedupe=DEDUPE_BY_REASON, dedupe_window=_EVENT_INTERVAL
         )
-        self._deps.recorder.event(
-            configured_by,
-            "Warning",
-            events.AGENT_NOT_INSTALLED,
-            message,
-            dedupe=DEDUPE_BY_REASON,
-            dedupe_window=_NOT_INSTALLED_RETRY_INTERVAL,
-        )
-        return Result(requeue_after=_NOT_INSTALLED_RETRY_INTERVAL)
+        if slot is not None:
+            condition = new_condition(SlotCondition.AGENT_NOT_READY, True, problem.reason, problem.message)
+            deps.slot_conditions.set(slot, condition)
 
     def _warn_invalid_patterns(self, slot: Node) -> None:
         """Publish an event for each invalid pattern of a slot. A ScheduledMachine uses a condition instead."""

@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.conditions import merge_conditions, new_condition
+from homelab_api.conditions import merge_conditions, new_condition, without_conditions
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
@@ -327,10 +327,16 @@ class SlotConditionWriter:
             ConflictError: The slot has changed since it was read.
         """
         publish_condition_warnings(self._events, slot, [change])
-        merged = merge_conditions(slot.status.conditions, [change], self._clock.now())
-        if merged != slot.status.conditions:
+        self._write(slot, merge_conditions(slot.status.conditions, [change], self._clock.now()))
+
+    def remove(self, slot: Node, condition_type: SlotCondition) -> None:
+        """Remove one condition from the slot's status. Raises the same errors as `set`."""
+        self._write(slot, without_conditions(slot.status.conditions, condition_type))
+
+    def _write(self, slot: Node, conditions: list[Condition]) -> None:
+        if conditions != slot.status.conditions:
             self._client.patch_status(
                 slot,
-                {"conditions": [entry.to_json() for entry in merged]},
+                {"conditions": [entry.to_json() for entry in conditions]},
                 resource_version=slot.metadata.resource_version,
             )

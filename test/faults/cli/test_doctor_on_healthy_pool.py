@@ -1,16 +1,20 @@
 """`doctor` reports no problem at any point in the life of a healthy machine. Runs on virtual time."""
 
 from datetime import timedelta
+from pathlib import Path
 
 import pytest
+import yaml
 from virtual.cluster import NAMESPACE
 from virtual.drivers import redfish_slot_spec
 
 from homelab_api import names
+from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import Call, Group, NodeReclaim
 from homelab_autoscaler.cli.commands.doctor import run_checks
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
+from homelab_autoscaler.install.roles import AUTOSCALER
 from homelab_autoscaler.slot.freeze import FreezeAnnotation
 
 pytestmark = pytest.mark.faults
@@ -92,3 +96,22 @@ def test_doctor_reports_a_failed_boot_until_the_machine_has_booted(cluster):
     cluster.claim_and_wait_until_ready()
     cluster.run(1)
     assert problems(cluster) == []
+
+
+@pytest.mark.parametrize(
+    ("replicas", "provider", "outcome"),
+    [(1, "externalgrpc", CheckOutcome.PASS), (1, "aws", CheckOutcome.FAIL), (0, "aws", CheckOutcome.SKIP)],
+)
+def test_doctor_finds_the_cluster_autoscaler_of_the_chart(cluster, replicas, provider, outcome):
+    labels = {"app": "autoscaler"}
+    manifest = Path(__file__).parents[3] / "config/components/cluster-autoscaler/deployment.yaml"
+    *_, bundled = yaml.safe_load_all(manifest.read_text())
+    arguments = [*bundled["spec"]["template"]["spec"]["containers"][0]["args"], f"--cloud-provider={provider}"]
+    container = {"name": "autoscaler", "image": "autoscaler", "args": arguments}
+    template = {"metadata": {"labels": labels}, "spec": {"containers": [container]}}
+    spec = {"replicas": replicas, "selector": {"matchLabels": labels}, "template": template}
+    cluster.create_namespace("elsewhere")
+    cluster.client.create_json(Deployment, {"metadata": {"name": AUTOSCALER}, "spec": spec}, "elsewhere")
+    findings = run_checks(read_doctor_state(cluster.client, cluster.clock, DoctorTarget((NAMESPACE,))))
+    (finding,) = [entry for entry in findings if entry.check is DoctorCheck.AUTOSCALER]
+    assert (finding.status, finding.subject) == (outcome, f"elsewhere/{AUTOSCALER}")

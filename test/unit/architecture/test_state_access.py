@@ -77,6 +77,7 @@ SINGLE_READER_STATUS_FIELDS = {
 }
 
 READABLE_CONDITIONS = {
+    "AGENT_NOT_READY": "the Ready condition, which decides nothing, leaves it out",
     **dict.fromkeys(
         (
             "FROZEN",

@@ -7,7 +7,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from homelab_api import names
-from homelab_api.core import CoreNode, Lease
+from homelab_api.core import CoreNode, Lease, Pod
 from homelab_api.core.apps import Deployment
 from homelab_api.crd import definitions
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotPower
@@ -96,7 +96,13 @@ def healthy(bundle):
         target=DoctorTarget(("pool",), autoscaler=("kube-system", "ca")),
         groups=(group(),),
         slots=(slot("one", "w1", [condition("Observed"), condition("NodeKept")]),),
-        nodes=(node("w1", {names.LABEL_GROUP: "rack"}), node("cp", {"node-role.kubernetes.io/control-plane": ""})),
+        nodes=(
+            node("w1", {names.LABEL_GROUP: "rack", names.LABEL_RECLAIM_AGENT: "enabled"}),
+            node("cp", {"node-role.kubernetes.io/control-plane": ""}),
+        ),
+        agent_pods=[
+            Pod.from_json({"spec": {"nodeName": "w1"}, "status": {"conditions": [{"type": "Ready", "status": "True"}]}})
+        ],
         at=NOW,
         crds={crd["metadata"]["name"]: CrdWithSchemas.from_json(crd) for crd in definitions()},
         webhook_errors={
@@ -222,6 +228,8 @@ CASES = {
         (DoctorCheck.CONDITIONS, FAIL, "PowerUnknown: said so"),
     ),
     "frozen pool": (lambda _: {"groups": (group(condition("Frozen")),)}, (DoctorCheck.CONDITIONS, WARN, "Frozen")),
+    "agent pods are not readable": (lambda _: {"agent_pods": None}, (DoctorCheck.RECLAIM_AGENT, SKIP, "permission")),
+    "no agent pod": (lambda _: {"agent_pods": []}, (DoctorCheck.RECLAIM_AGENT, WARN, "describe daemonset")),
     "no such autoscaler": (lambda _: {"autoscaler": None}, (DoctorCheck.AUTOSCALER, FAIL, "does not exist")),
     "autoscaler is not connected": (
         lambda _: {"groups": (group(condition("AutoscalerConnected", "False", "has not called")),)},

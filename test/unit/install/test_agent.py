@@ -80,6 +80,19 @@ def test_agent_uses_host_pid_namespace_without_privileges():
     assert "ports" not in container
 
 
+def test_first_readiness_probe_waits_for_the_agent_to_start():
+    (container,) = agent_daemon_set()["spec"]["template"]["spec"]["containers"]
+    assert container["readinessProbe"]["initialDelaySeconds"] >= 10
+
+
+def test_kustomize_gives_the_agent_the_operators_image():
+    config = Path(__file__).parents[3] / "config"
+    agent, manager = (
+        yaml.safe_load((config / name / "kustomization.yaml").read_text()) for name in ("agent", "manager")
+    )
+    assert agent["images"] == manager["images"]
+
+
 def test_agent_runs_as_root_with_net_admin_on_older_kernels():
     pod = agent_daemon_set(older_kernels=True)["spec"]["template"]["spec"]
     (container,) = pod["containers"]

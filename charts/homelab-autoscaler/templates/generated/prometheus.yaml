@@ -205,6 +205,15 @@ spec:
           expr: 'max by (group, slot, node) (max_over_time(homelab_autoscaler_node_powered_off[5m])) == 1'
           labels:
             severity: none
+        - alert: HomelabAutoscalerAgentNotReady
+          annotations:
+            description: 'The programs in killIfCommands do not take the machine out of the cluster. Run "homelab-autoscaler doctor" to see why.'
+            runbook_url: 'docs/reference/reasons.md#agentnotready'
+            summary: 'Node {{ "{{" }} $labels.node }} has no ready reclaim agent'
+          expr: 'max by (node) (homelab_autoscaler_node_agent_not_ready) == 1'
+          for: '5m'
+          labels:
+            severity: warning
         - alert: HomelabAutoscalerMassFailure
           annotations:
             description: 'Automatic shutdowns are delayed. Check what the machines share, such as a network switch or a circuit breaker.'

@@ -17,11 +17,11 @@ from rich.table import Table
 from rich.text import Text
 
 from homelab_api import names
-from homelab_api.core import ConfigMap, Namespace, Secret
+from homelab_api.core import ConfigMap, Namespace, Pod, Secret
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, ReclaimPhase, SlotPhase
 from homelab_autoscaler.cli.errors import CommandError
-from homelab_autoscaler.reclaim.config_map import POLL_INTERVAL_MS, config_map_name
+from homelab_autoscaler.reclaim.config_map import AGENT_LABELS, POLL_INTERVAL_MS, config_map_name
 from homelab_simulation.demo import pool, workstation
 from homelab_simulation.demo.reclaim_timeline import ReclaimStep, reclaim_step_times
 from homelab_simulation.demo.scenarios.base import START_TIMEOUT, TIMEOUT_MARGIN, Scenario, ScenarioOptions
@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 
     from rich.console import RenderableType
 
+    from homelab_api.meta import JsonObject
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.views.snapshot import PoolSnapshot
     from homelab_simulation.demo.processes import ChildProcesses
@@ -134,6 +135,7 @@ class ReclaimScenario(Scenario):
             names.AGENT_NAMESPACE,
             "the operator did not create the agent's ConfigMap",
         )
+        client.create_json(Pod, _agent_pod(), names.AGENT_NAMESPACE)
         machine_id_file = self._directory / "machine-id"
         machine_id_file.write_text(_MACHINE_ID, encoding="ascii")
         metrics_port = free_port()
@@ -233,6 +235,18 @@ def _detection_source(port: int) -> str | None:
     return None
 
 
+def _agent_pod() -> JsonObject:
+    """Return a pod that represents the agent's process. It is a mirror pod, because the sandbox runs no DaemonSets."""
+    return {
+        "metadata": {"name": "agent", "labels": AGENT_LABELS, "annotations": {names.ANNOTATION_MIRROR_POD: "demo"}},
+        "spec": {
+            "nodeName": workstation.NAME,
+            "tolerations": [{"operator": "Exists"}],
+            "containers": [{"name": "agent", "image": "agent"}],
+        },
+    }
+
+
 def _steps_table(delays: Mapping[ReclaimStep, float]) -> Table:
     table = Table(box=SIMPLE_HEAD, pad_edge=False, header_style="bold")
     table.add_column("AFTER", justify="right", no_wrap=True)
@@ -255,5 +269,6 @@ def _slot_phase(snapshot: PoolSnapshot) -> SlotPhase | None:
 
 
 def _is_workload_running(snapshot: PoolSnapshot) -> bool:
-    running = [pod for pod in snapshot.pods if pod.status.phase == "Running" and pod.spec.node_name == workstation.NAME]
+    workload = [pod for pod in snapshot.pods if pod.namespace == pool.NAMESPACE]
+    running = [pod for pod in workload if pod.status.phase == "Running" and pod.spec.node_name == workstation.NAME]
     return _slot_phase(snapshot) is SlotPhase.READY and len(running) == PODS

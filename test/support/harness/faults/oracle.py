@@ -39,6 +39,8 @@ _IGNORED_PATHS = tuple(
         # These depend on durations. The energy fault tests check them separately.
         r"(slot|claim) .*status\.(lastClaim\.)?energy.*",
         r"group .*status\.managerAway.*",
+        # No agent pod runs here. Whether that has been reported yet depends on the duration of the run.
+        r"slot .*status\.conditions\.AgentNotReady.*",
         # Written by the kubelet.
         r"node .*status\..*",
         # Written by the Job controller.
