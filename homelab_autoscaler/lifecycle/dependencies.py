@@ -137,7 +137,14 @@ class Dependencies:
         volumes = VolumeReader(client)
         self.drainer = ShutdownDrainer(self.node_writer, self.evictor, volumes, recorder, settings)
         self.node_retention = NodeRetention(client, clock)
-        self.node_deleter = NodeDeleter(client, self.node_writer, self.node_retention, volumes, recorder, settings)
+        self.node_deleter = NodeDeleter(
+            client,
+            nodes=self.node_writer,
+            retention=self.node_retention,
+            volumes=volumes,
+            recorder=recorder,
+            settings=settings,
+        )
         self.startup_throttle = StartupThrottle(cache, client, options.namespace, settings)
         self.startup_canceller = StartupCanceller(self.jobs, self.locks, self.pods, self.unlaunched)
 

@@ -33,6 +33,7 @@ class NodeDeleter:
     def __init__(
         self,
         client: Client,
+        *,
         nodes: NodeWriter,
         retention: NodeRetention,
         volumes: VolumeReader,

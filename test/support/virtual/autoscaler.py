@@ -42,6 +42,9 @@ class _InProcessChannel:
     def time_remaining(self):
         return 5.0
 
+    def is_active(self):
+        return True
+
     def abort(self, code, message):
         raise _AbortedError(code, message)
 

@@ -114,7 +114,12 @@ class ForeignMetadataPreserved(Monitor):
         self, entry: ObjectChange, before: JsonObject, after: JsonObject, state: ReplayState
     ) -> Iterator[str]:
         uncordoned = before["spec"].get("unschedulable") and not after["spec"].get("unschedulable")
-        if uncordoned and names.ANNOTATION_CORDONED_BY not in annotations(before):
+        # Kubernetes adds its taint after a cordon, so this order means that Cluster Autoscaler set the cordon.
+        order = (names.TAINT_TO_BE_DELETED, names.TAINT_UNSCHEDULABLE)
+        by_autoscaler = (
+            tuple(taint["key"] for taint in before["spec"].get("taints") or [] if taint["key"] in order) == order
+        )
+        if uncordoned and names.ANNOTATION_CORDONED_BY not in annotations(before) and not by_autoscaler:
             yield f"node {entry.name} was uncordoned, but another client had cordoned it"
         slot = next((s for s in state.all("slot") if s["spec"]["kubernetesNodeName"] == entry.name), None)
         removable = {taint["key"] for taint in (slot["spec"].get("taintsToRemove") or [])} if slot else set()
