@@ -108,6 +108,11 @@ ANNOTATION_PROBE_RESULT: Final = f"{GROUP}/probed"
 """JSON: the last power state query and its result."""
 ANNOTATION_ABANDON: Final = f"{GROUP}/abandon"
 """On a slot or claim, set to its UID: stop waiting for the power-off. The machine may stay on."""
+ANNOTATION_FORCE_DRAIN: Final = f"{GROUP}/force-drain"
+"""Set by `unclaim --force`: delete the pods that cannot be evicted, and do not wait for the drain timeout.
+
+On a claim, the value is `true`. On a slot without a claim, it is the name of the current shutdown's Job.
+"""
 OPERATOR_ONLY_ANNOTATIONS: Final = (ANNOTATION_REMEMBERED_NODE,)
 """Slot annotations that an admission policy lets only the operator set or change. Any slot author can remove them."""
 

@@ -141,7 +141,7 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: Machine {{ $labels.slot }} stays on because its drain is blocked
-            description: A PodDisruptionBudget is a common cause. Run "homelab-autoscaler explain {{ $labels.slot }}" to see what blocks the drain.
+            description: A PodDisruptionBudget is a common cause. Run "homelab-autoscaler explain {{ $labels.slot }}" to see what blocks the drain and how to force it.
             runbook_url: docs/reference/reasons.md#drainblocked
         - alert: HomelabAutoscalerStartupPaused
           expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="StartupPaused"}) == 1

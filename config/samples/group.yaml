@@ -43,4 +43,4 @@ spec:
 
   drain:
     timeout: 5m
-    force: true
+    onTimeout: Wait

@@ -296,8 +296,7 @@ class ClaimFactory:
             claim: The claim as last read. It is read again after a conflict.
             reason: One of `RELEASE_REASONS`. It is stored in the `end-reason` annotation and later in `status.reason`.
             only_pending: Keep the claim if its startup has begun.
-            drain_timeout: How long to wait for pods to leave, capped at 24 hours. Zero means no waiting. None uses the
-                timeout of the claim or its pool.
+            drain_timeout: When the drain times out, capped at 24 hours. None uses the timeout of the claim or its pool.
 
         Returns:
             True if the claim is now gone, being deleted or finished. False if `only_pending` kept it.

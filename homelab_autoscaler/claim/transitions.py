@@ -13,7 +13,7 @@ from homelab_api.v2alpha1 import ClaimPhase, Reason
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
 
-_STARTUP_FAILURES: Final = frozenset(
+STARTUP_FAILURES: Final = frozenset(
     {
         Reason.DEADLINE_EXCEEDED,
         Reason.ATTEMPT_LIMIT_EXCEEDED,
@@ -25,6 +25,7 @@ _STARTUP_FAILURES: Final = frozenset(
         Reason.SLOT_LOCKED,
     }
 )
+"""The reasons with which a claim can fail only before it is ready."""
 _ANY_PHASE_FAILURES: Final = frozenset({Reason.SUPERSEDED, Reason.SLOT_DELETED, Reason.EMERGENCY_RECLAIM})
 RELEASE_REASONS: Final = frozenset(
     {
@@ -46,12 +47,12 @@ LEGAL_TRANSITIONS: Final[dict[ClaimPhase, dict[ClaimPhase, frozenset[Reason]]]] 
     ClaimPhase.PENDING: {
         ClaimPhase.BOOTING: frozenset({Reason.STARTUP_JOB_CREATED}),
         ClaimPhase.READY: _READY_REASONS,
-        ClaimPhase.FAILED: _STARTUP_FAILURES | _ANY_PHASE_FAILURES,
+        ClaimPhase.FAILED: STARTUP_FAILURES | _ANY_PHASE_FAILURES,
         ClaimPhase.COMPLETED: _COMPLETION_REASONS,
     },
     ClaimPhase.BOOTING: {
         ClaimPhase.READY: _READY_REASONS,
-        ClaimPhase.FAILED: _STARTUP_FAILURES | _ANY_PHASE_FAILURES,
+        ClaimPhase.FAILED: STARTUP_FAILURES | _ANY_PHASE_FAILURES,
         ClaimPhase.COMPLETED: _COMPLETION_REASONS,
     },
     ClaimPhase.READY: {

@@ -182,6 +182,10 @@ class ScheduledMachineReconciler:
             self._deps.recorder.event(
                 scheduled_machine, "Warning" if update.phase in _WARNING_PHASES else "Normal", update.reason, message
             )
+        reported = {entry.reason for entry in scheduled_machine.status.conditions}
+        for entry in outcome.conditions:
+            if entry.reason == MachineReason.DRAIN_TIMED_OUT and entry.reason not in reported:
+                self._deps.recorder.event(scheduled_machine, "Warning", entry.reason, entry.message)
         if snapshot.rule.action is ScheduleAction.MAINTAIN:
             self._announce_window_closing(snapshot)
 

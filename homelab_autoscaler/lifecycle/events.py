@@ -19,6 +19,7 @@ CERTIFICATE_EXPIRING: Final = "CertificateExpiring"
 POWER_MISMATCH: Final = "PowerMismatch"  # Probes contradict the power state that the operator expects.
 READINESS_GATE_TIMEOUT: Final = "ReadinessGateTimeout"
 DRAIN_FORCED: Final = "DrainForced"
+DRAIN_TIMED_OUT: Final = "DrainTimedOut"
 CORDON_DENIED: Final = "CordonDenied"
 CORDON_RESTORED: Final = "CordonRestored"
 UNCORDON_DENIED: Final = "UncordonDenied"

@@ -6,6 +6,7 @@ readers return the same type, so the same decision logic runs on both.
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final, Protocol, TypeVar
 
 from homelab_api.core import CoreNode, Job
@@ -70,6 +71,16 @@ def node_name_of_slot(slot: Node) -> Iterable[str]:
 def group_of_slot(slot: Node) -> Iterable[str]:
     """Return a slot's `INDEX_GROUP` key."""
     return (f"{slot.namespace}/{slot.group}",) if slot.group else ()
+
+
+def effective_schedule(schedules: Iterable[ScheduledMachine]) -> ScheduledMachine | None:
+    """Return the ScheduledMachine that the slot follows, out of all that refer to it, or None."""
+    candidates = [schedule for schedule in schedules if not schedule.deleting]
+    return min(candidates, key=_creation_order, default=None)
+
+
+def _creation_order(schedule: ScheduledMachine) -> tuple[datetime, str]:
+    return (schedule.metadata.creation_timestamp or datetime.min.replace(tzinfo=UTC), schedule.uid)
 
 
 class SnapshotReader(Protocol):

@@ -7,7 +7,6 @@ ScheduledMachine can be claimed at any time.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTSIDE_WINDOW, Mode
@@ -15,12 +14,13 @@ from homelab_api.v2alpha1 import Reason
 from homelab_autoscaler.claim.create import ClaimRequest
 from homelab_autoscaler.claim.sources import SCHEDULE, SOURCES
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SCHEDULED_SLOT
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_SCHEDULED_SLOT, effective_schedule
 from homelab_autoscaler.schedule.grace import skip_until
 from homelab_autoscaler.schedule.window import format_window_time
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
+    from datetime import datetime
 
     from homelab_api.fivespot.v1alpha1 import ScheduledMachine
     from homelab_api.v2alpha1 import Node, NodeClaim
@@ -28,21 +28,10 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Clock, Lister
     from homelab_autoscaler.schedule.evaluation import ScheduleState, ScheduleStateCache
 
-_NO_CREATION_TIME: Final = datetime.min.replace(tzinfo=UTC)
 _USER_RELEASE_REASONS: Final = frozenset({Reason.DELETED_BY_HAND, Reason.ABANDONED})
 """Reasons for a claim's end that mean a user deliberately released the machine."""
 _AUTOSCALER_RELEASE_REASONS: Final = frozenset({Reason.NODE_DELETED, Reason.CANCELLED_BY_DECREASE})
 """Reasons for a claim's end that mean the autoscaler deliberately released the machine, if the claim was ready."""
-
-
-def effective_schedule(schedules: Iterable[ScheduledMachine]) -> ScheduledMachine | None:
-    """Return the ScheduledMachine that the slot follows, out of all that refer to it, or None."""
-    candidates = [schedule for schedule in schedules if not schedule.deleting]
-    return min(candidates, key=_creation_order, default=None)
-
-
-def _creation_order(schedule: ScheduledMachine) -> tuple[datetime, str]:
-    return (schedule.metadata.creation_timestamp or _NO_CREATION_TIME, schedule.uid)
 
 
 @dataclass(frozen=True, slots=True)

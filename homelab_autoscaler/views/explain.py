@@ -19,6 +19,7 @@ from homelab_api.v2alpha1 import (
     ClaimCondition,
     ClaimPhase,
     DisplayStatus,
+    OnDrainTimeout,
     PowerState,
     ReclaimCondition,
     SlotCondition,
@@ -30,7 +31,11 @@ from homelab_autoscaler.lifecycle.display_status import display_status
 from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards import protected_node
 from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.lifecycle.shutdown.drain import claim_drain_timeout, current_drain_start, effective_drain_spec
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
+    claim_drain_timeout,
+    current_drain_start,
+    effective_drain_spec,
+)
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
 from homelab_autoscaler.slot.freeze import FreezeCause
@@ -245,11 +250,13 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
         else:
             yield Deadline(expires_at, "The claim expires, and the machine is drained and powered off.")
     drain_spec, drain_start = effective_drain_spec(snapshot), current_drain_start(snapshot)
-    if status is DisplayStatus.DRAINING and drain_spec and drain_start:
+    if status is DisplayStatus.DRAINING and drain_start:
         field = "drain.timeout of the pool" if claim_drain_timeout(snapshot) is None else "drainTimeout of the claim"
         limit = f"{field}, {format_duration(drain_spec.timeout)}"
         if (until := drain_start + drain_spec.timeout) > snapshot.now:
-            yield Deadline(until, f"The drain times out, and the machine is powered off even if pods remain ({limit}).")
+            forces = drain_spec.on_timeout is OnDrainTimeout.FORCE
+            outcome = "is powered off even if pods remain" if forces else "stays on while pods remain"
+            yield Deadline(until, f"The drain times out, and the machine {outcome} ({limit}).")
     last_claim = snapshot.slot.status.last_claim
     backoff_until = exhausted_until(last_claim, settings) if is_exhausted(last_claim, snapshot.now, settings) else None
     if backoff_until and (claim is None or claim.phase is not ClaimPhase.READY):

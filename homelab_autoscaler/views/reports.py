@@ -14,7 +14,8 @@ from homelab_api.v2alpha1 import Group, GroupCondition, NodeClaim, NodeReclaim, 
 from homelab_autoscaler.claim.attempts import is_exhausted
 from homelab_autoscaler.claim.availability import AvailabilityInput, find_obstacles
 from homelab_autoscaler.lifecycle.power_status import wording
-from homelab_autoscaler.schedule.slot_schedule import SlotSchedules, effective_schedule
+from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import find_active_freeze
 from homelab_autoscaler.views.energy import EnergyPeriod, EnergyUsage, Figures, claim_figures, slot_energy
 from homelab_autoscaler.views.history import status_timeline

@@ -7,9 +7,9 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.schedule.parser import spec_warnings, validate_spec
-from homelab_autoscaler.schedule.slot_schedule import effective_schedule
 from homelab_autoscaler.webhook.rejection import reject
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ def cluster():
     """A cluster on virtual time with one powered-off machine."""
     with VirtualCluster() as running:
         running.start()
-        running.apply_group(drain={"timeout": "60s", "force": False})
+        running.apply_group(drain={"timeout": "60s", "onTimeout": "Force"})
         running.add_machine(slot=redfish_slot_spec("m"))
         yield running
 

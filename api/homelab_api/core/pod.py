@@ -6,7 +6,7 @@ from typing import ClassVar
 
 from pydantic import Field
 
-from homelab_api.meta import KubeModel, KubeObject, ResourceInfo
+from homelab_api.meta import KubeModel, KubeObject, ResourceInfo, Time
 
 
 class PersistentVolumeClaimSource(KubeModel):
@@ -85,6 +85,7 @@ class PodCondition(KubeModel):
     status: str = ""
     reason: str = ""
     message: str = ""
+    last_transition_time: Time | None = None
 
 
 class PodStatus(KubeModel):

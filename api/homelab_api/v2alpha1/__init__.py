@@ -20,7 +20,7 @@ from homelab_api.v2alpha1.enums import (
     SlotCondition,
     SlotPhase,
 )
-from homelab_api.v2alpha1.group import Drain, Group, GroupSpec, GroupStatus, NodeTemplate
+from homelab_api.v2alpha1.group import Drain, Group, GroupSpec, GroupStatus, NodeTemplate, OnDrainTimeout
 from homelab_api.v2alpha1.node import (
     Circuit,
     DisplayStatusChange,
@@ -64,6 +64,7 @@ __all__ = [
     "NodeReclaimSpec",
     "NodeReclaimStatus",
     "NodeTemplate",
+    "OnDrainTimeout",
     "PowerState",
     "Pricing",
     "Reason",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import timedelta
+from enum import StrEnum
 from typing import Annotated, ClassVar, TypeAlias
 
 from pydantic import Field
@@ -40,13 +41,22 @@ class NodeTemplate(KubeModel):
     """Permanent taints of the node. Do not list startup taints."""
 
 
+class OnDrainTimeout(StrEnum):
+    """What happens if pods remain when a drain times out."""
+
+    WAIT = "Wait"
+    """Keep the machine on until the pods can be evicted."""
+    FORCE = "Force"
+    """Delete the pods and power off the machine."""
+
+
 class Drain(KubeModel):
     """How a node is drained before its machine is powered off."""
 
     timeout: Duration = timedelta(minutes=5)
-    """Maximum time to wait for pods to be evicted before the machine is powered off."""
-    force: bool = True
-    """Delete the remaining pods after the timeout. If false, the machine is powered off while they still run."""
+    """How long the pods have to leave the node before `onTimeout` applies."""
+    on_timeout: OnDrainTimeout = OnDrainTimeout.WAIT
+    """`Wait` keeps the machine on while pods remain. `Force` deletes them, even past a PodDisruptionBudget."""
 
 
 # A CEL expression that is true if the variable `taint` is not one of the pool's readiness taints.

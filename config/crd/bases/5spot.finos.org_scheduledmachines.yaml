@@ -212,7 +212,8 @@ spec:
                 type: string
                 default: 5m
               nodeDrainTimeout:
-                description: Maximum duration of the drain that follows the grace period.
+                description: Timeout of the drain that follows the grace period. A pod that cannot be evicted can
+                  keep the machine longer.
                 type: string
                 default: 5m
               killSwitch:

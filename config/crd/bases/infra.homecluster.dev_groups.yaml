@@ -362,7 +362,7 @@ spec:
                 type: object
                 properties:
                   timeout:
-                    description: Maximum time to wait for pods to be evicted before the machine is powered off.
+                    description: How long the pods have to leave the node before `onTimeout` applies.
                     x-kubernetes-int-or-string: true
                     maxLength: 32
                     x-kubernetes-validations:
@@ -371,11 +371,14 @@ spec:
                       messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
                         such as 90s or 12m10s'''
                     default: 5m0s
-                  force:
-                    description: Delete the remaining pods after the timeout. If false, the machine is powered off
-                      while they still run.
-                    type: boolean
-                    default: true
+                  onTimeout:
+                    description: '`Wait` keeps the machine on while pods remain. `Force` deletes them, even past
+                      a PodDisruptionBudget.'
+                    type: string
+                    enum:
+                    - Wait
+                    - Force
+                    default: Wait
                 default: {}
               energy:
                 description: Electricity price and time zone for the energy report.

@@ -123,10 +123,8 @@ spec:
                 description: 'Overrides the pool''s `drain.timeout` when this claim ends. At most 24h.
 
 
-                  With `0s`, the node is cordoned and the machine is powered off without waiting for pods or volumes.
-                  A drain in
-
-                  progress can only be shortened.'
+                  The pool''s `drain.onTimeout` still decides what happens afterwards. A drain in progress can only
+                  be shortened.'
                 x-kubernetes-int-or-string: true
                 maxLength: 32
                 x-kubernetes-validations:

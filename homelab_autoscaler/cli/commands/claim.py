@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
+from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time, parse_duration
 from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, Node, NodeClaim, Reason, SlotCondition
@@ -30,6 +32,7 @@ from homelab_autoscaler.cli.output.times import format_time_span
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.cli.time_flags import parse_future_time
 from homelab_autoscaler.cli.wait import Goal, TimeoutOption, apply_to_each, machine_goal, wait_seconds
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError
 
 if TYPE_CHECKING:
@@ -222,6 +225,9 @@ def unclaim(
         ),
     ],
     *,
+    force: Annotated[
+        bool, typer.Option("--force", help="Delete pods that cannot be evicted, even past a PodDisruptionBudget.")
+    ] = False,
     wait: Annotated[bool, typer.Option("--wait", help="Wait until the machines are off, and show progress.")] = False,
     timeout: TimeoutOption = None,
     kubeconfig: KubeconfigOption = None,
@@ -235,11 +241,14 @@ def unclaim(
     Examples:
         # Power off two machines and wait until they are off
         homelab-autoscaler unclaim mini-1 mini-2 --wait
+
+        # Power off a machine whose drain is blocked
+        homelab-autoscaler unclaim mini-1 --force
     """
     seconds = wait_seconds(timeout, wait=wait)
     with open_cluster(kubeconfig, context, namespace) as cluster:
         targets = [_find_claim_or_slot(cluster, name) for name in machines]
-        apply_to_each(cluster, targets, partial(_release, cluster), seconds)
+        apply_to_each(cluster, targets, partial(_release, cluster, force=force), seconds)
 
 
 def _find_claim_or_slot(cluster: Cluster, name: str) -> NodeClaim | Node:
@@ -248,12 +257,15 @@ def _find_claim_or_slot(cluster: Cluster, name: str) -> NodeClaim | Node:
     return cluster.select_one(name, claims) if claims else cluster.find(Node, name)
 
 
-def _release(cluster: Cluster, target: NodeClaim | Node) -> Goal | None:
+def _release(cluster: Cluster, target: NodeClaim | Node, *, force: bool) -> Goal | None:
     """Release the claim, or the slot's active claim, and print the confirmation."""
     if isinstance(target, Node):
         claims = list_claims_for_slots(cluster.client, target.namespace, {target.name})
         active = [candidate for candidate in claims if candidate.active]
         if not active:
+            if force and _force_unclaimed_drain(cluster.client, target, claims):
+                typer.echo(f"{target.name} will be powered off; pods that cannot be evicted are deleted")
+                return _power_off_goal(cluster, target)
             raise CommandError(
                 f"{target.name} has no active claim. If it is still on, run "
                 f"`{cluster.command('explain', target.name)}` to see why."
@@ -267,10 +279,36 @@ def _release(cluster: Cluster, target: NodeClaim | Node) -> Goal | None:
         factory = ClaimFactory(cluster.client, cluster.clock, read_settings(flag_values={}))
         factory.release(released, Reason.DELETED_BY_HAND)
         typer.echo(f'nodeclaim "{released.name}" released; {released.slot_name} will be drained and powered off')
+    if force:  # This comes second, so that an interrupted command cannot affect how the claim ends later.
+        _request_force(cluster.client, released, "true")
+        typer.echo(f"pods on {released.slot_name} that cannot be evicted are deleted")
     try:
         slot = cluster.client.get(Node, released.slot_name, released.namespace)
     except NotFoundError:
         return None  # A claim can outlive its slot.
+    return _power_off_goal(cluster, slot)
+
+
+def _force_unclaimed_drain(client: Client, slot: Node, claims: list[NodeClaim]) -> bool:
+    """Force the drain of a machine that has no active claim. Return False if no shutdown is in progress."""
+    record = ShutdownRecord.read(slot)
+    if not record.in_progress:
+        return False
+    failed_claim = next((entry for entry in claims if entry.uid == record.claim_uid and entry.committed), None)
+    if failed_claim is None:
+        _request_force(client, slot, record.job_name)
+    else:
+        _request_force(client, failed_claim, "true")
+    return True
+
+
+def _request_force(client: Client, target: NodeClaim | Node, value: str) -> None:
+    metadata = {"uid": target.uid, "annotations": {names.ANNOTATION_FORCE_DRAIN: value}}
+    with suppress(NotFoundError):  # A claim that never had its machine disappears as soon as it is released.
+        client.patch(type(target), target.name, target.namespace, MergePatch({"metadata": metadata}))
+
+
+def _power_off_goal(cluster: Cluster, slot: Node) -> Goal:
     warn(frozen_pool_warning(cluster.client, slot, cluster.clock.now()))
     return machine_goal(slot, "off", _is_off)
 

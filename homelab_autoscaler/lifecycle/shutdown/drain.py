@@ -1,12 +1,9 @@
 """Cordons and drains a Node before its machine is powered off.
 
 `ShutdownDrainer.step` evicts the pods, `wait_for_volumes` waits for their volumes to detach, and `remaining_work`
-verifies the drain just before the power command. A machine with a live kubelet is not powered off until its Node is
-unschedulable and empty, or the drain timeout has passed. The timeout comes from the claim or else the Group. The
-drain's start is stored on the slot, so API denials and manual changes to the Node cannot postpone the deadline.
-
-A pod that bypasses the scheduler and is bound to the Node after the last check is not protected. See
-docs/design/crash-safety.md.
+verifies the drain just before the power command. A machine is not powered off until its Node is unschedulable and
+empty, or the drain was forced. `drain_policy.py` decides when that happens. The drain's start is stored on the slot, so
+API denials and manual changes to the Node cannot postpone its timeout. See docs/design/crash-safety.md.
 """
 
 from __future__ import annotations
@@ -17,30 +14,36 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import SlotCondition
+from homelab_api.v2alpha1 import OnDrainTimeout, SlotCondition
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.patches import (
     drain_patch_with_fallbacks,
-    drain_taint_time,
     is_unschedulable,
     was_uncordoned_during_drain,
 )
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
+    current_drain_start,
+    drain_deadline,
+    effective_drain_spec,
+    forces_on_timeout,
+    pods_to_wait_for,
+    skips_waits,
+)
 from homelab_autoscaler.runtime import ApiError
 
 if TYPE_CHECKING:
     from datetime import datetime
 
-    from homelab_api.core import CoreNode
+    from homelab_api.core import CoreNode, Pod
     from homelab_api.meta import Condition
-    from homelab_api.v2alpha1 import Drain
     from homelab_autoscaler.lifecycle.node.patches import NodeWriter
-    from homelab_autoscaler.lifecycle.shutdown.eviction import EvictionProgress, PodEvictor
+    from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
     from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import EventRecorder
     from homelab_autoscaler.settings import Settings
 
+_PODS_NOT_EVICTED: Final = "PodsNotEvicted"
 _MAX_LISTED: Final = 3
 """The maximum number of pods or volumes listed in a message."""
 _VOLUME_POLL_FACTOR: Final = 5
@@ -62,50 +65,6 @@ class DrainWait:
     detach_started_at: datetime | None = None
 
 
-def current_drain_start(snapshot: SlotSnapshot) -> datetime | None:
-    """Return when the drain for the owning claim, or for the unclaimed slot, began. None if it has not.
-
-    The slot's shutdown record is authoritative. If it has no start, the time of the Node's draining taint is used. A
-    start in the future counts as not begun, which is how `rollback.pause_drain` restarts the timeout after a freeze.
-    """
-    record = ShutdownRecord.read(snapshot.slot)
-    claim_uid = snapshot.owning_claim.uid if snapshot.owning_claim else ""
-    if record.claim_uid != claim_uid:
-        return None  # The record describes a shutdown for a different claim.
-    started_at = record.drain_started_at
-    if started_at is None and record.job_name and snapshot.node is not None:
-        started_at = drain_taint_time(snapshot.node)
-    return started_at if started_at is not None and started_at <= snapshot.now else None
-
-
-def claim_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
-    """Return the claim's drain timeout, or None if the pool's applies.
-
-    A user can change the claim's timeout at any time. Before the drain, any value applies. Once the drain has begun, a
-    new value applies only if it does not extend the drain.
-    """
-    requested = snapshot.owning_claim.spec.drain_timeout if snapshot.owning_claim else None
-    if current_drain_start(snapshot) is None:
-        return requested
-    recorded = snapshot.shutdown_record.drain_timeout  # None if the drain is using the pool's timeout.
-    if requested is None:
-        return recorded
-    in_effect = recorded
-    if in_effect is None and snapshot.group is not None:
-        in_effect = snapshot.group.spec.drain.timeout
-    would_extend_drain = in_effect is not None and requested > in_effect
-    return recorded if would_extend_drain else requested
-
-
-def effective_drain_spec(snapshot: SlotSnapshot) -> Drain | None:
-    """Return the pool's drain settings with the claim's timeout applied, or None without a pool."""
-    if snapshot.group is None:
-        return None
-    drain_spec = snapshot.group.spec.drain
-    timeout = claim_drain_timeout(snapshot)
-    return drain_spec if timeout is None else drain_spec.model_copy(update={"timeout": timeout})
-
-
 class ShutdownDrainer:
     """Drains a slot's Node in non-blocking steps."""
 
@@ -125,93 +84,129 @@ class ShutdownDrainer:
 
     def remaining_work(self, snapshot: SlotSnapshot) -> str:
         """Return what the drain still has to do, or "" if the machine may be powered off. Writes nothing."""
-        node = snapshot.node
-        drain_spec = effective_drain_spec(snapshot)
-        started_at = current_drain_start(snapshot)
-        if not snapshot.needs_drain or node is None or drain_spec is None:
+        if snapshot.shutdown_record.forced_at is not None:
             return ""
-        if started_at is not None and snapshot.now >= started_at + drain_spec.timeout:
-            return ""  # After the timeout, the machine is powered off even if pods remain.
-        if not is_unschedulable(node):
-            return f"node {node.name} is not cordoned"
-        pod_names = [f"{pod.namespace}/{pod.name}" for pod in self._evictor.remaining_pods(node)]
-        return f"node {node.name} still has pods: {_summarize(pod_names)}" if pod_names else ""
+        is_schedulable = snapshot.node is not None and not is_unschedulable(snapshot.node)
+        if is_schedulable and snapshot.now < drain_deadline(snapshot):
+            return f"node {snapshot.node_name} is not cordoned"
+        pods, list_error = self._list_pods(snapshot)
+        pod_names = [f"{pod.namespace}/{pod.name}" for pod in pods_to_wait_for(snapshot, pods)]
+        return f"node {snapshot.node_name} still has pods: {_summarize(pod_names)}" if pod_names else list_error
 
-    def step(
-        self, snapshot: SlotSnapshot, started_at: datetime | None, *, already_reported: bool = False
-    ) -> DrainWait | None:
+    def is_force_due(self, snapshot: SlotSnapshot) -> bool:
+        """Return whether the drain must be forced now. The caller records that in `ShutdownRecord.forced_at`."""
+        if snapshot.shutdown_record.forced_at is not None or snapshot.now < drain_deadline(snapshot):
+            return False
+        pods, list_error = self._list_pods(snapshot)
+        if not list_error and not pods_to_wait_for(snapshot, pods):
+            return False
+        return forces_on_timeout(snapshot, None if list_error else pods)
+
+    def step(self, snapshot: SlotSnapshot, *, already_reported: bool = False) -> DrainWait | None:
         """Cordon the Node and evict its pods. Return None once the drain is finished.
 
         Args:
-            snapshot: The slot's snapshot.
-            started_at: When the drain began, or None if it begins now.
+            snapshot: The slot's snapshot, with the latest shutdown record.
             already_reported: An earlier step finished the drain and has reported the pods that remained.
 
         Raises:
             ConflictError: The Node changed since it was read. The next step decides again.
         """
-        node = snapshot.node
-        drain_spec = effective_drain_spec(snapshot)
-        if not snapshot.needs_drain or node is None or drain_spec is None:
+        started_at = current_drain_start(snapshot) or snapshot.now
+        cordon_error, is_denied = "", False
+        if snapshot.node is not None and snapshot.needs_drain:
+            cordon_error, is_denied = self._cordon(snapshot, snapshot.node, started_at)
+        pods, list_error = self._list_pods(snapshot)
+        errors = [error for error in (cordon_error, list_error) if error]
+        forced_at = snapshot.shutdown_record.forced_at
+        if forced_at is not None:
+            problems = [*errors, *self._evictor.force(pods)]
+            if already_reported:
+                return None
+            self._warn_incomplete(snapshot, problems, forced_at)
+            return self._wait_for_exit(snapshot, forced_at) if pods else None
+        timed_out = snapshot.now >= drain_deadline(snapshot)
+        awaited = pods_to_wait_for(snapshot, pods)
+        if not awaited and not list_error and (timed_out or not cordon_error):
+            if snapshot.needs_drain and not already_reported:
+                # Only overdue terminating pods can be left, so `force` just describes them.
+                self._warn_incomplete(snapshot, [*errors, *self._evictor.force(pods)], started_at)
             return None
-        started_at = started_at or snapshot.now
-        deadline = started_at + drain_spec.timeout
-        node, cordon_error = self._cordon(snapshot, node, started_at)
-        if not is_unschedulable(node) and snapshot.now < deadline:
-            # Do not evict yet. Replacement pods could be scheduled back onto the Node.
-            return self._handle_cordon_failure(snapshot, node, cordon_error, drain_spec, deadline)
+        if errors:
+            # Evict nothing from a schedulable Node. Replacement pods could be scheduled back onto it.
+            reason = events.CORDON_DENIED if cordon_error else _PODS_NOT_EVICTED
+            return self._wait(snapshot, reason, errors, is_lasting=is_denied or timed_out or bool(list_error))
+        progress = self._evictor.step(awaited, started_at)
+        # A denial usually lasts until a user acts, and so does an obstacle that has outlasted the timeout.
+        is_lasting = progress.all_denied or (timed_out and bool(progress.blocking_pods))
+        problems = list(progress.blocking_pods)
+        if timed_out and snapshot.needs_drain and not problems:
+            problems = [f"{pod.namespace}/{pod.name}: still terminating" for pod in awaited]
+        return self._wait(snapshot, _PODS_NOT_EVICTED, problems, is_lasting=is_lasting)
+
+    def _list_pods(self, snapshot: SlotSnapshot) -> tuple[list[Pod], str]:
+        """Return the pods that the drain has to remove, and a message if the API server denies listing them."""
         try:
-            progress = self._evictor.step(node, started_at, drain_spec)
+            return self._evictor.remaining_pods(snapshot.node_name), ""
         except ApiError as error:
             if not error.refused:
                 raise
-            # The evictor handles denied evictions itself, so this denial is of the pod list.
-            return self._handle_pod_list_denied(snapshot, node, error, deadline, already_reported=already_reported)
-        if not already_reported:
-            # At the timeout, a forced drain deletes the remaining pods. They may get `forced_pod_wait` seconds to exit.
-            wait_for_exit = progress.timed_out and _must_wait_for_deleted_pods(snapshot, drain_spec)
-            # `step` runs repeatedly while the deleted pods exit, so limit the event to one per drain.
-            dedupe_key = (format_time(started_at),) if wait_for_exit else None
-            self._warn_if_incomplete(snapshot, node, progress, cordon_error, dedupe_key)
-            if wait_for_exit and snapshot.now < deadline + timedelta(seconds=self._settings.forced_pod_wait):
-                return DrainWait(snapshot.now + timedelta(seconds=self._settings.drain_interval))
-        if progress.done:
-            return None
-        # `drain_interval` is the pause between steps. A denial lasts until a user acts, so it is retried less often.
-        delay = self._settings.retry_interval if progress.all_denied else self._settings.drain_interval
-        requeue_at = min(snapshot.now + timedelta(seconds=delay), deadline)
-        return DrainWait(requeue_at, _blocked_conditions(progress, drain_spec, deadline))
+            if snapshot.node is None:
+                return [], ""  # Kubernetes deletes the pods of a missing Node within a minute.
+            return [], f"cannot list the pods on node {snapshot.node_name}: {error.message}"
 
-    def _warn_if_incomplete(
-        self,
-        snapshot: SlotSnapshot,
-        node: CoreNode,
-        progress: EvictionProgress,
-        cordon_error: ApiError | None,
-        dedupe_key: tuple[str] | None,
-    ) -> None:
-        """Publish a warning if the drain reached its timeout with pods left or without a cordon."""
-        problems = []
-        if cordon_error is not None and not is_unschedulable(node):
-            problems.append(f"cordon failed: {cordon_error.message}")
-        elif not progress.timed_out:
-            return
-        if progress.blocking_pods:
-            problems.append(_summarize(progress.blocking_pods, separator="; "))
-        message = f"the drain of node {node.name} timed out: {'; '.join(problems)}"
-        self._recorder.event(snapshot.slot, "Warning", events.DRAIN_FORCED, message, dedupe=dedupe_key)
+    def _wait(self, snapshot: SlotSnapshot, reason: str, problems: list[str], *, is_lasting: bool) -> DrainWait:
+        """Return the wait until the next step, with a `DrainBlocked` condition if there are problems."""
+        delay = self._settings.retry_interval if is_lasting else self._settings.drain_interval
+        requeue_at, deadline = snapshot.now + timedelta(seconds=delay), drain_deadline(snapshot)
+        if snapshot.now < deadline:
+            requeue_at = min(requeue_at, deadline)
+            forces = effective_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE
+            action = (
+                "the operator tries to delete the remaining pods and powers off the machine"
+                if forces
+                else "the machine stays on while pods remain"
+            )
+            outlook = f"The drain times out at {format_time(deadline)}. After that, {action}"
+        else:
+            reason = events.DRAIN_TIMED_OUT
+            outlook = (
+                "The machine stays on until the node is drained. To power it off anyway, run "
+                f"`homelab-autoscaler unclaim {snapshot.slot.name} --force`"
+            )
+        if not problems:
+            return DrainWait(requeue_at)
+        message = f"{_summarize(problems, separator='; ')}. {outlook}"
+        is_new = all(entry.reason != reason for entry in snapshot.slot.status.conditions)
+        if is_new and reason != _PODS_NOT_EVICTED:
+            self._recorder.event(snapshot.slot, "Warning", reason, message)
+        return DrainWait(requeue_at, (new_condition(SlotCondition.DRAIN_BLOCKED, True, reason, message),))
+
+    def _warn_incomplete(self, snapshot: SlotSnapshot, problems: list[str], key: datetime) -> None:
+        """Publish one warning per `key` if the power-off proceeds despite these problems."""
+        if problems:
+            message = f"the drain of node {snapshot.node_name} timed out: {_summarize(problems, separator='; ')}"
+            self._recorder.event(snapshot.slot, "Warning", events.DRAIN_FORCED, message, dedupe=(format_time(key),))
+
+    def _wait_for_exit(self, snapshot: SlotSnapshot, forced_at: datetime) -> DrainWait | None:
+        """Give deleted pods some time to exit before a power driver, which may remove power within a second, runs."""
+        if snapshot.slot.spec.shutdown_pod_spec is not None or skips_waits(snapshot):
+            return None
+        if not forced_at <= snapshot.now < forced_at + timedelta(seconds=self._settings.forced_pod_wait):
+            return None
+        return DrainWait(snapshot.now + timedelta(seconds=self._settings.drain_interval))
 
     def wait_for_volumes(self, snapshot: SlotSnapshot, started_at: datetime | None) -> DrainWait | None:
         """Wait for the evicted pods' volumes to detach. Return None once they have or the wait has timed out.
 
-        A clean detach needs a running kubelet. A claim with a drain timeout of zero skips this wait.
+        A clean detach needs a running kubelet. A forced drain with a timeout of zero skips this wait.
 
         Args:
             snapshot: The slot's snapshot. The Node is already drained.
             started_at: When this wait began, or None if it begins now.
         """
         node = snapshot.node
-        if node is None or not snapshot.needs_drain or claim_drain_timeout(snapshot) == timedelta():
+        if node is None or skips_waits(snapshot):
             return None
         attached = self._volumes.awaiting_detach(node)
         if not attached:
@@ -231,11 +226,11 @@ class ShutdownDrainer:
         )
         return DrainWait(min(deadline, snapshot.now + delay), (blocked,), detach_started_at=started_at)
 
-    def _cordon(self, snapshot: SlotSnapshot, node: CoreNode, started_at: datetime) -> tuple[CoreNode, ApiError | None]:
+    def _cordon(self, snapshot: SlotSnapshot, node: CoreNode, started_at: datetime) -> tuple[str, bool]:
         """Cordon and taint the Node. If that is denied, try the cordon and the taint separately. Either is enough.
 
         Returns:
-            The latest Node, and the first error if the Node could not be made unschedulable.
+            Why the Node is still schedulable or "", and whether that is a persistent denial.
         """
         was_uncordoned = was_uncordoned_during_drain(node)
         first_error: ApiError | None = None
@@ -248,54 +243,14 @@ class ShutdownDrainer:
                         f"the machine on, run `homelab-autoscaler claim {snapshot.slot.name}`"
                     )
                     self._recorder.event(snapshot.slot, "Warning", events.CORDON_RESTORED, message)
-                if is_unschedulable(node):
-                    return node, None
-                break  # The patch was accepted but had no effect. The fallbacks are only for denials.
+                break  # The fallbacks are only for denials.
             first_error = first_error or error
             if not error.refused:
                 break
-        return node, first_error
-
-    def _handle_cordon_failure(
-        self, snapshot: SlotSnapshot, node: CoreNode, error: ApiError | None, drain_spec: Drain, deadline: datetime
-    ) -> DrainWait:
-        """Report that the Node is still schedulable, and retry. `error` is None if an accepted patch had no effect."""
-        reason = error.message if error else "a webhook or another controller reverts the cordon"
-        message = (
-            f"cannot cordon node {node.name}: {reason}. Retrying until {format_time(deadline)}. "
-            f"{_describe_deadline_action(drain_spec)}"
-        )
-        blocked = new_condition(SlotCondition.DRAIN_BLOCKED, True, events.CORDON_DENIED, message)
-        self._recorder.event(snapshot.slot, "Warning", events.CORDON_DENIED, message)
-        is_denied = error is not None and error.refused
-        delay = self._settings.retry_interval if is_denied else self._settings.drain_interval
-        return DrainWait(min(deadline, snapshot.now + timedelta(seconds=delay)), (blocked,))
-
-    def _handle_pod_list_denied(
-        self, snapshot: SlotSnapshot, node: CoreNode, error: ApiError, deadline: datetime, *, already_reported: bool
-    ) -> DrainWait | None:
-        """Handle a denied pod list like pods that cannot be evicted: wait until the drain deadline."""
-        message = f"cannot list the pods on node {node.name}: {error.message}"
-        if snapshot.now >= deadline:
-            if not already_reported:
-                message = f"{message}. Powering off the machine without a drain"
-                self._recorder.event(snapshot.slot, "Warning", events.DRAIN_FORCED, message)
-            return None
-        message = (
-            f"{message}. Retrying until {format_time(deadline)}. After that, the machine is powered off without a drain"
-        )
-        blocked = new_condition(SlotCondition.DRAIN_BLOCKED, True, "PodsNotEvicted", message)
-        return DrainWait(min(deadline, snapshot.now + timedelta(seconds=self._settings.retry_interval)), (blocked,))
-
-
-def _must_wait_for_deleted_pods(snapshot: SlotSnapshot, drain_spec: Drain) -> bool:
-    """Return whether the pods that are deleted at the timeout get some time to exit.
-
-    Pods are deleted only if `drain_spec.force` is set. They need the time with a power driver, which may remove power
-    within a second. A drain timeout of zero means that the user does not want any wait.
-    """
-    uses_power_driver = snapshot.slot.spec.shutdown_pod_spec is None
-    return uses_power_driver and drain_spec.force and drain_spec.timeout != timedelta()
+        if is_unschedulable(node):
+            return "", False
+        cause = first_error.message if first_error else "a webhook or another controller reverts the cordon"
+        return f"cannot cordon node {node.name}: {cause}", first_error is not None and first_error.refused
 
 
 def _summarize(entries: list[str] | tuple[str, ...], separator: str = ", ") -> str:
@@ -303,21 +258,3 @@ def _summarize(entries: list[str] | tuple[str, ...], separator: str = ", ") -> s
     listed = separator.join(entries[:_MAX_LISTED])
     more = len(entries) - _MAX_LISTED
     return f"{listed} and {more} more" if more > 0 else listed
-
-
-def _describe_deadline_action(drain_spec: Drain) -> str:
-    """Describe what happens at the deadline. The text must stay true if the API server denies the pod deletions."""
-    if drain_spec.force:
-        return "After that, the operator tries to delete the remaining pods and powers off the machine"
-    return "After that, the machine is powered off even if pods remain"
-
-
-def _blocked_conditions(progress: EvictionProgress, drain_spec: Drain, deadline: datetime) -> tuple[Condition, ...]:
-    """Return a `DrainBlocked` condition that lists the blocking pods and the deadline. Empty if no pod blocks."""
-    if not progress.blocking_pods:
-        return ()
-    message = (
-        f"{_summarize(progress.blocking_pods, separator='; ')}. Waiting until the drain times out at "
-        f"{format_time(deadline)}. {_describe_deadline_action(drain_spec)}"
-    )
-    return (new_condition(SlotCondition.DRAIN_BLOCKED, True, "PodsNotEvicted", message),)

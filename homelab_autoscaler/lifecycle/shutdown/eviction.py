@@ -1,12 +1,11 @@
 """Evicts or deletes the pods on a Node, in steps that do not block a reconcile for long.
 
-DaemonSet pods, mirror pods and finished pods are skipped. PodDisruptionBudgets are respected until the drain timeout.
-After that, the Group's `drain.force` decides whether the remaining pods are deleted or left running until the
-power-off.
+DaemonSet pods, mirror pods and finished pods are skipped. `PodEvictor.step` respects PodDisruptionBudgets, and
+`PodEvictor.force` does not. `drain.py` decides which one applies.
 
 The ejection in a reclaim (`PodEvictor.eject`) deletes the pods immediately and ignores PodDisruptionBudgets.
 
-A denied request affects only its own pod. The other pods are still tried, and the timeout still applies.
+A denied request affects only its own pod. The other pods are still tried.
 """
 
 from __future__ import annotations
@@ -23,11 +22,10 @@ from homelab_api.meta import format_time
 from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError, TooManyRequestsError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
     from datetime import datetime
 
     from homelab_api.core import CoreNode
-    from homelab_api.v2alpha1 import Drain
     from homelab_autoscaler.runtime import Client, Clock
 
 _SHORT_GRACE_SECONDS: Final = 3.0
@@ -49,17 +47,13 @@ class EvictionProgress:
     """The result of one eviction step.
 
     Attributes:
-        done: There is nothing more to wait for.
         blocking_pods: Sorted `namespace/name: reason` entries for users. Pods that are terminating normally are left
             out, so the list is stable between steps.
-        timed_out: The timeout passed while pods remained.
         all_denied: Eviction is persistently denied for every pod that is not yet terminating, so frequent retries are
             pointless.
     """
 
-    done: bool
     blocking_pods: tuple[str, ...] = ()
-    timed_out: bool = False
     all_denied: bool = False
 
 
@@ -78,6 +72,12 @@ def needs_eviction(pod: Pod) -> bool:
     return owner is None or owner.kind != "DaemonSet"
 
 
+def is_overdue(pod: Pod, now: datetime) -> bool:
+    """Return whether the pod is still terminating well after its grace period, so that it may never disappear."""
+    grace_ends_at = pod.metadata.deletion_timestamp
+    return grace_ends_at is not None and now >= grace_ends_at + _STUCK_AFTER
+
+
 def _is_pdb_violation(error: ApiError) -> bool:
     """Return whether a 429 response comes from a PodDisruptionBudget and not from API server load shedding."""
     if not isinstance(error, TooManyRequestsError):
@@ -93,24 +93,18 @@ class PodEvictor:
         self._clock = clock
         self._step_seconds = step_seconds
 
-    def remaining_pods(self, node: CoreNode) -> list[Pod]:
+    def remaining_pods(self, node_name: str) -> list[Pod]:
         """List the pods that a drain still has to remove, uncached."""
-        pods = self._client.list(Pod, field_selector=f"spec.nodeName={node.name}").items
+        pods = self._client.list(Pod, field_selector=f"spec.nodeName={node_name}").items
         return sorted((pod for pod in pods if needs_eviction(pod)), key=lambda pod: (pod.namespace, pod.name))
 
-    def step(self, node: CoreNode, started_at: datetime, drain_spec: Drain) -> EvictionProgress:
+    def step(self, remaining: Sequence[Pod], started_at: datetime) -> EvictionProgress:
         """Evict as many pods as the time limit of one step allows.
 
         Args:
-            node: The Node, already cordoned and tainted.
-            started_at: When the drain began. The timeout counts from here.
-            drain_spec: The timeout and the `force` setting.
+            remaining: The pods to evict. There is at least one.
+            started_at: When the drain began.
         """
-        remaining = self.remaining_pods(node)
-        if not remaining:
-            return EvictionProgress(done=True)
-        if self._clock.now() >= started_at + drain_spec.timeout:
-            return self._finish_on_timeout(remaining, force=drain_spec.force)
         step_deadline = self._clock.monotonic() + self._step_seconds
         blocking = []
         denied_count = 0
@@ -128,7 +122,7 @@ class PodEvictor:
                 denied_count += 1
         evictable_count = sum(not pod.deleting for pod in remaining)
         all_denied = denied_count > 0 and denied_count == evictable_count
-        return EvictionProgress(done=False, blocking_pods=tuple(sorted(blocking)), all_denied=all_denied)
+        return EvictionProgress(blocking_pods=tuple(sorted(blocking)), all_denied=all_denied)
 
     def eject(self, node: CoreNode, keep: Callable[[Pod], bool], force_after: timedelta) -> list[str]:
         """Delete all pods immediately for a reclaim, ignoring PodDisruptionBudgets.
@@ -144,7 +138,7 @@ class PodEvictor:
         Returns:
             The `namespace/name` of every pod that still existed, including terminating ones.
         """
-        remaining = [pod for pod in self.remaining_pods(node) if not keep(pod)]
+        remaining = [pod for pod in self.remaining_pods(node.name) if not keep(pod)]
         ready = node.condition("Ready")
         may_force = ready is not None and ready.status == "True"
         now = self._clock.now()
@@ -195,29 +189,27 @@ class PodEvictor:
     def _check_terminating(self, pod: Pod) -> _PodBlocker | None:
         """Return a blocker if a terminating pod is overdue, otherwise None."""
         grace_ends_at = pod.metadata.deletion_timestamp
-        if grace_ends_at is None or self._clock.now() < grace_ends_at + _STUCK_AFTER:
+        if grace_ends_at is None or not is_overdue(pod, self._clock.now()):
             return None
         finalizer_note = f" (finalizers: {', '.join(pod.metadata.finalizers)})" if pod.metadata.finalizers else ""
         return _PodBlocker(
             f"still terminating after its grace period ended at {format_time(grace_ends_at)}{finalizer_note}"
         )
 
-    def _finish_on_timeout(self, remaining: list[Pod], *, force: bool) -> EvictionProgress:
-        """Finish the drain at its timeout: list the remaining pods, and delete them if `force` is set."""
-        entries = []
-        for pod in remaining:
-            suffix = self._delete_after_timeout(pod) if force else ""
-            entries.append(f"{pod.namespace}/{pod.name}: not evicted in time{suffix}")
-        return EvictionProgress(done=True, blocking_pods=tuple(entries), timed_out=True)
+    def force(self, remaining: Sequence[Pod]) -> list[str]:
+        """Evict the pods, and delete those whose eviction fails. Return a `namespace/name: result` entry for each."""
+        return [f"{pod.namespace}/{pod.name}: not evicted in time{self._force_out(pod)}" for pod in remaining]
 
-    def _delete_after_timeout(self, pod: Pod) -> str:
-        """Delete a pod that remains after the timeout. Return a suffix for its entry in `blocking_pods`.
+    def _force_out(self, pod: Pod) -> str:
+        """Evict or else delete one pod. Return a suffix for its entry.
 
         An error response affects only this pod. A connection error aborts the step, and the next step retries.
         """
         if pod.deleting:
             blocker = self._check_terminating(pod)
             return "" if blocker is None else f", {blocker.reason}"
+        if self._evict(pod) is None:
+            return ""
         try:
             self._client.delete(Pod, pod.name, pod.namespace, uid=pod.uid)
         except (NotFoundError, ConflictError):

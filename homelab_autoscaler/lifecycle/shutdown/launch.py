@@ -30,7 +30,7 @@ from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards, job_name_c
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
-from homelab_autoscaler.lifecycle.shutdown.drain import DrainWait, claim_drain_timeout, current_drain_start
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import claim_drain_timeout, current_drain_start
 from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
@@ -43,6 +43,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from homelab_api.meta import JsonObject
+    from homelab_autoscaler.lifecycle.shutdown.drain import DrainWait
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 _NAMESPACE_TERMINATING: Final = "NamespaceTerminating"
@@ -125,7 +126,8 @@ def lock_slot_for_job(ctx: TransitionContext) -> None:
 
 def cordon_and_drain_node(ctx: TransitionContext) -> None:
     """Cordon the Node and evict its pods, without waiting for them to exit."""
-    _run_drain_step(ctx, ctx.snapshot, ShutdownRecord.read(ctx.slot))
+    if ctx.snapshot.needs_drain:  # Only an uncached read may conclude that the Node or its kubelet is gone.
+        _run_drain_step(ctx, ctx.snapshot)
 
 
 def wait_for_volumes(ctx: TransitionContext) -> None:
@@ -146,16 +148,17 @@ def confirm_drain_uncached(ctx: TransitionContext) -> None:
     uncached = deps.uncached_snapshots.read(*snapshot.key)
     if uncached is None or not deps.drainer.remaining_work(uncached):
         return
-    if record.drain_started_at is None:  # The cache showed nothing to drain, so the drain begins only now.
+    if record.drain_started_at is None and uncached.needs_drain:
+        # The cache showed nothing to drain, so the drain begins only now.
         record = record.with_drain(snapshot.now.replace(microsecond=0), claim_drain_timeout(uncached))
         _write_record(ctx, record)
     refreshed = replace(snapshot, node=uncached.node, heartbeat=uncached.heartbeat)
-    _run_drain_step(ctx, refreshed, record)
+    _run_drain_step(ctx, refreshed)
 
 
 def drain_node_again(ctx: TransitionContext) -> None:
     """Evict pods that have arrived since the Job was created. If there are any, the Job is created again later."""
-    wait = ctx.deps.drainer.step(ctx.snapshot, current_drain_start(ctx.snapshot))
+    wait = _advance_drain(ctx, ctx.snapshot) if ctx.snapshot.needs_drain else None
     if wait is not None:
         rollback.delete_and_uncount_job(ctx)
         raise RequeueError(wait.requeue_at, *wait.conditions)
@@ -228,13 +231,19 @@ def _roll_back_if_denied(ctx: TransitionContext) -> Iterator[None]:
         raise
 
 
-def _run_drain_step(ctx: TransitionContext, snapshot: SlotSnapshot, record: ShutdownRecord) -> None:
+def _run_drain_step(ctx: TransitionContext, snapshot: SlotSnapshot) -> None:
     """Advance the drain, and raise `RequeueError` if it is not finished."""
+    _requeue_if_waiting(ctx, _advance_drain(ctx, snapshot))
+
+
+def _advance_drain(ctx: TransitionContext, snapshot: SlotSnapshot) -> DrainWait | None:
+    """Run one drain step. The decision to force the drain is recorded first, so that later checks agree with it."""
+    drainer, record = ctx.deps.drainer, ShutdownRecord.read(ctx.slot)
+    if drainer.is_force_due(replace(snapshot, slot=ctx.slot)):
+        _write_record(ctx, replace(record, forced_at=snapshot.now.replace(microsecond=0)))
     # The step that finishes the drain reports any pods that remain, and the wait for volumes begins after it. Steps
     # during that wait must not report those pods again.
-    already_reported = record.detach_started_at is not None
-    wait = ctx.deps.drainer.step(snapshot, record.drain_started_at, already_reported=already_reported)
-    _requeue_if_waiting(ctx, wait)
+    return drainer.step(replace(snapshot, slot=ctx.slot), already_reported=record.detach_started_at is not None)
 
 
 def _requeue_if_waiting(ctx: TransitionContext, wait: DrainWait | None) -> None:

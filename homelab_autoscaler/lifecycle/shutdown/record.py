@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.settings import Settings
 
-_TIME_KEYS: Final = ("lastAttemptAt", "endedAt", "drainSince", "leftSince")
+_TIME_KEYS: Final = ("lastAttemptAt", "endedAt", "drainSince", "forcedAt", "leftSince")
 _STRING_KEYS: Final = ("jobName", "asker", "lost", "countedJob", "said")
 """JSON keys by the type of their value. `ShutdownRecord.serialize` shows which attribute each key stores."""
 
@@ -80,6 +80,7 @@ class ShutdownRecord:
         drain_started_at: When the requester's drain began. The timeout counts from here, regardless of restarts and
             changes to the Node.
         drain_timeout: The claim's own drain timeout, or None to use the pool's.
+        forced_at: When the operator decided to delete the pods that cannot be evicted, or None if it has not.
         detach_started_at: When the wait for volumes to detach began.
     """
 
@@ -96,6 +97,7 @@ class ShutdownRecord:
     counted_job: str = ""
     drain_started_at: datetime | None = None
     drain_timeout: timedelta | None = None
+    forced_at: datetime | None = None
     detach_started_at: datetime | None = None
 
     @property
@@ -155,6 +157,7 @@ class ShutdownRecord:
             counted_job=strings["countedJob"],
             drain_started_at=times["drainSince"],
             drain_timeout=timeout,
+            forced_at=times["forcedAt"],
             detach_started_at=times["leftSince"],
         )
 
@@ -174,6 +177,7 @@ class ShutdownRecord:
             "countedJob": self.counted_job,
             "drainSince": _format_optional_time(self.drain_started_at),
             "drainLimit": None if self.drain_timeout is None else format_duration(self.drain_timeout),
+            "forcedAt": _format_optional_time(self.forced_at),
             "leftSince": _format_optional_time(self.detach_started_at),
         }
         body: dict[str, object] = {"releases": [format_time(at) for at in self.start_times]}
@@ -196,6 +200,7 @@ class ShutdownRecord:
             job_lost_reason="",
             drain_started_at=None,
             drain_timeout=None,
+            forced_at=None,
             detach_started_at=None,
         )
         if claim_uid == self.claim_uid:
@@ -208,7 +213,7 @@ class ShutdownRecord:
 
     def with_drain_paused(self, until: datetime) -> ShutdownRecord:
         """Move the drain's start to `until`, the end of a freeze, so that its full timeout counts from then."""
-        return replace(self, drain_started_at=until, detach_started_at=None)
+        return replace(self, drain_started_at=until, forced_at=None, detach_started_at=None)
 
     def ended(
         self,
@@ -273,6 +278,7 @@ class ShutdownRecord:
             counted_job="",
             drain_started_at=None,
             drain_timeout=None,
+            forced_at=None,
             detach_started_at=None,
             phase=ShutdownPhase.IDLE,
         )
@@ -280,7 +286,7 @@ class ShutdownRecord:
     def with_attempts_reset(self) -> ShutdownRecord:
         """Reset the attempts and the drain after the machine was observed off. The start times stay."""
         record = replace(self, attempts=0, last_attempt_at=None, counted_job="")
-        return replace(record, drain_started_at=None, drain_timeout=None, detach_started_at=None)
+        return replace(record, drain_started_at=None, drain_timeout=None, forced_at=None, detach_started_at=None)
 
     def flapping_until(self, now: datetime, settings: Settings) -> datetime | None:
         """Return until when shutdowns are paused because there were too many, or None.

@@ -20,7 +20,7 @@ from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.node.patches import undrain_patch
-from homelab_autoscaler.lifecycle.shutdown.drain import current_drain_start
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
 from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.runtime import ApiError, NotFoundError

@@ -57,7 +57,7 @@ class RemovalRequest:
     Attributes:
         cause: Why the machine is removed.
         drain_start: When the drain may start. It stays the same across reconciles and manager restarts.
-        drain_timeout: Maximum duration of the drain. Zero means no drain.
+        drain_timeout: When the drain times out. Only the kill switch removes a machine whose pods cannot be evicted.
     """
 
     cause: RemovalCause

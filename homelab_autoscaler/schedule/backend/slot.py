@@ -29,7 +29,7 @@ from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKin
 from homelab_autoscaler.claim.create import ClaimFactory, SlotUnavailableError
 from homelab_autoscaler.claim.sources import SCHEDULE
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME, INDEX_SCHEDULED_SLOT
+from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME, INDEX_SCHEDULED_SLOT, effective_schedule
 from homelab_autoscaler.reclaim.auto_return import (
     return_delayed_condition,
     slot_reclaim_status,
@@ -49,7 +49,6 @@ from homelab_autoscaler.schedule.backend.base import (
     creation_backoff,
 )
 from homelab_autoscaler.schedule.slot_schedule import (
-    effective_schedule,
     ignores_schedule,
     released_at,
     schedule_request,

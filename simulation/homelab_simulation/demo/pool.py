@@ -52,7 +52,7 @@ def group(size: int, time_factor: float) -> JsonObject:
             "maxSize": size,
             "nodeReadinessTaints": [],
             "template": {"capacity": MACHINE_CAPACITY, "labels": {"kubernetes.io/os": "linux"}},
-            "drain": {"timeout": format_duration(300 / time_factor), "force": True},
+            "drain": {"timeout": format_duration(300 / time_factor), "onTimeout": "Force"},
             "energy": TARIFF,
         },
     }

@@ -62,9 +62,8 @@ def test_readiness_gate_waits_while_uncordon_is_denied_and_then_passes(cluster):
 
 
 @pytest.mark.requirement("FIELD-154")
-@pytest.mark.parametrize("force", [True, False])
-def test_machine_is_powered_off_when_node_patch_and_delete_are_denied(cluster, force):
-    cluster.apply_group(drain={"timeout": "1m", "force": force})
+def test_machine_is_powered_off_when_node_patch_and_delete_are_denied(cluster):
+    cluster.apply_group(drain={"timeout": "1m", "onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")

@@ -22,7 +22,7 @@ POOL_DRAIN_SECONDS = 180
 @pytest.fixture
 def busy_claim(cluster):
     """Return a ready claim whose node runs a pod that cannot be evicted."""
-    cluster.apply_group(drain={"timeout": f"{POOL_DRAIN_SECONDS}s", "force": False})
+    cluster.apply_group(drain={"timeout": f"{POOL_DRAIN_SECONDS}s", "onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")
@@ -74,9 +74,8 @@ def test_drain_uses_timeout_of_claim(cluster, busy_claim, claim_timeout, min_sec
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-158")
-@pytest.mark.parametrize("force", [False, True])
-def test_zero_timeout_cordons_and_powers_off_despite_pods_and_volumes(cluster, busy_claim, force):
-    cluster.apply_group(drain={"timeout": f"{POOL_DRAIN_SECONDS}s", "force": force})
+def test_zero_timeout_cordons_and_powers_off_despite_pods_and_volumes(cluster, busy_claim):
+    cluster.apply_group(drain={"timeout": f"{POOL_DRAIN_SECONDS}s", "onTimeout": "Force"})
     body = {"attacher": "csi.example", "nodeName": "node-m", "source": {"persistentVolumeName": "pvc-1"}}
     cluster.client.create_json(VolumeAttachment, {"metadata": {"name": "csi-1"}, "spec": body}, None)
     cordoned = []
@@ -85,7 +84,7 @@ def test_zero_timeout_cordons_and_powers_off_despite_pods_and_volumes(cluster, b
     assert wait_for_power_off(cluster) <= 3
     assert cordoned == [True]
     pod_writes = [write for write in cluster.writes() if write.resource == "pods" and write.name == "app"]
-    assert [write.verb for write in pod_writes if "manager" in write.user] == (["delete"] if force else [])
+    assert [write.verb for write in pod_writes if "manager" in write.user] == ["delete"]
     (message,) = [entry.message for entry in cluster.reported if entry.reason == "DrainForced"]
     assert "lab/app" in message
 

@@ -95,6 +95,7 @@ def test_pod_that_arrives_before_unsuspend_is_evicted_before_power_off(cluster, 
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-81")
 def test_job_deleted_to_resume_drain_does_not_count_as_attempt(cluster):
+    cluster.apply_group(drain={"onTimeout": "Force"})
     claim = start_shutdown(cluster)
 
     def add_pod_that_cannot_be_evicted():
@@ -125,7 +126,7 @@ def test_unclaimed_machine_is_drained_again_and_counts_one_attempt(cluster):
 
 @pytest.mark.slow
 def test_long_drain_of_unclaimed_machine_counts_one_attempt(cluster):
-    cluster.apply_group(drain={"timeout": "17m", "force": True})
+    cluster.apply_group(drain={"timeout": "17m", "onTimeout": "Force"})
     cluster.add_machine(on=True)
     cluster.until("Node registered", lambda: cluster.node() is not None)
     cluster.create_pod("app")
@@ -136,9 +137,8 @@ def test_long_drain_of_unclaimed_machine_counts_one_attempt(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("force", [True, False])
-def test_pods_left_after_drain_timeout_do_not_block_power_off(cluster, force):
-    claim = start_shutdown(cluster, drain={"timeout": "3m", "force": force})
+def test_pods_left_after_drain_timeout_do_not_block_power_off(cluster):
+    claim = start_shutdown(cluster, drain={"timeout": "3m", "onTimeout": "Force"})
     cluster.create_pod("app")
     block_evictions(cluster)
     started = cluster.seconds
@@ -148,9 +148,8 @@ def test_pods_left_after_drain_timeout_do_not_block_power_off(cluster, force):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("force", [True, False])
-def test_drain_timeout_that_passed_during_downtime_allows_power_off(cluster, force):
-    claim = start_shutdown(cluster, drain={"timeout": "3m", "force": force})
+def test_drain_timeout_that_passed_during_downtime_allows_power_off(cluster):
+    claim = start_shutdown(cluster, drain={"timeout": "3m", "onTimeout": "Force"})
     hook = RequestHook(cluster, is_job_creation, kills_operator=True)
     cluster.until("the Job is created", lambda: hook.triggered, step=0.1)
     cluster.kill_operator()
@@ -159,7 +158,7 @@ def test_drain_timeout_that_passed_during_downtime_allows_power_off(cluster, for
     cluster.run(400)
     cluster.start()
     cluster.until("off", lambda: "off" in cluster.commands(), within=60)
-    assert was_evicted(cluster, "late") is force, "drain.force also applies to the late pod"
+    assert was_evicted(cluster, "late")
     assert_shutdown_completes(cluster, claim)
 
 
@@ -235,6 +234,7 @@ def test_node_replaced_before_unsuspend_is_drained_too(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-151")
 def test_uncordon_during_drain_is_reverted_and_reported(cluster):
+    cluster.apply_group(drain={"onTimeout": "Force"})
     claim = start_shutdown(cluster)
     cluster.create_pod("app")
     block_evictions(cluster)
@@ -251,7 +251,7 @@ def test_uncordon_during_drain_is_reverted_and_reported(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-151")
 def test_repeatedly_removing_drain_markers_does_not_extend_timeout(cluster):
-    claim = start_shutdown(cluster, drain={"timeout": "3m", "force": True})
+    claim = start_shutdown(cluster, drain={"timeout": "3m", "onTimeout": "Force"})
     cluster.create_pod("app")
     block_evictions(cluster)
     started = cluster.seconds
@@ -270,7 +270,7 @@ def test_restarts_do_not_extend_drain_timeout_when_cordon_is_denied(cluster):
     )
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
-    cluster.apply_group(drain={"timeout": "3m", "force": True})
+    cluster.apply_group(drain={"timeout": "3m", "onTimeout": "Force"})
     cluster.plane.server.faults.add(fault)
     cluster.delete_claim(claim)
     started = cluster.seconds
@@ -288,12 +288,11 @@ def test_restarts_do_not_extend_drain_timeout_when_cordon_is_denied(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-153")
 @pytest.mark.parametrize("code", [403, 422, 429, 500])
-@pytest.mark.parametrize("force", [True, False])
-def test_denied_cordon_is_reported_and_shutdown_proceeds_after_timeout(cluster, code, force):
+def test_denied_cordon_is_reported_and_shutdown_proceeds_after_timeout(cluster, code):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")
-    cluster.apply_group(drain={"timeout": "3m", "force": force})
+    cluster.apply_group(drain={"timeout": "3m", "onTimeout": "Force"})
     cluster.plane.server.faults.add(
         Fault(kind="error", code=code, verb="patch", resource="/nodes", user=OPERATOR_USER, message="nodes are frozen")
     )
@@ -307,7 +306,7 @@ def test_denied_cordon_is_reported_and_shutdown_proceeds_after_timeout(cluster, 
     assert not was_evicted(cluster, "app"), "a pod evicted from an uncordoned node could return to it"
     cluster.until("off", lambda: "off" in cluster.commands(), within=60)
     assert 170 <= cluster.seconds - started <= 200
-    assert was_evicted(cluster, "app") is force
+    assert was_evicted(cluster, "app")
     (event,) = [entry for entry in cluster.reported if entry.reason == "DrainForced"]
     assert "nodes are frozen" in event.message
     assert "lab/app" in event.message
@@ -355,6 +354,7 @@ def test_node_that_becomes_protected_before_unsuspend_stays_on(cluster, operator
 
 @pytest.mark.requirement("FIELD-156")
 def test_node_missing_from_cache_is_drained_using_uncached_reads(cluster):
+    cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.add_machine()
     cluster.operator.paused_kinds.add(CoreNode)
     claim = cluster.create_claim()

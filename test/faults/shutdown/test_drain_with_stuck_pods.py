@@ -17,7 +17,7 @@ MANAGER = "*homelab:manager"
 @pytest.mark.parametrize("pod_type", ["unmanaged", "held by a finalizer"])
 def test_pod_with_stopped_containers_does_not_block_drain(cluster, pod_type):
     """An unmanaged pod is evicted like any other. A finalizer keeps only the Pod object, not its containers."""
-    cluster.apply_group(drain={"timeout": "3m", "force": True})
+    cluster.apply_group(drain={"timeout": "3m", "onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("workload")
@@ -48,7 +48,7 @@ def deny_pod_removal(cluster, code, *, evictions=True, deletions=(), message="ap
 @pytest.mark.requirement("FAULT-82", "FIELD-152")
 @pytest.mark.parametrize("code", [403, 422, 429, 500])
 def test_drain_with_denied_evictions_ends_at_timeout_and_names_remaining_pods(cluster, code):
-    cluster.apply_group(drain={"timeout": "30s", "force": True})
+    cluster.apply_group(drain={"timeout": "30s", "onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     for name in ("db", "web"):
@@ -73,24 +73,10 @@ def test_drain_with_denied_evictions_ends_at_timeout_and_names_remaining_pods(cl
     assert cluster.commands() == ["on", "off"]
 
 
-def test_drain_without_force_ends_without_deleting_pods_whose_eviction_is_denied(cluster):
-    cluster.apply_group(drain={"timeout": "30s", "force": False})
-    cluster.add_machine()
-    claim = cluster.claim_and_wait_until_ready()
-    cluster.create_pod("db")
-    deny_pod_removal(cluster, 403)
-    cluster.delete_claim(claim)
-    cluster.run(20)
-    assert "app=db is frozen" in cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED).message
-    cluster.until("off", lambda: "off" in cluster.commands(), within=30)
-    assert not [write for write in cluster.writes() if write.verb == "delete" and write.name == "db"]
-    cluster.until("gone", lambda: cluster.phase(claim) == "gone")
-
-
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-52", "FIELD-152")
 def test_one_denied_eviction_does_not_block_other_evictions(cluster):
-    cluster.apply_group(drain={"timeout": "3m", "force": True})
+    cluster.apply_group(drain={"timeout": "3m", "onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     for name in ("a", "db", "web"):
@@ -106,7 +92,7 @@ def test_one_denied_eviction_does_not_block_other_evictions(cluster):
 @pytest.mark.slow
 def test_pod_stuck_terminating_is_reported_and_blocks_drain_only_until_timeout(cluster):
     """The deletion is accepted, but the kubelet never completes it."""
-    cluster.apply_group(drain={"timeout": "3m", "force": True})
+    cluster.apply_group(drain={"timeout": "3m", "onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("stuck")

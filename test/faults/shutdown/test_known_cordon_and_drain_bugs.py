@@ -80,6 +80,7 @@ def test_aborted_shutdown_uncordons_before_unlocking(cluster):
 @pytest.mark.requirement("FIELD-89")
 @pytest.mark.parametrize("change", ["claimed again", "still unclaimed"])
 def test_operator_recognizes_its_own_cordon_after_crash(cluster, change):
+    cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")
@@ -157,6 +158,7 @@ def test_operator_does_not_undo_manual_cordon_or_drain_of_ready_node(cluster, dr
 @pytest.mark.slow
 @pytest.mark.requirement("FAULT-79", "FIELD-93")
 def test_drain_blocked_by_pdb_reports_the_pod(cluster):
+    cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")
@@ -227,10 +229,9 @@ def test_pdb_does_not_block_claim_deletion_when_machine_is_dead(cluster):
 
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-157", "FAULT-79", "FIELD-96")
-@pytest.mark.parametrize("force", [True, False])
 @pytest.mark.parametrize("deleted", ["claim", "slot"])
-def test_pdb_blocks_shutdown_only_until_drain_timeout(cluster, force, deleted):
-    cluster.apply_group(drain={"timeout": "3m", "force": force})
+def test_pdb_blocks_shutdown_only_until_drain_timeout(cluster, deleted):
+    cluster.apply_group(drain={"timeout": "3m", "onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")

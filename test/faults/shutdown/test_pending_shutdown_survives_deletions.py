@@ -148,7 +148,7 @@ def test_abandon_annotation_clears_pending_shutdown(cluster):
 @pytest.mark.requirement("FIELD-129")
 @pytest.mark.parametrize("deleted", ["together", "group first"])
 def test_deleting_group_and_slot_during_blocked_drain_still_powers_off(cluster, deleted):
-    cluster.apply_group(drain={"timeout": "5m", "force": True})
+    cluster.apply_group(drain={"timeout": "5m", "onTimeout": "Force"})
     cluster.add_machine(on=True)
     cluster.until("on", lambda: cluster.slot().status.power_state == "on")
     cluster.create_pod("app")

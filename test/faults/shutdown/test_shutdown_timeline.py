@@ -114,15 +114,15 @@ def block_drain(cluster, *pods):
 
 class TestDrain:
     def test_blocked_drain_names_three_pods_and_ends_exactly_at_its_timeout(self, cluster):
-        cluster.apply_group(drain={"timeout": "20s", "force": False})
+        cluster.apply_group(drain={"timeout": "20s", "onTimeout": "Force"})
         claim = start_machine(cluster)
         block_drain(cluster, *"abcd")
         trigger_shutdown(cluster, claim)
         run_to(cluster, 19)
         named = "; ".join(f"lab/{name}: eviction failed: {RBAC_DENIAL.message}" for name in "abc")
         end = (
-            "Waiting until the drain times out at 2026-03-04T09:01:20Z. After that, the machine is powered "
-            "off even if pods remain"
+            "The drain times out at 2026-03-04T09:01:20Z. After that, the operator tries to delete the remaining "
+            "pods and powers off the machine"
         )
         assert condition_details(cluster, "DrainBlocked") == ("PodsNotEvicted", f"{named} and 1 more. {end}")
         run_to(cluster, 21)
@@ -150,7 +150,7 @@ class TestDrain:
         assert cluster.get(Pod, "app") is None
 
     def test_pods_stay_on_a_node_that_cannot_be_cordoned_until_the_timeout(self, cluster):
-        cluster.apply_group(drain={"timeout": "20s", "force": True})
+        cluster.apply_group(drain={"timeout": "20s", "onTimeout": "Force"})
         claim = start_machine(cluster)
         cluster.create_pod("app")
         fail_requests(cluster, "PATCH", NODE)
@@ -159,8 +159,8 @@ class TestDrain:
         assert condition_details(cluster, "DrainBlocked") == (
             "CordonDenied",
             (
-                f"cannot cordon node node-m: {RBAC_DENIAL.message}. Retrying until 2026-03-04T09:01:20Z. After that, "
-                "the operator tries to delete the remaining pods and powers off the machine"
+                f"cannot cordon node node-m: {RBAC_DENIAL.message}. The drain times out at 2026-03-04T09:01:20Z. "
+                "After that, the operator tries to delete the remaining pods and powers off the machine"
             ),
         )
         run_to(cluster, 21)
@@ -168,8 +168,8 @@ class TestDrain:
             (
                 20,
                 (
-                    f"the drain of node node-m timed out: cordon failed: {RBAC_DENIAL.message}; lab/app: not evicted "
-                    "in time"
+                    f"the drain of node node-m timed out: cannot cordon node node-m: {RBAC_DENIAL.message}; "
+                    "lab/app: not evicted in time"
                 ),
             )
         ]
@@ -177,7 +177,7 @@ class TestDrain:
 
     @pytest.mark.slow
     def test_drain_that_may_not_list_pods_ends_exactly_at_its_timeout(self, cluster):
-        cluster.apply_group(drain={"timeout": "20s"})
+        cluster.apply_group(drain={"timeout": "20s", "onTimeout": "Force"})
         claim = start_machine(cluster)
         fail_requests(cluster, "GET", "/api/v1/pods")
         trigger_shutdown(cluster, claim)
@@ -185,7 +185,7 @@ class TestDrain:
         assert event_times(cluster, "DrainForced") == event_times(cluster, "ShutdownStarted") == [20]
 
     def test_pod_is_reported_ten_seconds_after_its_grace_period(self, cluster):
-        cluster.apply_group(drain={"timeout": "45s", "force": True})
+        cluster.apply_group(drain={"timeout": "45s", "onTimeout": "Force"})
         claim = start_machine(cluster)
         cluster.create_pod("app")
         cluster.client.patch(Pod, "app", "lab", MergePatch({"metadata": {"finalizers": ["example.org/backup"]}}))
@@ -197,14 +197,14 @@ class TestDrain:
         explanation = (
             "still terminating after its grace period ended at 2026-03-04T09:01:30Z (finalizers: example.org/backup)"
         )
-        assert condition_details(cluster, "DrainBlocked")[1].startswith(f"lab/app: {explanation}. Waiting")
+        assert condition_details(cluster, "DrainBlocked")[1].startswith(f"lab/app: {explanation}. The drain")
         run_to(cluster, 46)
         assert events(cluster, "DrainForced") == [
             (45, f"the drain of node node-m timed out: lab/app: not evicted in time, {explanation}")
         ]
 
     def test_deleted_or_replaced_pod_is_not_reported_as_denied(self, cluster):
-        cluster.apply_group(drain={"timeout": "3s", "force": True})
+        cluster.apply_group(drain={"timeout": "3s", "onTimeout": "Force"})
         claim = start_machine(cluster)
         denier = RequestDenier()
         for name, response in {"a": GONE, "b": CONFLICT}.items():
@@ -220,9 +220,9 @@ class TestDrain:
             (3, "the drain of node node-m timed out: lab/a: not evicted in time; lab/b: not evicted in time")
         ]
 
-    @pytest.mark.parametrize(("timeout", "force", "power_off_at"), [("3s", True, 8), ("3s", False, 3), ("0s", True, 0)])
-    def test_power_driver_waits_only_for_pods_deleted_after_a_timeout(self, cluster, timeout, force, power_off_at):
-        cluster.apply_group(drain={"timeout": timeout, "force": force})
+    @pytest.mark.parametrize(("timeout", "power_off_at"), [("3s", 8), ("0s", 0)])
+    def test_power_driver_waits_only_for_pods_deleted_after_a_timeout(self, cluster, timeout, power_off_at):
+        cluster.apply_group(drain={"timeout": timeout, "onTimeout": "Force"})
         claim = start_machine(cluster, slot=redfish_slot_spec("m"), forced_pod_wait=5.0)
         cluster.create_pod("app", **SLOW_TO_STOP)
         fail_requests(cluster, "POST", f"{PODS}/app/eviction")
@@ -243,7 +243,7 @@ class TestDrain:
         assert len(events(cluster, "CordonRestored")) == 1
 
     def test_drain_gets_its_whole_timeout_again_after_a_freeze(self, cluster):
-        cluster.apply_group(drain={"timeout": "10s", "force": False})
+        cluster.apply_group(drain={"timeout": "10s", "onTimeout": "Force"})
         claim = start_machine(cluster)
         block_drain(cluster)
         trigger_shutdown(cluster, claim)
@@ -256,6 +256,7 @@ class TestDrain:
         assert event_times(cluster, "ShutdownStarted") == [30]
 
     def test_shorter_timeout_on_the_claim_is_recorded_and_ends_a_running_drain(self, cluster):
+        cluster.apply_group(drain={"onTimeout": "Force"})
         claim = start_machine(cluster)
         block_drain(cluster)
         trigger_shutdown(cluster, claim)
@@ -267,7 +268,8 @@ class TestDrain:
         run_to(cluster, 6)
         assert event_times(cluster, "ShutdownStarted") == [5]
 
-    def test_node_without_heartbeat_is_powered_off_without_drain(self, cluster):
+    def test_forced_drain_of_node_without_heartbeat_does_not_wait(self, cluster):
+        cluster.apply_group(drain={"onTimeout": "Force"})
         claim = start_machine(cluster)
         block_drain(cluster)
         attach(cluster, "pvc-1")
@@ -354,7 +356,7 @@ class TestVolumesAndNodeObject:
         assert last == (node_wait_started + 20, f"{still} Deleting the Node object anyway")
 
     def test_only_volumes_of_finished_or_removed_pods_are_waited_for(self, cluster):
-        cluster.apply_group(drain={"timeout": "2s", "force": False})
+        cluster.apply_group(drain={"timeout": "2s", "onTimeout": "Force"})
         claim = start_machine(cluster)
         for name, annotations in {
             "done": {"kube-sandbox/run-seconds": "0"},
@@ -371,6 +373,7 @@ class TestVolumesAndNodeObject:
             cluster.client.create_json(Pod, body, "lab")
             attach(cluster, name)
         rules = fail_requests(cluster, "POST", f"{PODS}/stays/eviction")
+        rules.append((RequestPattern("DELETE", f"{PODS}/stays"), RBAC_DENIAL))
         rules.append((RequestPattern("GET", ".*/persistentvolumeclaims/hidden"), RBAC_DENIAL))
         run_to(cluster, 1)
         trigger_shutdown(cluster, claim)
@@ -382,6 +385,7 @@ class TestVolumesAndNodeObject:
         assert event_times(cluster, "ShutdownStarted") == [8], "volumes are checked every five seconds"
 
     def test_claim_with_a_drain_timeout_of_zero_does_not_wait_for_volumes(self, cluster):
+        cluster.apply_group(drain={"onTimeout": "Force"})
         claim = start_machine(cluster)
         attach(cluster, "pvc-1")
         cluster.client.patch(NodeClaim, claim.name, "lab", MergePatch({"spec": {"drainTimeout": "0s"}}))

@@ -143,7 +143,7 @@ def test_unreadable_volume_attachments_do_not_delay_shutdown(cluster, shut_down_
 
 
 def test_forced_drain_waits_one_minute_for_volumes_and_is_reported_once(cluster):
-    cluster.apply_group(drain={"timeout": "30s", "force": True})
+    cluster.apply_group(drain={"timeout": "30s", "onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")

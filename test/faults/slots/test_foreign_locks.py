@@ -232,7 +232,7 @@ class TestShutdownBlockedByLock:
 
     @pytest.mark.slow
     def test_drain_resumes_when_foreign_lock_expires(self, cluster):
-        cluster.apply_group(drain={"timeout": "20m", "force": True})
+        cluster.apply_group(drain={"timeout": "20m", "onTimeout": "Force"})
         cluster.add_machine()
         claim = cluster.claim_and_wait_until_ready()
         cluster.create_pod("stays", labels={"app": "stays"})

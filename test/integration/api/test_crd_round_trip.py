@@ -44,6 +44,7 @@ from homelab_api.v2alpha1 import (
     NodeReclaimSpec,
     NodeReclaimStatus,
     NodeTemplate,
+    OnDrainTimeout,
     PowerState,
     Pricing,
     Reason,
@@ -149,7 +150,7 @@ FULL_OBJECTS = [
             template=NodeTemplate(
                 capacity={"cpu": "8"}, allocatable={"cpu": "7500m"}, labels={"disk": "nvme"}, taints=[TAINT]
             ),
-            drain=Drain(timeout=timedelta(seconds=90.5), force=False),
+            drain=Drain(timeout=timedelta(seconds=90.5), on_timeout=OnDrainTimeout.FORCE),
             adopt_running_machines=True,
             node_objects="Keep",
         ),
@@ -346,12 +347,11 @@ def test_example_sets_every_schema_field(full):
     crd = next(crd for crd in definitions() if crd["spec"]["names"]["kind"] == full.resource.kind)
     schema = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
     body = full.to_json()
-    set_to_false = {".spec.drain.force"}
     for part in ("spec", "status"):
         for path in field_paths(schema["properties"][part], f".{part}"):
             if path.startswith(".spec.power"):
                 continue  # Drivers exclude each other and pod specs. See test_valid_slots_build_valid_jobs.py.
-            assert path in set_to_false | SLOT_BACKEND_FIELDS or has_value(body, path.strip(".").split(".")), path
+            assert path in SLOT_BACKEND_FIELDS or has_value(body, path.strip(".").split(".")), path
 
 
 @pytest.mark.requirement("CLAIM-230")

@@ -179,7 +179,7 @@ def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
     inspected.kubectl("apply", "-k", str(ROOT / "config" / "agent"))
     pool = inspected.pool()
     # The drain start is stored in whole seconds, so leave enough time for one round of evictions.
-    pool.create_group(drain={"timeout": "5s", "force": True})
+    pool.create_group(drain={"timeout": "5s", "onTimeout": "Force"})
     machine = inspected.add_machine(pool, announce_shutdown=True, stop_seconds=0.5)
     foreign = f"{next_claim_name(pool.slot(machine))}-startup"
     create_foreign_job(inspected, foreign)

@@ -233,7 +233,7 @@ def test_crd_defaults_match_model_defaults():
     ]
     assert group["drain"]["default"] == {}
     assert group["drain"]["properties"]["timeout"]["default"] == "5m0s"
-    assert group["drain"]["properties"]["force"]["default"] is True
+    assert group["drain"]["properties"]["onTimeout"]["default"] == "Wait"
     assert group["nodeObjects"]["default"] == "Auto"
     assert "default" not in group["maxNodeProvisionTime"]
     slot = dict(root_schemas())["Node"]["properties"]["spec"]["properties"]

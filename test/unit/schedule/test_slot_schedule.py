@@ -5,8 +5,9 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine, ScheduledMachineStatus
+from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
-from homelab_autoscaler.schedule.slot_schedule import SlotSchedules, effective_schedule
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 
 TEN = datetime(2026, 3, 4, 10, tzinfo=UTC)
 NIGHT = datetime(2026, 3, 4, 23, tzinfo=UTC)

@@ -162,7 +162,7 @@ class ScheduledMachineSpec(Spec):
     graceful_shutdown_timeout: UnboundedString = "5m"
     """Grace period after the window closes, so that running work can finish before the drain starts."""
     node_drain_timeout: UnboundedString = "5m"
-    """Maximum duration of the drain that follows the grace period."""
+    """Timeout of the drain that follows the grace period. A pod that cannot be evicted can keep the machine longer."""
     kill_switch: Annotated[bool, ExplicitDefault()] = False
     """Remove the machine immediately, without grace period or drain, and keep it out while this is true."""
     kill_if_commands: Annotated[

@@ -99,13 +99,16 @@ spec:
                   default: {}
                   description: 'How a node is drained before its machine is powered off.'
                   properties:
-                    force:
-                      default: true
-                      description: 'Delete the remaining pods after the timeout. If false, the machine is powered off while they still run.'
-                      type: boolean
+                    onTimeout:
+                      default: Wait
+                      description: '`Wait` keeps the machine on while pods remain. `Force` deletes them, even past a PodDisruptionBudget.'
+                      enum:
+                        - Wait
+                        - Force
+                      type: string
                     timeout:
                       default: '5m0s'
-                      description: 'Maximum time to wait for pods to be evicted before the machine is powered off.'
+                      description: 'How long the pods have to leave the node before `onTimeout` applies.'
                       maxLength: 32
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
@@ -651,8 +654,7 @@ spec:
                   description: |-
                     Overrides the pool's `drain.timeout` when this claim ends. At most 24h.
 
-                    With `0s`, the node is cordoned and the machine is powered off without waiting for pods or volumes. A drain in
-                    progress can only be shortened.
+                    The pool's `drain.onTimeout` still decides what happens afterwards. A drain in progress can only be shortened.
                   maxLength: 32
                   x-kubernetes-int-or-string: true
                   x-kubernetes-validations:
@@ -4925,7 +4927,7 @@ spec:
                   type: string
                 nodeDrainTimeout:
                   default: '5m'
-                  description: 'Maximum duration of the drain that follows the grace period.'
+                  description: 'Timeout of the drain that follows the grace period. A pod that cannot be evicted can keep the machine longer.'
                   type: string
                 nodeTaints:
                   description: 'Cluster API only. Taints to apply to the machine''s node.'

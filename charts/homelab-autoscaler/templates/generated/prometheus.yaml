@@ -181,7 +181,7 @@ spec:
             severity: warning
         - alert: HomelabAutoscalerDrainBlocked
           annotations:
-            description: 'A PodDisruptionBudget is a common cause. Run "homelab-autoscaler explain {{ "{{" }} $labels.slot }}" to see what blocks the drain.'
+            description: 'A PodDisruptionBudget is a common cause. Run "homelab-autoscaler explain {{ "{{" }} $labels.slot }}" to see what blocks the drain and how to force it.'
             runbook_url: 'docs/reference/reasons.md#drainblocked'
             summary: 'Machine {{ "{{" }} $labels.slot }} stays on because its drain is blocked'
           expr: 'max by (group, slot) (homelab_autoscaler_slot_condition{condition="DrainBlocked"}) == 1'

@@ -5,8 +5,7 @@ its infrastructure provider.
 
 The backend only modifies Cluster API objects that belong to the ScheduledMachine. The deletion of a ScheduledMachine
 waits until they are gone, unless a user sets the `abandon` annotation. A node that outlives its Machine stays cordoned
-until the next window. A node in another cluster is not drained or tainted here. Cluster API drains it, using the
-Machine's drain timeout.
+until the next window. A node in another cluster is not drained or tainted here. Cluster API drains it.
 
 The *parts* are the Cluster API Machine (`objects.machine`), its bootstrap config and its infrastructure object.
 """

@@ -23,8 +23,8 @@ import structlog
 from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_ABANDON, MachineCondition, MachineReason
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Drain
 from homelab_autoscaler.lifecycle.node.patches import drain_patch, is_unschedulable
+from homelab_autoscaler.lifecycle.shutdown.eviction import is_overdue
 from homelab_autoscaler.runtime import ApiError, MergePatch, NotFoundError
 from homelab_autoscaler.schedule.backend.base import BackendResult, RemovalCause
 from homelab_autoscaler.schedule.backend.capi.lookup import POLL_INTERVAL, adopt_objects
@@ -56,16 +56,17 @@ _MAX_LISTED_PODS: Final = 3
 
 @dataclass(frozen=True, slots=True)
 class PendingDrain:
-    """An unfinished drain: when to continue, and a message for the status."""
+    """An unfinished drain: when to continue, and the reason and message for the status."""
 
     requeue_at: datetime
+    reason: MachineReason
     message: str
 
 
 class CapiNodeDrainer:
     """Cordons and drains a node before its Machine is deleted.
 
-    The operator does this itself, because Cluster API's drain can wait indefinitely for a PodDisruptionBudget.
+    The operator does this itself, so that it can report what blocks the drain.
     """
 
     def __init__(self, node_writer: NodeWriter, evictor: PodEvictor) -> None:
@@ -75,46 +76,47 @@ class CapiNodeDrainer:
     def drain(
         self, scheduled_machine: ScheduledMachine, node: CoreNode, removal: RemovalRequest, now: datetime
     ) -> PendingDrain | None:
-        """Advance the drain by one step. Return None when it has finished or timed out.
+        """Advance the drain by one step. Return None when it has finished. The kill switch only cordons the node.
 
         Raises:
             ConflictError: The node has changed since it was read.
             ApiError: The pods cannot be listed.
         """
-        deadline = removal.drain_start + removal.drain_timeout
-        if now >= deadline and is_unschedulable(node):
-            return None
         start = removal.drain_start
-        # Cordon even if there is no time left to drain, because the node may outlive its Machine and would accept pods.
-        node, denial = self._node_writer.try_apply(
-            node, with_uid_annotation(node, scheduled_machine, drain_patch(node, start))
-        )
-        if now >= deadline:
+        deadline = start + removal.drain_timeout
+        # Cordon even for the kill switch, because the node may outlive its Machine and would accept pods.
+        denial = None
+        if removal.cause is not RemovalCause.KILL_SWITCH or not is_unschedulable(node):  # Keep a reclaim's taint.
+            node, denial = self.cordon(scheduled_machine, node, start)
+        if removal.cause is RemovalCause.KILL_SWITCH:
             return None
-        if not is_unschedulable(node):
-            # Do not evict pods yet, because they could be rescheduled to the same node.
-            reason = denial.message if denial else "a webhook or another controller reverts the cordon"
-            return PendingDrain(
-                min(deadline, now + _BLOCKED_RETRY_DELAY),
-                _drain_message(node, f"cordon failed: {reason}", deadline),
-            )
-        progress = self._evictor.step(node, start, Drain(timeout=removal.drain_timeout, force=False))
-        if progress.done:
+        timed_out = now >= deadline
+        pods = [pod for pod in self._evictor.remaining_pods(node.name) if not (timed_out and is_overdue(pod, now))]
+        if not pods and (timed_out or is_unschedulable(node)):
             return None
-        pods = "; ".join(progress.blocking_pods[:_MAX_LISTED_PODS])
-        unlisted = len(progress.blocking_pods) - _MAX_LISTED_PODS
-        if unlisted > 0:
-            pods += f" and {unlisted} more"
-        delay = _BLOCKED_RETRY_DELAY if progress.all_denied else _DRAIN_POLL_INTERVAL
-        return PendingDrain(
-            min(deadline, now + delay), _drain_message(node, pods or "waiting for pods to terminate", deadline)
-        )
+        if is_unschedulable(node):
+            progress = self._evictor.step(pods, start)
+            detail = "; ".join(progress.blocking_pods[:_MAX_LISTED_PODS]) or "waiting for pods to terminate"
+            if (unlisted := len(progress.blocking_pods) - _MAX_LISTED_PODS) > 0:
+                detail += f" and {unlisted} more"
+            is_lasting = progress.all_denied or (timed_out and bool(progress.blocking_pods))
+        else:  # Do not evict pods yet, because they could be rescheduled to the same node.
+            detail = f"cordon failed: {denial.message if denial else 'a webhook or another controller reverts it'}"
+            is_lasting = True
+        requeue_at = now + (_BLOCKED_RETRY_DELAY if is_lasting else _DRAIN_POLL_INTERVAL)
+        message = f"draining node {node.name}: {detail}"
+        if timed_out:
+            message += ". The machine stays until the node is drained. To remove it anyway, set spec.killSwitch to true"
+            return PendingDrain(requeue_at, MachineReason.DRAIN_TIMED_OUT, message)
+        message += f". The drain times out at {format_time(deadline)}"
+        return PendingDrain(min(deadline, requeue_at), MachineReason.MACHINE_NOT_READY, message)
 
-
-def _drain_message(node: CoreNode, detail: str, deadline: datetime) -> str:
-    return (
-        f"draining node {node.name}: {detail}. At {format_time(deadline)}, the machine is removed even if pods remain"
-    )
+    def cordon(
+        self, scheduled_machine: ScheduledMachine, node: CoreNode, since: datetime
+    ) -> tuple[CoreNode, ApiError | None]:
+        """Cordon and taint the node. Return the latest node, and the API server's error if there is one."""
+        patch = with_uid_annotation(node, scheduled_machine, drain_patch(node, since))
+        return self._node_writer.try_apply(node, patch)
 
 
 def stuck_objects(objects: CapiObjects, now: datetime) -> tuple[Unstructured, ...]:
@@ -186,17 +188,14 @@ class MachineDeleter:
         if objects.node is not None:
             pending_drain = self._drainer.drain(scheduled_machine, objects.node, removal, now)
             if pending_drain is not None:
-                text = pending_drain.message
-                not_ready = new_condition(MachineCondition.MACHINE_READY, False, MachineReason.MACHINE_NOT_READY, text)
+                reason, text = pending_drain.reason, pending_drain.message
+                not_ready = new_condition(MachineCondition.MACHINE_READY, False, reason, text)
                 return BackendResult(done=False, requeue_at=pending_drain.requeue_at, conditions=(not_ready,))
-        # The operator cannot reach a node in another cluster. Cluster API drains it, using the timeout set here.
-        capi_should_drain = objects.in_other_cluster and bool(removal.drain_timeout)
-        self._prepare_for_deletion(
-            capi_machine,
-            DeletionTimeouts(removal.drain_timeout),
-            skip_drain=not capi_should_drain,
-            is_urgent=removal.cause is RemovalCause.KILL_SWITCH,
-        )
+        # The operator cannot reach a node in another cluster. Cluster API drains it, for as long as that takes.
+        is_urgent = removal.cause is RemovalCause.KILL_SWITCH
+        capi_should_drain = objects.in_other_cluster and not is_urgent
+        timeouts = DeletionTimeouts(None if capi_should_drain else removal.drain_timeout)
+        self._prepare_for_deletion(capi_machine, timeouts, skip_drain=not capi_should_drain, is_urgent=is_urgent)
         self._delete(capi_machine)
         return BackendResult(done=False, requeue_at=now + POLL_INTERVAL)
 

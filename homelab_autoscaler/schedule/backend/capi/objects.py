@@ -151,16 +151,16 @@ _V1BETA1: Final = "v1beta1"
 
 @dataclass(frozen=True, slots=True)
 class DeletionTimeouts:
-    """Cluster API's timeouts for the steps of deleting a Machine."""
+    """Cluster API's timeouts for the steps of deleting a Machine. With `drain=None`, its drain has no limit."""
 
-    drain: timedelta
+    drain: timedelta | None
     volume_detach: timedelta = timedelta(minutes=5)
     node_deletion: timedelta = timedelta(seconds=10)
 
     def to_spec(self, version: str) -> JsonObject:
         """Return the timeouts as fields of a Machine spec in the given API version."""
         durations = {
-            "nodeDrainTimeout": max(self.drain, _MIN_DRAIN_TIMEOUT),
+            "nodeDrainTimeout": timedelta() if self.drain is None else max(self.drain, _MIN_DRAIN_TIMEOUT),
             "nodeVolumeDetachTimeout": self.volume_detach,
             "nodeDeletionTimeout": self.node_deletion,
         }

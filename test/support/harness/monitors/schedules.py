@@ -22,10 +22,10 @@ from harness.monitors.base import (
 from harness.record import ObjectChange, PowerChange
 from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTSIDE_WINDOW, ScheduledMachine
+from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.schedule.evaluation import evaluate_schedule
 from homelab_autoscaler.schedule.grace import DEFAULT_TIMEOUT, drain_timeout
 from homelab_autoscaler.schedule.parser import duration_or_default
-from homelab_autoscaler.schedule.slot_schedule import effective_schedule
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -5,7 +5,11 @@ from datetime import timedelta
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.shutdown.drain import claim_drain_timeout, current_drain_start, effective_drain_spec
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
+    claim_drain_timeout,
+    current_drain_start,
+    effective_drain_spec,
+)
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 
 NOT_STARTED = "not begun"
@@ -24,7 +28,7 @@ def drain_snapshot(make, claim_timeout, recorded_minutes):
         record = record.started(make.at(-10), timedelta(hours=1), "j", claim.uid).with_drain(make.at(-10), limit)
     slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_RECORD: record.serialize()}})
     return make.snapshot(
-        claim, slot=slot, node=make.node(), group=make.group(drain={"timeout": POOL_TIMEOUT, "force": False})
+        claim, slot=slot, node=make.node(), group=make.group(drain={"timeout": POOL_TIMEOUT, "onTimeout": "Force"})
     )
 
 
@@ -54,7 +58,7 @@ def test_claim_timeout_overrides_pool_but_cannot_extend_running_drain(
     snapshot = drain_snapshot(make, claim_timeout, recorded_minutes)
     assert claim_drain_timeout(snapshot) == (None if claim_minutes is None else timedelta(minutes=claim_minutes))
     assert effective_drain_spec(snapshot).timeout == timedelta(minutes=effective_minutes)
-    assert effective_drain_spec(snapshot).force is False, "force always comes from the pool"
+    assert effective_drain_spec(snapshot).on_timeout == "Force", "the claim sets only the duration"
 
 
 def test_timeout_recorded_for_another_claim_is_ignored(make):

@@ -1,12 +1,9 @@
 """Step-wise pod eviction, and how pods that block a drain are reported."""
 
-from datetime import timedelta
-
 import pytest
 
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Drain
 from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
 from homelab_autoscaler.runtime import NotFoundError, TooManyRequestsError
 from homelab_autoscaler.runtime.errors import ForbiddenError, InternalServerError
@@ -48,42 +45,40 @@ def clock():
     return FakeClock()
 
 
-def run_drain(cluster, clock, make, *, limit=timedelta(minutes=5), steps=1):
+def run_drain(cluster, clock, *, steps=1):
     evictor, started_at, progress = PodEvictor(cluster, clock, 1.0), clock.now(), None
     for _ in range(steps):
-        progress = evictor.step(make.node(), started_at, Drain(timeout=limit, force=True))
-        if progress.done:
-            break
+        progress = evictor.step(evictor.remaining_pods("node"), started_at)
         clock.step(1.0)
     return progress
 
 
-def test_pods_blocked_by_pdb_do_not_starve_other_evictions(clock, make):
+def test_pods_blocked_by_pdb_do_not_starve_other_evictions(clock):
     """Each eviction takes half a step, so with a fixed order the last pod would never be tried."""
     blocked = {f"a{number}": PDB_DENIAL for number in range(6)}
     cluster = FakeEvictionClient(clock, [*blocked, "z"], errors=blocked, seconds=0.5)
-    run_drain(cluster, clock, make, steps=12)
+    run_drain(cluster, clock, steps=12)
     assert "z" in cluster.eviction_attempts
     assert sorted(cluster.pods) == sorted(blocked)
 
 
-def test_progress_lists_only_blocked_pods_in_sorted_order(clock, make):
+def test_progress_lists_only_blocked_pods_in_sorted_order(clock):
     cluster = FakeEvictionClient(clock, "abcd", errors={"d": PDB_DENIAL, "b": InternalServerError("boom", status=500)})
-    progress = run_drain(cluster, clock, make, steps=3)
+    progress = run_drain(cluster, clock, steps=3)
     assert progress.blocking_pods == (
         "ns/b: eviction failed: boom",
         "ns/d: a PodDisruptionBudget blocks its eviction",
     )
 
 
-def test_already_deleted_pod_does_not_block_drain(clock, make):
+def test_already_deleted_pod_does_not_block_drain(clock):
     cluster = FakeEvictionClient(clock, ["a"], errors={"a": NotFoundError("gone", status=404)})
-    assert run_drain(cluster, clock, make).blocking_pods == ()
+    assert run_drain(cluster, clock).blocking_pods == ()
 
 
-def test_throttling_is_not_reported_as_pdb(clock, make):
+def test_throttling_is_not_reported_as_pdb(clock):
     cluster = FakeEvictionClient(clock, ["a"], errors={"a": TooManyRequestsError("try again later", status=429)})
-    assert run_drain(cluster, clock, make).blocking_pods == ("ns/a: eviction failed: try again later",)
+    assert run_drain(cluster, clock).blocking_pods == ("ns/a: eviction failed: try again later",)
 
 
 FORBIDDEN = ForbiddenError("not for a manager", status=403)
@@ -101,10 +96,10 @@ FORBIDDEN = ForbiddenError("not for a manager", status=403)
         ({}, "ab", False),
     ],
 )
-def test_drain_is_blocked_only_if_all_remaining_evictions_are_forbidden(clock, make, errors, terminating, all_denied):
+def test_drain_is_blocked_only_if_all_remaining_evictions_are_forbidden(clock, errors, terminating, all_denied):
     cluster = FakeEvictionClient(clock, "ab", errors=errors)
     for name in terminating:
         metadata = {"name": name, "namespace": "ns", "deletionTimestamp": format_time(clock.now())}
         cluster.pods[name] = Pod.from_json({"metadata": metadata})
-    progress = PodEvictor(cluster, clock, 1.0).step(make.node(), clock.now(), Drain(timeout=timedelta(minutes=5)))
+    progress = run_drain(cluster, clock)
     assert progress.all_denied is all_denied

@@ -1,0 +1,144 @@
+"""Decides when a drain times out, which pods it waits for, and whether it is forced. Makes no API calls.
+
+A *forced* drain deletes the pods that cannot be evicted and lets the power-off proceed. Any other drain keeps the
+machine on for as long as it takes. See docs/design/crash-safety.md.
+"""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Drain, OnDrainTimeout, Reason
+from homelab_autoscaler.claim.transitions import STARTUP_FAILURES, end_reason
+from homelab_autoscaler.lifecycle.node.patches import drain_taint_time
+from homelab_autoscaler.lifecycle.shutdown.eviction import is_overdue
+from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from datetime import datetime
+
+    from homelab_api.core import Pod
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+
+
+def current_drain_start(snapshot: SlotSnapshot) -> datetime | None:
+    """Return when the drain for the owning claim, or for the unclaimed slot, began. None if it has not.
+
+    The slot's shutdown record is authoritative. If it has no start, the time of the Node's draining taint is used. A
+    start in the future counts as not begun, which is how `rollback.pause_drain` restarts the timeout after a freeze.
+    """
+    record = ShutdownRecord.read(snapshot.slot)
+    claim_uid = snapshot.owning_claim.uid if snapshot.owning_claim else ""
+    if record.claim_uid != claim_uid:
+        return None  # The record describes a shutdown for a different claim.
+    started_at = record.drain_started_at
+    if started_at is None and record.job_name and snapshot.node is not None:
+        started_at = drain_taint_time(snapshot.node)
+    return started_at if started_at is not None and started_at <= snapshot.now else None
+
+
+def claim_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
+    """Return the claim's drain timeout, or None if the pool's applies.
+
+    A user can change the claim's timeout at any time. Before the drain, any value applies. Once the drain has begun, a
+    new value applies only if it does not extend the drain.
+    """
+    requested = snapshot.owning_claim.spec.drain_timeout if snapshot.owning_claim else None
+    if current_drain_start(snapshot) is None:
+        return requested
+    recorded = snapshot.shutdown_record.drain_timeout  # None if the drain is using the pool's timeout.
+    if requested is None:
+        return recorded
+    in_effect = recorded
+    if in_effect is None and snapshot.group is not None:
+        in_effect = snapshot.group.spec.drain.timeout
+    would_extend_drain = in_effect is not None and requested > in_effect
+    return recorded if would_extend_drain else requested
+
+
+def effective_drain_spec(snapshot: SlotSnapshot) -> Drain:
+    """Return the pool's drain settings, changed by the claim's timeout and by the cases that always force."""
+    if _is_emergency(snapshot) or _is_force_requested(snapshot):
+        return Drain(timeout=timedelta(), on_timeout=OnDrainTimeout.FORCE)
+    pool = _pool_drain_spec(snapshot)
+    timeout = claim_drain_timeout(snapshot)
+    return Drain(
+        timeout=pool.timeout if timeout is None else timeout,
+        on_timeout=OnDrainTimeout.FORCE if _failed_boot_at(snapshot) else pool.on_timeout,
+    )
+
+
+def drain_deadline(snapshot: SlotSnapshot) -> datetime:
+    """Return when the drain times out. Without a running kubelet it already has, because no pod can terminate."""
+    if not snapshot.needs_drain:
+        return snapshot.now
+    return (current_drain_start(snapshot) or snapshot.now) + effective_drain_spec(snapshot).timeout
+
+
+def pods_to_wait_for(snapshot: SlotSnapshot, pods: Sequence[Pod]) -> list[Pod]:
+    """Return the pods that keep the machine on, out of those that the drain has to remove.
+
+    A terminating pod needs no protection from its PodDisruptionBudget any more, and might never disappear. So it does
+    not count if its kubelet has stopped, or if both its grace period and the drain timeout have passed.
+    """
+    if not snapshot.needs_drain:
+        return [pod for pod in pods if not pod.deleting]
+    timed_out = snapshot.now >= drain_deadline(snapshot)
+    return [pod for pod in pods if not (timed_out and is_overdue(pod, snapshot.now))]
+
+
+def forces_on_timeout(snapshot: SlotSnapshot, pods: Sequence[Pod] | None) -> bool:
+    """Return whether the drain is forced at its timeout. `pods` are the remaining pods, or None if they are unknown."""
+    if _is_emergency(snapshot) or _is_force_requested(snapshot):
+        return True
+    if _pool_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE:
+        return True
+    boot_at = _failed_boot_at(snapshot)
+    # A running machine also gets a power-on command if its Node is not Ready. Its pods are older than that command.
+    return boot_at is not None and pods is not None and all(_was_scheduled_after(pod, boot_at) for pod in pods)
+
+
+def skips_waits(snapshot: SlotSnapshot) -> bool:
+    """Return whether the power-off waits neither for deleted pods to exit nor for volumes to detach."""
+    if not snapshot.needs_drain or _is_emergency(snapshot):
+        return True
+    pool, timeout = _pool_drain_spec(snapshot), claim_drain_timeout(snapshot)
+    return pool.on_timeout is OnDrainTimeout.FORCE and (pool.timeout if timeout is None else timeout) == timedelta()
+
+
+def _pool_drain_spec(snapshot: SlotSnapshot) -> Drain:
+    return snapshot.group.spec.drain if snapshot.group else Drain()
+
+
+def _is_emergency(snapshot: SlotSnapshot) -> bool:
+    """Return whether the machine must be powered off immediately, whatever runs on it."""
+    claim = snapshot.owning_claim
+    if claim is not None and claim.deleting and end_reason(claim) is Reason.KILL_SWITCH:
+        return True
+    # The kill switch also ends a drain that began for another reason. A slot follows only its oldest schedule.
+    schedule = effective_schedule(snapshot.schedules)
+    return schedule is not None and schedule.spec.kill_switch
+
+
+def _is_force_requested(snapshot: SlotSnapshot) -> bool:
+    """Return whether a user has run `unclaim --force` for this shutdown."""
+    claim, job_name = snapshot.owning_claim, snapshot.shutdown_record.job_name
+    if claim is not None:
+        return claim.metadata.annotations.get(names.ANNOTATION_FORCE_DRAIN) == "true"
+    return bool(job_name) and snapshot.slot.metadata.annotations.get(names.ANNOTATION_FORCE_DRAIN) == job_name
+
+
+def _failed_boot_at(snapshot: SlotSnapshot) -> datetime | None:
+    """Return when the power-on command was sent, if the owning claim sent one and then failed to become ready."""
+    claim = snapshot.owning_claim
+    return claim.status.power_requested_at if claim and claim.status.reason in STARTUP_FAILURES else None
+
+
+def _was_scheduled_after(pod: Pod, at: datetime) -> bool:
+    times = (entry.last_transition_time for entry in pod.status.conditions if entry.type == "PodScheduled")
+    scheduled_at = next(times, None) or pod.metadata.creation_timestamp
+    return scheduled_at is not None and scheduled_at > at

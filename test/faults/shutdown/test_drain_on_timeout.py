@@ -1,0 +1,256 @@
+"""What happens when a PodDisruptionBudget still blocks a pod at the drain timeout."""
+
+from contextlib import nullcontext
+
+import pytest
+from typer.testing import CliRunner
+from virtual.cluster import NAMESPACE
+from virtual.queries import job_commands
+
+from homelab_api import names
+from homelab_api.core import CoreNode, Pod
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotCondition
+from homelab_autoscaler.cli.cluster import Cluster
+from homelab_autoscaler.cli.commands import claim as claim_commands
+from homelab_autoscaler.runtime import MergePatch
+from kube_sandbox.apimachinery import resources
+from kube_sandbox.apiserver import Fault
+
+pytestmark = pytest.mark.faults
+
+FAST = {"boot_seconds": 3, "stop_seconds": 1}
+READINESS_TAINT = {"key": "node.cilium.io/agent-not-ready", "effect": "NoSchedule"}
+
+
+@pytest.fixture
+def unclaim(cluster, monkeypatch):
+    connection = Cluster(cluster.client, cluster.clock, flags=())
+    monkeypatch.setattr(claim_commands, "open_cluster", lambda *_: nullcontext(connection))
+
+    def run(*flags):
+        result = CliRunner().invoke(claim_commands.unclaim_app, ["m", *flags], catch_exceptions=False)
+        assert result.exit_code == 0, result.output
+
+    return run
+
+
+def add_protected_pod(cluster):
+    cluster.create_pod("db")
+    cluster.create_pdb("db", {"app": "db"})
+
+
+def start_claimed_machine(cluster, timeout="10s"):
+    cluster.apply_group(drain={"timeout": timeout})
+    cluster.add_machine(**FAST)
+    claim = cluster.claim_and_wait_until_ready()
+    add_protected_pod(cluster)
+    return claim
+
+
+def has_timed_out(cluster):
+    blocked = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED)
+    return blocked is not None and blocked.reason == "DrainTimedOut"
+
+
+def assert_stays_on(cluster, seconds=60):
+    cluster.until("the drain has timed out", lambda: has_timed_out(cluster), within=600)
+    cluster.run(seconds)
+    assert "off" not in job_commands(cluster)
+    assert not cluster.get(Pod, "db").deleting
+    assert has_timed_out(cluster)
+
+
+def wait_for_power_off(cluster, within=30):
+    cluster.until("off", lambda: "off" in job_commands(cluster), within=within)
+
+
+def assert_pod_was_removed(cluster):
+    pod = cluster.get(Pod, "db")
+    assert pod is None or pod.deleting
+
+
+def delete_claim(cluster):
+    cluster.delete_claim(start_claimed_machine(cluster))
+
+
+def delete_claim_with_zero_timeout(cluster):
+    claim = start_claimed_machine(cluster)
+    cluster.client.patch(NodeClaim, claim.name, NAMESPACE, MergePatch({"spec": {"drainTimeout": "0s"}}))
+    cluster.delete_claim(claim)
+
+
+def close_window(cluster):
+    cluster.add_machine(**FAST)
+    window = {"windows": [{"from": "09:00", "to": "09:01"}]}
+    cluster.apply_schedule(schedule=window, gracefulShutdownTimeout="5s", nodeDrainTimeout="10s")
+    cluster.until("ready", lambda: cluster.slot().status.phase == "ready")
+    add_protected_pod(cluster)
+
+
+def delete_slot_and_group(cluster):
+    start_claimed_machine(cluster)
+    cluster.client.delete(Group, "pool", NAMESPACE)
+    cluster.client.delete(Node, "m", NAMESPACE)
+
+
+def leave_unclaimed(cluster):
+    cluster.apply_group(drain={"timeout": "10s"})
+    cluster.add_machine(on=True, **FAST)
+    cluster.until("registered", cluster.node)
+    add_protected_pod(cluster)
+
+
+ENDINGS = [delete_claim, close_window, leave_unclaimed, delete_slot_and_group, delete_claim_with_zero_timeout]
+
+
+@pytest.mark.requirement("DRAIN-1")
+def test_machine_stays_on_by_default_and_is_powered_off_once_the_pod_can_be_evicted(cluster):
+    delete_claim(cluster)
+    assert_stays_on(cluster)
+    message = cluster.condition(cluster.slot(), SlotCondition.DRAIN_BLOCKED).message
+    assert "lab/db: a PodDisruptionBudget" in message
+    assert "unclaim m --force" in message
+    cluster.restart()
+    cluster.run(20)
+    assert cluster.reasons("m").count("DrainTimedOut") == 1
+    path = resources.path(resources.POD_DISRUPTION_BUDGETS, NAMESPACE, "db")
+    cluster.spawn(cluster.plane.server.local().delete(path))
+    wait_for_power_off(cluster, within=60)
+    assert "DrainForced" not in cluster.reasons()
+    assert not has_timed_out(cluster)
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@pytest.mark.requirement("DRAIN-2")
+@pytest.mark.parametrize("end", ENDINGS)
+def test_no_other_timer_ends_a_waiting_drain(cluster, end):
+    end(cluster)
+    assert_stays_on(cluster, 3600)
+    cluster.restart()
+    assert_stays_on(cluster, 600)
+    assert "PowerFlapping" not in cluster.reasons()
+
+
+@pytest.mark.matrix(short=3)
+@pytest.mark.requirement("DRAIN-3")
+@pytest.mark.parametrize("forced_by", ["unclaim", "kill switch", "pool"])
+@pytest.mark.parametrize("end", [delete_claim, close_window, leave_unclaimed])
+def test_waiting_drain_can_be_forced(cluster, unclaim, end, forced_by):
+    end(cluster)
+    assert_stays_on(cluster, 5)
+    if forced_by == "unclaim":
+        unclaim("--force")
+    elif forced_by == "kill switch":
+        cluster.apply_schedule(killSwitch=True)
+    else:
+        cluster.apply_group(drain={"onTimeout": "Force"})
+    wait_for_power_off(cluster)
+    assert_pod_was_removed(cluster)
+    assert cluster.reasons("m").count("DrainForced") == 1
+
+
+@pytest.mark.requirement("DRAIN-3")
+def test_unclaim_with_force_does_not_wait_for_the_timeout(cluster, unclaim):
+    start_claimed_machine(cluster, timeout="1h")
+    unclaim("--force")
+    wait_for_power_off(cluster)
+    assert_pod_was_removed(cluster)
+
+
+@pytest.mark.requirement("DRAIN-3")
+@pytest.mark.parametrize("value", ["true", "", "m-shutdown-0"])
+@pytest.mark.matrix
+def test_force_annotation_of_another_shutdown_is_ignored(cluster, value):
+    leave_unclaimed(cluster)
+    cluster.annotate(cluster.slot(), {names.ANNOTATION_FORCE_DRAIN: value})
+    assert_stays_on(cluster, 20)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("DRAIN-4")
+def test_failed_boot_is_forced(cluster):
+    cluster.apply_group(drain={"timeout": "10s"})
+    cluster.add_machine(taints=(READINESS_TAINT,), **FAST)
+    claim = cluster.create_claim()
+    cluster.until("registered", cluster.node)
+    add_protected_pod(cluster)
+    wait_for_power_off(cluster, within=600)
+    assert cluster.reason(claim) == "ReadinessGateTimeout"
+    assert_pod_was_removed(cluster)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("DRAIN-4")
+def test_failed_boot_of_machine_that_already_ran_pods_is_not_forced(cluster, unclaim):
+    """The kubelet is unreachable for a while, so the claim sends a power-on command to a running machine."""
+    cluster.apply_group(drain={"timeout": "10s"}, nodeObjects="Keep")
+    cluster.add_machine(on=True, taints=(READINESS_TAINT,), **FAST)
+    cluster.until("registered", cluster.node)
+    add_protected_pod(cluster)
+    fault = stop_kubelet_requests(cluster)
+    cluster.run(120)
+    claim = cluster.create_claim()
+    cluster.until("power-on", lambda: job_commands(cluster) == ["on"], within=60)
+    cluster.plane.server.faults.remove(fault)
+    assert_stays_on(cluster)
+    assert cluster.phase(claim) == "failed"
+    unclaim("--force")
+    wait_for_power_off(cluster)
+
+
+def stop_kubelet_requests(cluster):
+    return cluster.plane.server.faults.add(Fault(kind="error", code=500, user="system:node:node-m"))
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("DRAIN-5")
+def test_lost_heartbeat_does_not_end_waiting_drain_until_the_pod_is_deleted(cluster):
+    delete_claim(cluster)
+    assert_stays_on(cluster, 5)
+    stop_kubelet_requests(cluster)
+    assert_stays_on(cluster, 150)
+    cluster.client.delete(Pod, "db", NAMESPACE)  # Kubernetes does this after five minutes on an unreachable node.
+    wait_for_power_off(cluster)
+    assert cluster.get(Pod, "db").deleting, "only the kubelet could have completed the deletion"
+
+
+@pytest.mark.requirement("DRAIN-5")
+def test_evicted_pod_that_never_terminates_is_awaited_only_for_its_grace_period(cluster):
+    cluster.apply_group(drain={"timeout": "5s"})
+    cluster.add_machine(**FAST)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("stuck")
+    cluster.run(2)
+    cluster.plane.server.faults.add(Fault(kind="error", code=500, resource="/pods", user="system:node:node-m"))
+    cluster.delete_claim(claim)
+    wait_for_power_off(cluster, within=90)
+    assert cluster.get(Pod, "stuck").metadata.deletion_timestamp < cluster.time.now()
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("DRAIN-6")
+@pytest.mark.parametrize("node_state", ["deleted", "unreachable"])
+def test_pods_of_a_lost_node_are_evicted_before_power_off(cluster, node_state):
+    cluster.add_machine(**FAST)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
+    stop_kubelet_requests(cluster)
+    if node_state == "deleted":
+        cluster.client.delete(CoreNode, "node-m")
+    else:
+        cluster.run(120)
+    cluster.delete_claim(claim)
+    wait_for_power_off(cluster, within=60)
+    assert cluster.get(Pod, "app").deleting
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("DRAIN-2")
+@pytest.mark.parametrize(("method", "target"), [("PATCH", "/api/v1/nodes"), ("GET", "spec.nodeName")])
+def test_denied_cordon_or_pod_list_does_not_end_waiting_drain(cluster, method, target):
+    claim = start_claimed_machine(cluster)
+    denial = (403, b'{"kind":"Status","code":403,"reason":"Forbidden","message":"denied"}')
+    cluster.intercept_requests(lambda verb, url: denial if verb == method and target in url else None)
+    cluster.delete_claim(claim)
+    assert_stays_on(cluster)
