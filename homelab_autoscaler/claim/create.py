@@ -158,7 +158,7 @@ class ClaimFactory:
             call=request.source.call,
             group=slot.group,
             requested_at=now,
-            deadline_at=now + timedelta(seconds=boot_window),
+            deadline_at=None if request.source.never_powers_on else now + timedelta(seconds=boot_window),
             max_node_provision_time=request.max_node_provision_time,
             expires_at=request.expires_at,
         )

@@ -31,6 +31,7 @@ class ClaimSource:
         call: The source's name in the API, stored in `spec.call` of its claims.
         description: The requester as shown to users, as in "requested by a schedule".
         machine_already_running: Its claims take over a running machine instead of powering it on.
+        never_powers_on: Its claims wait for a machine that is off, without a deadline, instead of powering it on.
         protects_from_scale_down: Cluster Autoscaler must not remove the node while the claim is active.
         resets_attempts: Its claims may start a machine whose recent startups all failed, and count as attempt 1.
         manager_only: The webhook rejects its claims unless the manager creates them.
@@ -45,6 +46,7 @@ class ClaimSource:
     call: Call
     description: str
     machine_already_running: bool = False
+    never_powers_on: bool = False
     protects_from_scale_down: bool = False
     resets_attempts: bool = False
     manager_only: bool = False
@@ -83,8 +85,17 @@ MANUAL: Final = ClaimSource(
     cancels_schedule_skip=True,
     restored_after_power_cycle_test=True,
 )
+MANUAL_POWER_ON: Final = ClaimSource(
+    call=Call.MANUAL_POWER_ON,
+    description="a manual power-on",
+    machine_already_running=True,
+    never_powers_on=True,
+    protects_from_scale_down=True,
+    resets_attempts=True,
+    manager_only=True,
+)
 
-SOURCES: Final = {source.call: source for source in (AUTOSCALER, SCHEDULE, ADOPTION, MANUAL)}
+SOURCES: Final = {source.call: source for source in (AUTOSCALER, SCHEDULE, ADOPTION, MANUAL, MANUAL_POWER_ON)}
 """Every source by its `Call`. Use it for records that store only the call, such as `status.lastClaim`."""
 
 

@@ -20,7 +20,7 @@ from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
 from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
 from homelab_autoscaler.reclaim.eject import Ejector, ReclaimProtection
-from homelab_autoscaler.reclaim.manual_power_on import ManualPowerOn
+from homelab_autoscaler.reclaim.power_button import PowerButtonReclaims
 from homelab_autoscaler.reclaim.restore import Restorer
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import CachedScheduleLookup
@@ -121,7 +121,7 @@ class ControllerDependencies(Dependencies):
         )
 
         # Parts of reclaiming that more than one controller uses.
-        self.power_button_reclaims = ManualPowerOn(client, recorder)
+        self.power_button_reclaims = PowerButtonReclaims(client, recorder)
         self.returned_machine_restorer = Restorer(
             client, self.node_writer, self.jobs, settings.return_grace, options.own_node
         )

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Node, NodeClaim, SlotCondition
+from homelab_autoscaler.lifecycle import power_on
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.startup.in_progress import ThrottleWait
     from homelab_autoscaler.phase import Operation
     from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 
 
 class Effect(Enum):
@@ -136,6 +138,11 @@ class GuardInput:
     operator: OperatorState
     claim_uid: str
     suspended_job: Job | None = None
+
+    @property
+    def power_on_record(self) -> PowerOnRecord:
+        """Who powered the machine on, including evidence that the slot does not store yet."""
+        return power_on.current_record(self.snapshot, self.settings)
 
     def after(self, seconds: float) -> datetime:
         """Return the time that is this many seconds after the snapshot was read."""

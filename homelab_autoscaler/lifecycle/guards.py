@@ -25,7 +25,8 @@ from homelab_api.control_plane import control_plane_marker
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
-from homelab_autoscaler.lifecycle import conditions, events
+from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.lifecycle import conditions, events, power_on
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.handover import find_successor_request
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
@@ -33,6 +34,7 @@ from homelab_autoscaler.lifecycle.pause import ClaimPause, cordon_pause_end
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, detect_mass_failure
 from homelab_autoscaler.phase import Operation, next_event
+from homelab_autoscaler.slot.power_on_record import PowerOnState
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
@@ -43,6 +45,7 @@ Guard = Callable[[GuardInput], Blocked | None]
 ADOPTING: Final = "Adopting"
 DEVICE_COOLDOWN: Final = "DeviceCooldown"
 HANDOVER: Final = "Handover"
+KEPT_ON: Final = "PoweredOnManually"
 POWERED_ON_BY_OWNER: Final = "PoweredOnByOwner"
 
 
@@ -124,6 +127,18 @@ def claim_expired(inputs: GuardInput) -> Blocked | None:
     return Blocked.without_condition("Expired", "the claim has expired", Effect.CANCEL)
 
 
+def never_powers_on(inputs: GuardInput) -> Blocked | None:
+    """Do not start a machine for a claim that only keeps it on after a manual power-on."""
+    claim = inputs.snapshot.owning_claim
+    if claim is None or not source_of(claim).never_powers_on:
+        return None
+    message = (
+        f"claim {claim.name} only keeps the machine on after a manual power-on. Power the machine on manually, or run "
+        f"`homelab-autoscaler unclaim {claim.slot_name}`"
+    )
+    return Blocked(KEPT_ON, message, effect=Effect.CANCEL)
+
+
 def claim_not_admitted(inputs: GuardInput) -> Blocked | None:
     """Start a machine only for a claim that has an attempt number within the limit and is not past its deadline.
 
@@ -191,6 +206,15 @@ def still_requested(inputs: GuardInput) -> Blocked | None:
     return Blocked(HANDOVER, message, inputs.after(inputs.settings.retry_interval))
 
 
+def kept_on(inputs: GuardInput) -> Blocked | None:
+    """A machine without an owner that was powered on manually stays on for its pool's `manualPowerOn.keepFor`."""
+    until = power_on.kept_on_until(inputs.snapshot, inputs.power_on_record)
+    if until is None:
+        return None
+    message = f"the machine was powered on manually, so it stays on until {format_time(until)} (manualPowerOn.keepFor)"
+    return Blocked(KEPT_ON, message, until, Effect.CANCEL)
+
+
 def adoptable(inputs: GuardInput) -> Blocked | None:
     """A running machine whose slot was never used gets a claim instead of a shutdown, if its pool adopts machines."""
     snapshot, slot = inputs.snapshot, inputs.snapshot.slot
@@ -210,6 +234,9 @@ def never_used(inputs: GuardInput) -> Blocked | None:
     snapshot = inputs.snapshot
     if not _is_new_slot(snapshot) or inputs.suspended_job is not None or snapshot.group is None:
         return None
+    record = inputs.power_on_record
+    if record.state is PowerOnState.BY_OWNER and record.since is not None:
+        return None  # The owner has just powered the machine on, so it must not accept pods in the meantime.
     # The wait starts again when the operator restarts or the slot or its Group is created.
     creation_times = (obj.metadata.creation_timestamp for obj in (snapshot.slot, snapshot.group))
     wait_start = max((at for at in (inputs.operator.started_at, *creation_times) if at), default=None)
@@ -225,11 +252,27 @@ def _is_new_slot(snapshot: SlotSnapshot) -> bool:
 
 
 def powered_on_by_owner(inputs: GuardInput) -> Blocked | None:
-    """A machine that its owner powered on stays on until they are done with it."""
-    if not inputs.snapshot.powered_on_by_owner:
+    """A machine with an owner stays on unless the operator powered it on. It is drained and reclaimed instead."""
+    if inputs.power_on_record.state is not PowerOnState.BY_OWNER:
         return None
+    # A Node that must not be drained for a shutdown must not be drained for its owner either.
+    message = "the machine's owner powered it on, so it stays on and is reclaimed after the drain"
     until = inputs.after(inputs.settings.retry_interval)
-    return Blocked.without_condition(POWERED_ON_BY_OWNER, "the machine's owner powered it on", Effect.DELAY, until)
+    return wrong_machine(inputs) or protected_node(inputs) or Blocked(POWERED_ON_BY_OWNER, message, until)
+
+
+def claim_failed_while_running(inputs: GuardInput) -> Blocked | None:
+    """A claim that fails to become ready never powers off a machine that the operator did not power on."""
+    claim_name = power_on.failed_claim_name(inputs.snapshot, inputs.power_on_record)
+    if not claim_name:
+        return None
+    name = inputs.snapshot.slot.name
+    message = (
+        f"claim {claim_name} failed, but machine {name} stays on because the operator did not power it on. Fix the "
+        f"cause, then run `homelab-autoscaler claim {name}`. To power it off, run `homelab-autoscaler unclaim {name}` "
+        "after that"
+    )
+    return Blocked("LeftRunning", message, effect=Effect.CANCEL, condition_type=SlotCondition.NEEDS_HUMAN)
 
 
 def mass_failure(inputs: GuardInput) -> Blocked | None:
@@ -345,6 +388,7 @@ STARTUP_GUARDS: Final[tuple[Guard, ...]] = (
     invalid_slot,
     no_longer_requested,
     claim_expired,
+    never_powers_on,
     frozen,
     already_running,
     claim_not_admitted,
@@ -362,9 +406,11 @@ SHUTDOWN_GUARDS: Final[tuple[Guard, ...]] = (
     no_longer_requested,
     still_requested,
     frozen,
+    kept_on,
     adoptable,
     never_used,
     powered_on_by_owner,
+    claim_failed_while_running,
     mass_failure,
     return_grace,
     api_denied,

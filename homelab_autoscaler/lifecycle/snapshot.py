@@ -43,6 +43,7 @@ from homelab_autoscaler.phase import (
 from homelab_autoscaler.slot.freeze import ActiveFreeze, find_active_freeze
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown, find_orphaned_shutdown, needs_shutdown
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.reclaim_request import (
     is_created_before_return_grace_end,
     is_reclaimable,
@@ -264,34 +265,15 @@ class SlotSnapshot:
         """
         return self.reclaim is not None or self.reclaim_request is not None
 
+    @cached_property
+    def power_on_record(self) -> PowerOnRecord | None:
+        """The stored record of who powered the machine on. `power_on.current_record` adds the latest evidence."""
+        return PowerOnRecord.read(self.slot)
+
     @property
-    def powered_on_by_owner(self) -> bool:
-        """Whether the machine's owner, and not the operator, powered the machine on.
-
-        That is assumed if a reclaimable machine is running without an owning claim or a pending shutdown. It must also
-        have come up after its last shutdown and its last return grace period ended. Otherwise it may only have stayed
-        on. The grace period is ignored if a schedule's window, and not the owner, ended the last reclaim.
-
-        The Node does not have to be Ready. If it is NotReady with a live kubelet, its creation time is used as the time
-        the machine came up.
-        """
-        if not self.is_reclaimable or self.owning_claim is not None or self.has_pending_shutdown:
-            return False
-        ready = self.node_ready_condition
-        if self.node is None or ready is None:
-            return False
-        if self.power is PowerState.ON:
-            up_since = ready.last_transition_time
-        elif self.heartbeat is Heartbeat.ALIVE:
-            up_since = self.node.metadata.creation_timestamp
-        else:
-            return False
-        last_reclaim = last_handled_request(self.slot)
-        # `taken_by_schedule`: a window put the machine back in the cluster, although its owner had not returned it.
-        schedule_ended_reclaim = last_reclaim is not None and last_reclaim.taken_by_schedule
-        grace_end = None if schedule_ended_reclaim else return_grace_end(self.slot)
-        cutoff = _latest(self.shutdown_ended_at(), grace_end)
-        return cutoff is None or (up_since is not None and up_since > cutoff)
+    def is_recorded_as_owners(self) -> bool:
+        """Whether the slot records that the machine is on for its owner."""
+        return self.power_on_record is not None and self.power_on_record.state is PowerOnState.BY_OWNER
 
     def was_ejected(self, reclaim: NodeReclaim) -> bool:
         """Return whether the slot records that the Node was emptied for this reclaim."""
@@ -345,10 +327,11 @@ class SlotSnapshot:
 
         A machine that was ready and then lost its heartbeat normally counts as off and needs no shutdown. However, it
         may only be hung or cut off from the network. A claim that is being deleted therefore gets one shutdown attempt
-        first, which is harmless for a machine that is already off.
+        first, which is harmless for a machine that is already off. A machine that stays on for its owner gets none.
         """
         heartbeat_stopped = self.power is PowerState.OFF and self.heartbeat is Heartbeat.STOPPED
-        stopped_counts_as_off = heartbeat_stopped and (not claim.deleting or self._shutdown_was_attempted(claim))
+        needs_attempt = claim.deleting and not (self.is_recorded_as_owners and _is_deleted_automatically(claim))
+        stopped_counts_as_off = heartbeat_stopped and (not needs_attempt or self._shutdown_was_attempted(claim))
         return needs_shutdown(
             claim, self.jobs, appears_off=stopped_counts_as_off, record=PendingShutdown.read(self.slot)
         )
@@ -430,9 +413,13 @@ class SlotSnapshot:
         The wait applies while the kubelet appears to be running, or a shutdown is pending and no claim wants the
         machine. Without the wait, the decision table would repeat a successful shutdown until the heartbeat is known to
         have stopped. A new claim waits too, because a machine that is about to power off would ignore a power-on
-        command.
+        command. A manual power-on ends the wait.
         """
-        ended = self.shutdown_ended_at()
+        ended, record = self.shutdown_ended_at(), self.power_on_record
+        if record is not None and record.is_manual and ended and record.since and record.since >= ended:
+            return None
+        if record is not None and record.lease_renewed_at:
+            ended = _latest(ended, self._unless_in_future(record.since))  # Leave time for the next renewal.
         claim = self.owning_claim
         not_requested = claim is None or not claim.wants_machine
         shutdown_pending = not_requested and self.has_pending_shutdown
@@ -564,7 +551,9 @@ class SlotSnapshot:
         off = self.power is PowerState.OFF
         # Without an owning claim, Ready=False alone must not trigger a shutdown, so only the Lease counts. The machine
         # may be booting, or may have lost power after it reported Ready=False.
-        kubelet_alive = self.heartbeat is Heartbeat.ALIVE or (claim is not None and self.is_kubelet_running)
+        # An owner's machine gets no shutdown, and must be cordoned before it becomes Ready.
+        trusts_not_ready = claim is not None or self.is_recorded_as_owners
+        kubelet_alive = self.heartbeat is Heartbeat.ALIVE or (trusts_not_ready and self.is_kubelet_running)
         return Input(
             reclaimed=self.is_reclaimed,
             claim=claim_input,

@@ -19,8 +19,10 @@ from homelab_api.control_plane import is_control_plane
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, returning_patch
+from homelab_autoscaler.reclaim.power_button import is_ended_by_operator
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.reclaim_request import last_handled_request, return_grace_end
 
 if TYPE_CHECKING:
@@ -56,18 +58,19 @@ class Restorer:
     def restore(self, snapshot: SlotSnapshot, since: datetime) -> None:
         """Apply the remaining writes of a return that started at `since`.
 
-        A machine that is confirmed off gets no return grace period, because its owner is not using it.
+        By returning a running machine, the owner allows the operator to power it off after the grace period. Neither
+        applies to a machine that is confirmed off, or whose reclaim the operator has ended.
 
         Raises:
             ApiError: A write failed, for example because the slot or the node has changed since it was read.
         """
         until = format_time(since + self._grace)
         already_set = snapshot.slot.metadata.annotations.get(names.ANNOTATION_RETURN_UNTIL) == until
-        if not already_set and not snapshot.decision_input().off_confirmed:
-            metadata = {
-                "resourceVersion": snapshot.slot.metadata.resource_version,
-                "annotations": {names.ANNOTATION_RETURN_UNTIL: until},
-            }
+        is_returned = not is_ended_by_operator(snapshot.reclaim) and not snapshot.decision_input().off_confirmed
+        if is_returned and not already_set:
+            record = PowerOnRecord(PowerOnState.BY_OPERATOR, since)
+            annotations = {names.ANNOTATION_RETURN_UNTIL: until, **record.changes_to(snapshot.slot)}
+            metadata = {"resourceVersion": snapshot.slot.metadata.resource_version, "annotations": annotations}
             self._client.patch(Node, snapshot.slot.name, snapshot.slot.namespace, MergePatch({"metadata": metadata}))
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_RECLAIM):
             # This is the leave Job. It would otherwise remove the machine from the cluster right after its return.

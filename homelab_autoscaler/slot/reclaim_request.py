@@ -70,24 +70,15 @@ class HandledReclaimRequest:
         node_uid: The UID of the node that had the request.
         requested_at: The request's timestamp, unparsed.
         reclaim_uid: The UID of the NodeReclaim that carried it out.
-        taken_by_schedule: A schedule's window put the machine back in the cluster, although its owner had not
-            returned it.
     """
 
     node_uid: str
     requested_at: str
     reclaim_uid: str
-    taken_by_schedule: bool = False
 
     def serialize(self) -> str:
         """Return the value of the slot's `last-reclaim` annotation."""
-        body: dict[str, object] = {
-            "nodeUid": self.node_uid,
-            "requestedAt": self.requested_at,
-            "reclaimUid": self.reclaim_uid,
-        }
-        if self.taken_by_schedule:
-            body["lent"] = True
+        body = {"nodeUid": self.node_uid, "requestedAt": self.requested_at, "reclaimUid": self.reclaim_uid}
         return json.dumps(body, separators=(",", ":"))
 
 
@@ -116,7 +107,7 @@ def last_handled_request(slot: Node) -> HandledReclaimRequest | None:
     if not isinstance(body, dict):
         return None
     node_uid, requested_at, reclaim_uid = (str(body.get(key, "")) for key in ("nodeUid", "requestedAt", "reclaimUid"))
-    return HandledReclaimRequest(node_uid, requested_at, reclaim_uid, taken_by_schedule=body.get("lent") is True)
+    return HandledReclaimRequest(node_uid, requested_at, reclaim_uid)
 
 
 def is_already_handled(request: ReclaimRequest, slot: Node) -> bool:

@@ -25,7 +25,7 @@ from homelab_api.v2alpha1 import (
     SlotCondition,
 )
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
-from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.sources import ADOPTION, source_of
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.display_status import display_status
 from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
@@ -136,10 +136,10 @@ def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) 
     """Return one or two sentences about what the machine is doing, and why."""
     claim, reclaim = snapshot.owning_claim, snapshot.reclaim
     requested = f"{source_of(claim).description} requested it" if claim else ""
-    if claim is not None and source_of(claim).machine_already_running:
-        # A power test also creates such a claim, to power the machine on again.
+    if claim is not None and source_of(claim) is ADOPTION:
+        is_restored = names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
         is_off = status is DisplayStatus.BOOTING or snapshot.power is PowerState.OFF
-        requested = "it has a claim" if is_off else "it was already running when its pool adopted it"
+        requested = "it has a claim" if is_off or is_restored else "it was already running when its pool adopted it"
     unclaimed = _why_unclaimed(snapshot)
     blocker = _sentence(blocking_message(snapshot, settings))
     is_on = snapshot.power is PowerState.ON

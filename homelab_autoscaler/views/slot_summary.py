@@ -9,9 +9,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, Node, NodeClaim, SlotCondition
-from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.sources import ADOPTION, source_of
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.phase import unusable_reason
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -167,7 +168,10 @@ def _describe_request(machine: MachineObjects) -> str:
     if claim is None:
         return "the claim has ended" if machine.has_read(NodeClaim) else "the claim could not be read"
     source = source_of(claim)
-    request = "adopted while running" if source.machine_already_running else f"requested by {source.description}"
+    request = f"requested by {source.description}"
+    if source is ADOPTION:
+        is_restored = names.ANNOTATION_RESTORED_AFTER_TEST in claim.metadata.annotations
+        request = "powered on after a power test" if is_restored else "adopted while running"
     expires_at = claim.spec.expires_at
     return f"{request} until {expires_at:%a %d %b %H:%M} UTC" if expires_at else request
 

@@ -118,6 +118,6 @@ class ClaimValidator:
         if source_of(claim).manager_only and user != self._manager_user:
             yield FieldCause(
                 "spec.call",
-                'Forbidden: only the operator may use "Adopt" and "Schedule". Use "Manual"',
+                f'Forbidden: only the operator may use "{claim.spec.call}". Use "Manual"',
                 "FieldValueForbidden",
             )

@@ -49,6 +49,7 @@ class NodeInfo(KubeModel):
 
     system_uuid: str = Field(default="", alias="systemUUID")
     machine_id: str = Field(default="", alias="machineID")
+    boot_id: str = Field(default="", alias="bootID")
 
 
 class NodeAddress(KubeModel):

@@ -53,6 +53,8 @@ class Call(StrEnum):
     """A ScheduledMachine whose window is open."""
     ADOPT = "Adopt"
     """The operator, for a machine that was already on when its slot was first seen."""
+    MANUAL_POWER_ON = "ManualPowerOn"
+    """The operator, for a machine that was powered on manually in a pool with `manualPowerOn.keepFor`."""
 
 
 class SlotPhase(StrEnum):
@@ -242,6 +244,7 @@ class SlotCondition(ConditionType):
     JOB_LOST = "JobLost", Polarity.PROBLEM_IF_TRUE
     POWER_UNKNOWN = "PowerUnknown", Polarity.PROBLEM_IF_TRUE
     POWER_FLAPPING = "PowerFlapping", Polarity.PROBLEM_IF_TRUE
+    POWERS_ON_BY_ITSELF = "PowersOnByItself", Polarity.PROBLEM_IF_TRUE
     POWER = "Power", Polarity.NEUTRAL
     POWER_MISMATCH = "PowerMismatch", Polarity.PROBLEM_IF_TRUE
     NEEDS_HUMAN = "NeedsHuman", Polarity.PROBLEM_IF_TRUE

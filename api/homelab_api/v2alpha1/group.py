@@ -59,6 +59,13 @@ class Drain(KubeModel):
     """`Wait` keeps the machine on while pods remain. `Force` deletes them, even past a PodDisruptionBudget."""
 
 
+class ManualPowerOn(KubeModel):
+    """What happens to a machine without an owner that is powered on manually."""
+
+    keep_for: Annotated[Duration | None, POSITIVE_DURATION, max_duration("720h")] = None
+    """Give the machine a claim that expires after this time, at most 720h. By default, it is powered off again."""
+
+
 # A CEL expression that is true if the variable `taint` is not one of the pool's readiness taints.
 _NOT_READINESS = "!self.nodeReadinessTaints.exists(other, other.key == taint.key && other.effect == taint.effect)"
 
@@ -117,6 +124,8 @@ class GroupSpec(Spec):
     """Electricity price and time zone for the energy report."""
     adopt_running_machines: bool = False
     """Keep a machine on if it is already running when its slot is created. If false, it is powered off."""
+    manual_power_on: ManualPowerOn | None = None
+    """What happens to a machine without an owner that is powered on manually, for example for maintenance."""
     node_objects: NodeObjects = NodeObjects.AUTO
     """Whether the Node object is kept or deleted when its machine is powered off.
 

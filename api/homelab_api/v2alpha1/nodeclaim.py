@@ -41,7 +41,7 @@ class NodeClaimSpec(Spec):
 
     rules: ClassVar[tuple[CelRule, ...]] = (
         CelRule(
-            "!has(self.expiresAt) || self.call == 'Manual'",
+            "!has(self.expiresAt) || self.call in ['Manual', 'ManualPowerOn']",
             "spec.expiresAt is only allowed if spec.call is Manual: remove expiresAt",
             # This message leaves out the value of expiresAt. The API server cannot bound the length of a timestamp
             # converted to a string, and would reject the CRD.
@@ -65,7 +65,7 @@ class NodeClaimSpec(Spec):
     deadline_at: Time | None = None
     """Deadline for the startup. Without a deadline, a startup that never begins blocks the slot indefinitely."""
     expires_at: Time | None = None
-    """When a Manual claim ends and its machine is powered off. If omitted, the claim lasts until it is deleted."""
+    """When a Manual or ManualPowerOn claim ends. If omitted, the claim lasts until it is deleted."""
     max_node_provision_time: Annotated[Duration | None, POSITIVE_DURATION] = None
     """The pool's `maxNodeProvisionTime` when the claim was created."""
     ttl_seconds_after_finished: Annotated[int, Bounds(minimum=120, maximum=31536000)] = 3600

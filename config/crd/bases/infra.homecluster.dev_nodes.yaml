@@ -3843,6 +3843,7 @@ spec:
                     - Manual
                     - Schedule
                     - Adopt
+                    - ManualPowerOn
                   group:
                     description: Pool that the claim was created for.
                     type: string

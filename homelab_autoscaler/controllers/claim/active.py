@@ -23,6 +23,7 @@ from homelab_api.v2alpha1 import (
 )
 from homelab_autoscaler.claim.attempts import next_attempt
 from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
+from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.claim.status import is_condition_true
 from homelab_autoscaler.controllers.claim.cleanup import (
     claims_to_summarize,
@@ -117,6 +118,8 @@ def _check_time_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
 
 def _update_no_deadline_condition(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
     """Report whether the claim lacks a deadline, in which case a startup that never begins never times out."""
+    if source_of(claim).never_powers_on:
+        return  # It has no startup, and ends when it expires.
     pause = ClaimPause.read_active(claim, snapshot.now)
     if claim.spec.deadline_at is not None:
         if is_condition_true(claim, ClaimCondition.NO_DEADLINE):

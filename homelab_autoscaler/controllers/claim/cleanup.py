@@ -25,11 +25,13 @@ from homelab_api.v2alpha1 import (
     NodeClaimSpec,
     PowerState,
     Reason,
+    ReclaimSource,
     SlotCondition,
 )
 from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.controllers.claim.heartbeat import update_kubelet_alive_condition
+from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
@@ -60,7 +62,8 @@ def reconcile_deleting(deps: ControllerDependencies, snapshot: SlotSnapshot, cla
         _complete(deps, claim, Reason.ABANDONED, "a user set the abandon annotation, so the machine may still be on")
         return None
     has_running_job = _has_unfinished_job(snapshot, claim)
-    if not has_running_job and can_finalize_claim(snapshot.decision_input()):
+    was_off = can_finalize_claim(snapshot.decision_input()) or power_on.has_outlived_claim(snapshot, deps.settings)
+    if not has_running_job and was_off:
         _complete(deps, claim, end_reason(claim))
         return None
     if not has_running_job and _should_give_up_shutdown(deps, snapshot, claim):
@@ -174,10 +177,12 @@ def _finalize(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeC
     owner_keeps_machine = snapshot.reclaim is not None and snapshot.slot.deleting
     if owner_keeps_machine or claim.status.reason is Reason.EMERGENCY_RECLAIM:
         return _finalize_after_reclaim(deps, snapshot, claim)
+    # A PowerButton reclaim takes the place of the claim's shutdown.
+    left_to_owner = snapshot.reclaim is not None and snapshot.reclaim.spec.source is ReclaimSource.POWER_BUTTON
     confirmed_off = (
         owning_claim is not None and owning_claim.uid == claim.uid and can_finalize_claim(snapshot.decision_input())
     )
-    if not confirmed_off:
+    if not confirmed_off and not left_to_owner:
         if not _should_give_up_shutdown(deps, snapshot, claim):
             return requeue_at
         _report_power_unknown(deps, snapshot, wording.describe_unconfirmed_shutdown(snapshot.shutdown_record))
@@ -190,7 +195,8 @@ def _hand_over(
     """Pass the pending shutdown to the slot's active claim, once that claim has its own finalizer."""
     if not owning_claim.committed:
         return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
-    if snapshot.claim_needs_shutdown(claim) and not owning_claim.status.inherited_debt:
+    was_reclaimed = claim.status.reason is Reason.EMERGENCY_RECLAIM  # That leaves no pending shutdown.
+    if not was_reclaimed and snapshot.claim_needs_shutdown(claim) and not owning_claim.status.inherited_debt:
         deps.claim_status.inherit_pending_shutdown(owning_claim)
     return _clean_up_and_remove_finalizer(deps, snapshot, claim, delete_node=False)
 

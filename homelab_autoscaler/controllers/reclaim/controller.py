@@ -5,7 +5,7 @@ node annotations that the owner or the agent writes. It is *handled* once the po
 `last-reclaim` annotation names the request. The *request controller* in `request.py` creates the NodeReclaim for it.
 
 A NodeReclaim can also exist without a request. A user can create one directly, and the operator creates a
-*power-button reclaim* when the owner powers on a machine that has no claim.
+*power-button reclaim* for a machine that its owner powered on and that no claim requests.
 
 The current stage depends on the `last-reclaim` annotation and on whether the NodeReclaim is being deleted.
 `status.phase` only reports the stage: EJECTING, then HELD while the machine stays reclaimed, then RETURNING. This
@@ -16,7 +16,6 @@ See docs/design/reclaim.md.
 
 from __future__ import annotations
 
-import contextlib
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
@@ -33,7 +32,6 @@ from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.reclaim.steps import Step, StepRunner
 from homelab_autoscaler.runtime import (
     DEDUPE_BY_REASON,
-    ConflictError,
     ControllerBuilder,
     Manager,
     MergePatch,
@@ -59,8 +57,6 @@ _LEFTOVER_POLL_INTERVAL: Final = 60.0
 """Seconds between reconciles while pods or volumes remain after the ejection. They are not watched."""
 _MIN_REQUEUE_DELAY: Final = 0.01
 """Seconds to wait if the requeue time has already passed."""
-_CLAIM_WAIT: Final = timedelta(seconds=5)
-"""How long the NodeReclaim of a returned machine is kept, so that a schedule can claim the machine without a gap."""
 _REMINDER_INTERVAL: Final = timedelta(days=1)
 """How often an event reminds users that a machine is still reclaimed."""
 
@@ -83,11 +79,9 @@ class ReclaimReconciler:
     def __init__(self, deps: ControllerDependencies) -> None:
         self._deps = deps
         self._leave_jobs = LeaveJobRunner(deps, deps.options.jobs)
-        self._running_since: datetime | None = None  # The time of this process's first reconcile.
 
     def reconcile(self, request: Request) -> Result:
         """Reconcile one NodeReclaim."""
-        self._running_since = self._running_since or self._deps.clock.now()
         reclaim = self._deps.reclaims.get(request.name, request.namespace)
         if reclaim is None:
             return Result()
@@ -213,8 +207,7 @@ class ReclaimReconciler:
         An owner who reclaimed the machine by pressing its power button returns it by powering it off.
         """
         if reclaim.spec.source is ReclaimSource.POWER_BUTTON and snapshot.decision_input().off_confirmed:
-            with contextlib.suppress(NotFoundError, ConflictError):
-                self._deps.client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
+            self._deps.power_button_reclaims.end(reclaim)
             return Result()
         self._clear_handled_request(snapshot, steps)
         conditions = self._deps.ejector.keep_empty(snapshot, reclaim, steps)
@@ -238,7 +231,7 @@ class ReclaimReconciler:
         return Result(requeue_after=min(interval, _seconds_until(leave.requeue_at, snapshot.now) or interval))
 
     def _return_machine(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> Result:
-        """Return the machine to its pool, as soon as it has a claim or after a short wait without one."""
+        """Return the machine to its pool."""
         deleted_at = reclaim.metadata.deletion_timestamp or snapshot.now
         with steps.attempt(Step.RESTORE):
             self._deps.returned_machine_restorer.restore(snapshot, deleted_at)
@@ -246,11 +239,6 @@ class ReclaimReconciler:
         self._update_status(reclaim, ReclaimPhase.RETURNING, snapshot, (), steps)
         if steps.failed(Step.RESTORE):
             return Result()  # The NodeReclaim keeps blocking power commands, because the grace period may be missing.
-        # A schedule cannot claim the machine while the operator is down, so that time does not count.
-        waiting_since = max(deleted_at, self._running_since or deleted_at)
-        remaining = (waiting_since + _CLAIM_WAIT - snapshot.now).total_seconds()
-        if remaining > 0 and not any(claim.wants_machine for claim in snapshot.claims):
-            return Result(requeue_after=remaining)
         self._remove_finalizer(reclaim)
         self._deps.recorder.event(
             snapshot.slot, "Normal", events.MACHINE_RETURNED, "the owner returned the machine to its pool"

@@ -10,7 +10,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.v2alpha1 import ClaimPhase, PowerState
+from homelab_api.v2alpha1 import ClaimPhase, PowerState, ReclaimSource
 from homelab_autoscaler.controllers.slot import pending_shutdown
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import annotation_repair, conditions, events
@@ -87,6 +87,13 @@ def unlock_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     """Release the lock of an operation that a reclaim interrupted. Nothing else would release it."""
     if snapshot.reclaim is None or snapshot.needs_ejection(snapshot.reclaim) or snapshot.unfinished_jobs():
         return CONTINUE
+    record = snapshot.shutdown_record
+    has_job = snapshot.missing_shutdown_job or snapshot.unrecorded_shutdown_job
+    is_drain_only = snapshot.reclaim.spec.source is ReclaimSource.POWER_BUTTON and record.in_progress and not has_job
+    if is_drain_only:  # The drain before this reclaim must not count as a shutdown.
+        annotations = {names.ANNOTATION_SHUTDOWN_RECORD: record.rolled_back(record.job_name).serialize()}
+        patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotations})
+        return stop_and_requeue(deps, snapshot)
     return stop_and_requeue(deps, snapshot) if deps.locks.clear_stale(snapshot.slot) else CONTINUE
 
 

@@ -19,7 +19,15 @@ from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeObjects, NodeReclaim
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
-from homelab_autoscaler.controllers.slot import cleanup, finalizer, operations, pending_shutdown, progress, status
+from homelab_autoscaler.controllers.slot import (
+    cleanup,
+    finalizer,
+    operations,
+    pending_shutdown,
+    power_on,
+    progress,
+    status,
+)
 from homelab_autoscaler.controllers.slot.dry_run import report_dry_run
 from homelab_autoscaler.controllers.slot.result import CONTINUE, MIN_REQUEUE_SECONDS, StepResult
 from homelab_autoscaler.lifecycle.api_denials import DenialKey, is_persistent_error
@@ -40,6 +48,7 @@ REPAIR_STEPS: Final[tuple[Step, ...]] = (
     pending_shutdown.sync,
     cleanup.finish_missed_return,
     cleanup.delete_tampered_jobs,
+    power_on.record_power_on,
 )
 """These run first, even for a misconfigured or reclaimed slot.
 
@@ -91,13 +100,15 @@ class SlotReconciler:
             snapshot = _with_fallback_group(snapshot)
             if finalizer.finalize(deps, snapshot):
                 return Result()  # The slot is about to disappear.
+        result = CONTINUE
         for step in REPAIR_STEPS:
-            if (result := step(deps, snapshot)).stop:
+            result |= step(deps, snapshot)
+            if result.stop:
                 return self._requeue(snapshot, result)
 
-        result = status.check_config(deps, snapshot)
+        result |= status.check_config(deps, snapshot)
         if not result.stop:
-            result = self._reconcile_power(snapshot)
+            result |= self._reconcile_power(snapshot)
 
         if result.monitor:
             self._monitor.track(*snapshot.key)

@@ -15,12 +15,13 @@ from homelab_api import names
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.sources import ADOPTION
+from homelab_autoscaler.controllers.slot import power_on
 from homelab_autoscaler.controllers.slot.next_claim import hand_over
 from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import conditions, events
 from homelab_autoscaler.lifecycle.fsm import NodeFSM
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
-from homelab_autoscaler.lifecycle.guards import ADOPTING, HANDOVER, POWERED_ON_BY_OWNER
+from homelab_autoscaler.lifecycle.guards import ADOPTING, HANDOVER, KEPT_ON, POWERED_ON_BY_OWNER
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.lock import LockHeldError, LockKind, read_lock
 from homelab_autoscaler.lifecycle.monitor import end_if_finished, needs_monitor
@@ -174,7 +175,8 @@ def _handle_blocked(
         discard_job = startup.discard_job if operation is Operation.START_NODE else rollback.discard_job
         discard_job(ctx, blocked)
 
-    result |= _act_instead_of_shutdown(deps, snapshot, blocked)
+    if ctx.job is None and operation is Operation.SHUTDOWN_NODE:
+        result |= _act_instead_of_shutdown(deps, ctx, blocked)
     _report_block(deps, ctx, blocked)
     return result
 
@@ -187,17 +189,16 @@ def _interrupt_drain(deps: ControllerDependencies, snapshot: SlotSnapshot, block
         rollback.abort(deps, snapshot, blocked.message)
 
 
-def _act_instead_of_shutdown(deps: ControllerDependencies, snapshot: SlotSnapshot, blocked: Blocked) -> StepResult:
-    """Hand over, adopt or reclaim the machine if a guard blocked its shutdown for that purpose. It stays powered on.
-
-    A machine that its owner powered on is not reclaimed if a schedule is about to claim it.
-    """
+def _act_instead_of_shutdown(deps: ControllerDependencies, ctx: TransitionContext, blocked: Blocked) -> StepResult:
+    """Claim or reclaim the machine if a guard blocked its shutdown for that purpose. Either keeps it powered on."""
     if blocked.reason == HANDOVER:
-        hand_over(deps, snapshot)
+        hand_over(deps, ctx.snapshot)
     if blocked.reason == ADOPTING:
-        return _adopt(deps, snapshot)
-    if blocked.reason == POWERED_ON_BY_OWNER and not deps.schedules.is_claim_due(snapshot.slot):
-        deps.power_button_reclaims.reclaim_for_owner(snapshot.slot, "the machine was powered on without a claim")
+        return _adopt(deps, ctx.snapshot)
+    if blocked.reason == KEPT_ON:
+        return power_on.keep_on(deps, ctx, blocked.until)
+    if blocked.reason == POWERED_ON_BY_OWNER:
+        return power_on.leave_to_owner(deps, ctx)
     return CONTINUE
 
 

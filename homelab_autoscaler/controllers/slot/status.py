@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Literal
 
+from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.status import cleared_wait_conditions, publish_condition_warnings
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
+from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.conditions import for_claim, last_job_failure
 from homelab_autoscaler.lifecycle.node.memory import dropped_keys_condition
 from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_condition
@@ -24,6 +26,7 @@ _MANAGED_CONDITIONS: Final = (
     SlotCondition.INVALID_SLOT,
     SlotCondition.EXHAUSTED,
     SlotCondition.POWER_FLAPPING,
+    SlotCondition.POWERS_ON_BY_ITSELF,
     SlotCondition.NEEDS_HUMAN,
     SlotCondition.PROTECTED,
     SlotCondition.KUBELET_ALIVE,
@@ -86,6 +89,7 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
         *result.conditions,
         *conditions.common_conditions(snapshot, deps.settings, deps.options.pod_policy),
         *identity_conditions,
+        *_powers_on_by_itself(deps, snapshot),
     ]
     if dropped := dropped_keys_condition(slot):
         publish_if_changed(deps, snapshot, dropped, reason=dropped.type)
@@ -108,6 +112,20 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
     # Reconcile again when the oldest history entry has to be dropped from the status.
     expiry = next_history_expiry(slot.status, deps.settings)
     return StepResult(requeue_at=max(expiry, soon) if expiry else None)
+
+
+def _powers_on_by_itself(deps: ControllerDependencies, snapshot: SlotSnapshot) -> list[Condition]:
+    record = snapshot.power_on_record
+    if record is None or not power_on.powers_on_by_itself(snapshot, record, deps.settings):
+        return []
+    message = (
+        "the machine came back on directly after its last shutdowns, so manualPowerOn.keepFor does not apply. Check "
+        "its Wake-on-LAN and power restore settings. To keep it on, run "
+        f"`homelab-autoscaler claim {snapshot.slot.name}`"
+    )
+    condition = new_condition(SlotCondition.POWERS_ON_BY_ITSELF, True, "ReturnsAfterShutdown", message)
+    publish_if_changed(deps, snapshot, condition, reason=condition.type)
+    return [condition]
 
 
 def publish_if_changed(

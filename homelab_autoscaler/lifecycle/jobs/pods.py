@@ -145,7 +145,11 @@ class JobPodInspector:
 
     def has_started_or_may_start(self, job: Job, now: datetime) -> bool:
         """Return whether a container of the unsuspended Job has started or still has time to start."""
-        return now < job_timeout_start(job, now) + self.pod_timeout or any(pod.ever_ran for pod in self._list_pods(job))
+        return now < job_timeout_start(job, now) + self.pod_timeout or self.has_started(job)
+
+    def has_started(self, job: Job) -> bool:
+        """Return whether a container of the Job has started."""
+        return any(pod.ever_ran for pod in self._list_pods(job))
 
     def check_start_problem(self, job: Job, now: datetime) -> tuple[str, datetime | None]:
         """Return why an unfinished Job's pod is not running (or ""), and when to check again (or None).

@@ -22,12 +22,16 @@ from homelab_autoscaler.runtime import ApiError, NotFoundError
 from homelab_autoscaler.runtime.cache import is_older
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from homelab_api.core import CoreNode
     from homelab_autoscaler.runtime import Client, Clock
 
 
 _RECENT_FRACTION: Final = 0.3
 """A renewal is recent for this fraction of `heartbeat_timeout`: 12 s by default. A kubelet renews every 10 s."""
+_PAUSE_FRACTION: Final = 0.375
+"""Two renewals that are further apart than this fraction of `heartbeat_timeout`, 15 s by default, show a pause."""
 _NO_LEASE: Final = ""
 """The version of a Lease that does not exist."""
 
@@ -97,6 +101,7 @@ class HeartbeatTracker:
         self._heartbeat_timeout = heartbeat_timeout
         self._history: dict[str, _LeaseHistory] = {}
         self._recent_samples: dict[str, _LeaseSample] = {}
+        self._renewals: dict[str, tuple[datetime, float]] = {}  # The renewal time, and when it was read.
         self._lock = threading.Lock()
 
     def read(self, node: CoreNode | None, *, verify_lease: bool = False) -> Heartbeat:
@@ -179,15 +184,8 @@ class HeartbeatTracker:
         power-off. A renewal is a difference between two calls, so the first call returns False. The samples are kept
         apart from the history of `read`, which is reset on each update of a Ready Node.
         """
-        if node is None:
-            return False
-        try:
-            lease = self._client.get(Lease, node.name, names.NODE_LEASE_NAMESPACE)
-        except NotFoundError:
-            return False
-        except ApiError as error:
-            if not error.refused:
-                raise
+        lease = self._get_lease(node.name) if node is not None else None
+        if node is None or lease is None:
             return False
         version = f"{lease.uid}/{lease.metadata.resource_version}"
         now = self._clock.monotonic()
@@ -207,6 +205,45 @@ class HeartbeatTracker:
                 renewed_at = previous.renewed_at
             self._recent_samples[node.name] = _LeaseSample(version, now, renewed_at)
         return renewed_at is not None and now - renewed_at <= self.recent_seconds
+
+    def last_renewal(self, name: str) -> datetime | None:
+        """Return when a Node's Lease was last renewed, by the machine's clock. None if the Lease cannot be read."""
+        lease = self._get_lease(name)
+        return lease.spec.renew_time if lease else None
+
+    def renewed_after_pause(self, name: str) -> bool:
+        """Read a Node's Lease and return whether its kubelet has resumed after a pause. Call every `poll_seconds`.
+
+        The pause is the difference between two consecutive renewals, so an offset of the machine's clock does no harm.
+        """
+        renewed_at, now = self.last_renewal(name), self._clock.monotonic()
+        if renewed_at is None:
+            return False
+        with self._lock:
+            # Drop old reads. A renewal may have been missed since then.
+            self._renewals = {
+                key: read for key, read in self._renewals.items() if now - read[1] < 2 * self.poll_seconds
+            }
+            previous, _ = self._renewals.get(name, (renewed_at, now))
+            has_paused = (renewed_at - previous).total_seconds() > _PAUSE_FRACTION * self._heartbeat_timeout
+            # Keep the result until the caller has stored it and stops asking.
+            self._renewals[name] = (previous if has_paused else renewed_at, now)
+        return has_paused
+
+    def _get_lease(self, name: str) -> Lease | None:
+        try:
+            return self._client.get(Lease, name, names.NODE_LEASE_NAMESPACE)
+        except NotFoundError:
+            return None
+        except ApiError as error:
+            if not error.refused:
+                raise
+            return None
+
+    @property
+    def poll_seconds(self) -> float:
+        """An interval for reading a Lease that misses no renewal."""
+        return self.recent_seconds / 3
 
     @property
     def recent_seconds(self) -> float:

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.annotation_repair import shutdown_sequence
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
@@ -91,7 +91,8 @@ def lock_slot(ctx: TransitionContext) -> None:
     """Acquire the slot lock. Increment the sequence number, unless this shutdown already has one and no Job yet.
 
     The same patch records the drain's start and the claim's drain timeout. After that, neither a crash nor a manual
-    change to the Node can postpone the drain's deadline.
+    change to the Node can postpone the drain's deadline. It also records the Node's boot, so that a later power-on
+    can be detected.
     """
     snapshot = ctx.snapshot
     record = snapshot.shutdown_record
@@ -110,6 +111,8 @@ def lock_slot(ctx: TransitionContext) -> None:
     record = record.with_drain(drain_start, claim_drain_timeout(snapshot))
     if annotations or record != snapshot.shutdown_record:
         annotations[names.ANNOTATION_SHUTDOWN_RECORD] = record.serialize()
+    power_on_record = power_on.current_record(snapshot, ctx.deps.settings)
+    annotations |= power_on.with_current_boot(power_on_record, snapshot.node).changes_to(ctx.slot)
     _acquire_lock(ctx, annotations)
 
 

@@ -13,16 +13,18 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.meta import format_duration
-from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle import events, power_on
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start, was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
+from homelab_autoscaler.power.request import Action
 from homelab_autoscaler.runtime import NotFoundError
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import job_slot_name
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node
@@ -138,7 +140,19 @@ def unlock_and_record_result(ctx: TransitionContext) -> None:
         annotations[names.ANNOTATION_SHUTDOWN_RECORD] = ended_record.serialize()
     if end.event is EndEvent.JOB_COMPLETED and (record.in_progress or pending_shutdown.is_completed_by(slot, job)):
         annotations |= pending_shutdown.completed_annotation(slot, ended_at)
+        renewed_at = _renewal_at_confirmed_power_off(ctx, job)
+        shut_down = power_on.record_after_shutdown(PowerOnRecord.read(slot), ctx.snapshot, renewed_at)
+        annotations |= shut_down.changes_to(slot)
     ctx.deps.locks.release_and_annotate(slot, annotations)
+
+
+def _renewal_at_confirmed_power_off(ctx: TransitionContext, job: Job) -> str:
+    """Return the last renewal time of the kubelet's Lease if the power device reported that it is off, otherwise ""."""
+    result = ctx.deps.pods.driver_exit(job) if power_on.detects_wake(ctx.snapshot) else None
+    if result is None or result.reported_power is not Action.OFF:
+        return ""
+    renewed_at = ctx.deps.heartbeats.last_renewal(ctx.snapshot.node_name)
+    return renewed_at.isoformat() if renewed_at else ""
 
 
 def report_failure(ctx: TransitionContext) -> None:

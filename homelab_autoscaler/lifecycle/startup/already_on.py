@@ -62,8 +62,8 @@ def shutdown_possible_until(deps: Dependencies, snapshot: SlotSnapshot, claim: N
     That shutdown's Job may have been deleted, so there may be no trace of it. The claim therefore waits for
     `lock_timeout`, the time after which the operator considers an unattended operation to be over.
     """
-    if source_of(claim).machine_already_running:
-        return None  # The operator has never powered an adopted machine off.
+    if source_of(claim).machine_already_running or snapshot.is_recorded_as_owners:
+        return None  # The operator has sent no power command since the machine was powered on.
     if snapshot.claimed_during_return_grace(claim):
         # The owner has just returned the machine, and no power command is sent during a reclaim. Only the shutdowns
         # that the slot recorded before the reclaim can matter.

@@ -16,7 +16,7 @@ from homelab_api.conditions import new_condition
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
-from homelab_autoscaler.lifecycle import conditions, events
+from homelab_autoscaler.lifecycle import conditions, events, power_on
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
@@ -102,14 +102,17 @@ def check_job_name(ctx: TransitionContext) -> None:
 
 
 def lock_slot_and_record_pending_shutdown(ctx: TransitionContext) -> None:
-    """Write the lock, the pending shutdown and the slot's finalizer in one patch, before any power command."""
+    """Write the lock, the pending shutdown, the power-on record and the slot's finalizer in one patch."""
     deps, snapshot = ctx.deps, ctx.snapshot
     if ctx.inherited is not None:
         deps.unlaunched.discard(snapshot.key)  # The inherited Job has sent a power command.
     # This is empty if an earlier try has already recorded the pending shutdown.
     new_annotation = pending_shutdown.pending_annotation(ctx.slot, ctx.claim_uid, snapshot.now)
     finalizers = pending_shutdown.with_finalizer(ctx.slot)
-    ctx.slot = deps.locks.acquire(ctx.slot, LockKind.SCALE_UP, new_annotation, finalizers=finalizers)
+    annotations = dict(new_annotation)
+    if snapshot.power is PowerState.OFF:  # Otherwise the claim uses a running machine and sends no command.
+        annotations |= power_on.record_for_startup(snapshot, ctx.claim_uid, deps.settings).changes_to(ctx.slot)
+    ctx.slot = deps.locks.acquire(ctx.slot, LockKind.SCALE_UP, annotations, finalizers=finalizers)
     if new_annotation and not ctx.job_may_exist:
         deps.unlaunched.add(snapshot.key, ctx.claim_uid)
 

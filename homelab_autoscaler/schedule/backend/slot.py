@@ -64,7 +64,7 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.reclaim.manual_power_on import ManualPowerOn
+    from homelab_autoscaler.reclaim.power_button import PowerButtonReclaims
 
 _REQUEUE_DELAY: Final = timedelta(seconds=1)
 _OBSTACLE_REASONS: Final = {
@@ -89,14 +89,14 @@ class SlotBackend:
     def __init__(
         self,
         deps: Dependencies,
-        manual_power_on: ManualPowerOn,
+        power_button_reclaims: PowerButtonReclaims,
         validate_slot: Callable[[SlotSnapshot], Condition | None],
     ) -> None:
         self._deps = deps
         self._schedules = deps.cache.lister(ScheduledMachine)
         self._factory = ClaimFactory(deps.client, deps.clock, deps.settings)
         self._stagger = StartupStagger(deps.settings.start_spread)
-        self._manual_power_on = manual_power_on
+        self._power_button_reclaims = power_button_reclaims
         self._validate_slot = validate_slot
 
     def observe(self, scheduled_machine: ScheduledMachine, now: datetime) -> ObservedMachine:
@@ -206,18 +206,18 @@ class SlotBackend:
         if counted_status is not None:  # None means that an earlier reconcile has stored the count.
             return BackendResult(reclaim=counted_status, requeue_at=now)
         if reclaim.spec.source is ReclaimSource.POWER_BUTTON:
-            self._manual_power_on.record_taken_by_schedule(snapshot.slot, handled_request)
-        with suppress(NotFoundError, ConflictError):
-            self._deps.client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
+            self._power_button_reclaims.end(reclaim)
+        else:
+            with suppress(NotFoundError, ConflictError):
+                self._deps.client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
         return BackendResult(reclaim=status)
 
     def remove(
         self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
     ) -> BackendResult:
-        """Delete the slot's claims. The slot controller then drains the node and powers off the machine.
+        """Delete the slot's claims. The slot controller then drains the node and decides whether to power it off.
 
-        A machine that its owner had powered on before the window opened is reclaimed instead and stays on. If the slot
-        follows another schedule, do nothing, even for the kill switch.
+        If the slot follows another schedule, do nothing, even for the kill switch.
         """
         del observed, now
         if self._slot_conflict(scheduled_machine) is not None:
@@ -228,11 +228,6 @@ class SlotBackend:
         # A deletion cannot be taken back, so there is no reason to keep the ScheduledMachine until the freeze ends.
         if removal.cause is not RemovalCause.DELETION and any(map(snapshot.must_postpone_release, snapshot.claims)):
             return BackendResult(done=False, requeue_at=snapshot.freeze.until if snapshot.freeze else None)
-        if removal.cause is RemovalCause.WINDOW and _was_powered_on_by_owner(snapshot, scheduled_machine):
-            self._manual_power_on.reclaim_for_owner(
-                snapshot.slot, "the machine was already on before its window opened"
-            )
-            return BackendResult()
         reason = Reason.KILL_SWITCH if removal.cause is RemovalCause.KILL_SWITCH else Reason.SCHEDULE_ENDED
         for claim in snapshot.claims:
             if _should_delete(claim, scheduled_machine, removal.cause):
@@ -320,20 +315,6 @@ def _should_delete(claim: NodeClaim, scheduled_machine: ScheduledMachine, cause:
             return claim.wants_machine and was_created_for(claim, scheduled_machine)
         case RemovalCause.WINDOW:
             return claim.wants_machine and not ignores_schedule(claim)
-
-
-def _was_powered_on_by_owner(snapshot: SlotSnapshot, scheduled_machine: ScheduledMachine) -> bool:
-    """Return whether the claim that ends with the window took over a machine that its owner had powered on.
-
-    That is assumed if the claim sent no power-on command and inherited no pending shutdown (`inherited_debt`). An
-    inherited pending shutdown means that an earlier claim may have powered the machine on.
-    """
-    owning_claim = snapshot.owning_claim
-    if not snapshot.is_reclaimable or not snapshot.is_kubelet_running:
-        return False
-    if owning_claim is None or not _should_delete(owning_claim, scheduled_machine, RemovalCause.WINDOW):
-        return False
-    return owning_claim.status.power_requested_at is None and not owning_claim.status.inherited_debt
 
 
 def _status_refs(snapshot: SlotSnapshot, claim: NodeClaim) -> MachineRefs:

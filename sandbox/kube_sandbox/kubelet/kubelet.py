@@ -42,6 +42,7 @@ class Kubelet:
         timings: KubeletTimings | None = None,
         *,
         wall_clock: Callable[[], datetime] | None = None,
+        boot_id: str = "",
     ) -> None:
         """Create a kubelet.
 
@@ -52,11 +53,12 @@ class Kubelet:
             runtime: Runs the containers.
             timings: The kubelet's delays.
             wall_clock: Returns the machine's own time, which may be skewed. Defaults to the sandbox clock.
+            boot_id: The boot ID to report, for a kubelet that restarts without a reboot. Defaults to a new one.
         """
         self._timings = timings or KubeletTimings()
         self._gate = Gate()
         gated_client = GatedClient(client, self._gate)  # Its requests wait while the kubelet is hung.
-        self.agent = NodeAgent(gated_client, clock, node, self._timings, wall_clock=wall_clock)
+        self.agent = NodeAgent(gated_client, clock, node, self._timings, wall_clock=wall_clock, boot_id=boot_id)
         events = EventRecorder(gated_client, clock, "kubelet", node.name)
         self._worker_context = PodWorkerContext(gated_client, clock, runtime, self._timings, events, node.address)
         self._pods = Informer(

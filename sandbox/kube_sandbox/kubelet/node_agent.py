@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import secrets
+import uuid
 from dataclasses import dataclass, field, fields, replace
 from typing import TYPE_CHECKING, Final
 
@@ -104,6 +104,7 @@ class NodeAgent:
         timings: KubeletTimings,
         *,
         wall_clock: Callable[[], datetime] | None = None,
+        boot_id: str = "",
     ) -> None:
         """Create an agent.
 
@@ -113,6 +114,7 @@ class NodeAgent:
             node: The Node to register.
             timings: The kubelet's delays.
             wall_clock: Returns the machine's own time, which may be skewed. Defaults to the sandbox clock.
+            boot_id: The boot ID to report, for a kubelet that restarts without a reboot. Defaults to a new one.
         """
         self._client = client
         self._clock = clock
@@ -120,7 +122,7 @@ class NodeAgent:
         self._timings = timings
         self._wall_clock = wall_clock or clock.now
         self._events = EventRecorder(client, clock, "kubelet", node.name)
-        self._boot_id = secrets.token_hex(16)
+        self.boot_id = boot_id or str(uuid.uuid4())
         self._path = resources.path(resources.NODES, name=node.name)
         self._ready_condition = (False, "KubeletNotReady", "container runtime network not ready")
         """Whether the node is ready, and the reason and message of its Ready condition."""
@@ -216,7 +218,7 @@ class NodeAgent:
             "conditions": conditions,
             "nodeInfo": {
                 "architecture": "amd64",
-                "bootID": self._boot_id,
+                "bootID": self.boot_id,
                 "containerRuntimeVersion": "sandbox://1",
                 "kernelVersion": "6.1.0",
                 "kubeProxyVersion": "",
@@ -234,8 +236,8 @@ class NodeAgent:
         desired = self._build_status(live)
         current = objects.status(live)
         previous_boot_id = (current.get("nodeInfo") or {}).get("bootID")
-        if previous_boot_id and previous_boot_id != self._boot_id:
-            text = f"Node {self.node.name} has been rebooted, boot id: {self._boot_id}"
+        if previous_boot_id and previous_boot_id != self.boot_id:
+            text = f"Node {self.node.name} has been rebooted, boot id: {self.boot_id}"
             await self._events.record(live, "Warning", "Rebooted", text)
         due = self._clock.monotonic() - self._last_report_time >= self._timings.status_report
         if (

@@ -259,15 +259,16 @@ class Machine:
         await self._boot()
 
     async def _resume(self) -> None:
-        """Resume from suspend-to-RAM. The same kubelet continues, unless `restarts_kubelet` is set."""
+        """Resume from suspend-to-RAM, with the same boot ID. The kubelet restarts only if `restarts_kubelet` is set."""
         self._set_power(Power.BOOTING)
         await self._context.clock.sleep(self.behaviour.boot_seconds)
         if self.behaviour.dead:
             return  # A dead machine draws power but stays in BOOTING.
         self._suspended = False
         if self.behaviour.restarts_kubelet:
+            boot_id = self._kubelet.agent.boot_id if self._kubelet is not None else ""
             self._stop_os()
-            self._start_os()
+            self._start_os(boot_id)
         elif self._kubelet is not None and not self.behaviour.kubelet_hung:
             self._kubelet.resume()
         self._set_power(Power.UP)
@@ -304,7 +305,7 @@ class Machine:
             self._os_task = None
         self._clear_runtime_state()
 
-    def _start_os(self) -> None:
+    def _start_os(self, boot_id: str = "") -> None:
         context = self._context
         node = self.spec.node_spec
         behaviour = self.behaviour
@@ -320,6 +321,7 @@ class Machine:
             self._runtime,
             context.timings,
             wall_clock=self._wall_clock,
+            boot_id=boot_id,
         )
         if behaviour.kubelet_hung or behaviour.join_refused:
             kubelet.hang()

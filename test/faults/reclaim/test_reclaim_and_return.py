@@ -388,9 +388,11 @@ def test_request_during_return_reclaims_machine_again(workstation):
     request_reclaim(cluster)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster), within=60)
     first = get_reclaim(cluster).uid
+    hook = RequestHook(
+        cluster, lambda _method, _target, body: b'"Returning"' in body, action=lambda: request_reclaim_again(cluster, 1)
+    )
     cluster.client.delete(NodeReclaim, "m", "lab")
-    cluster.until("returning", lambda: get_reclaim(cluster).status.phase == "Returning", within=5, step=0.1)
-    request_reclaim_again(cluster, 1)
+    cluster.until("returning", lambda: hook.triggered, within=5, step=0.1)
     cluster.until("reclaimed", lambda: is_reclaimed(cluster) and get_reclaim(cluster).uid != first, within=60)
     cluster.run(1800)
     assert is_reclaimed(cluster)

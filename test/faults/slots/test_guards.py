@@ -302,6 +302,30 @@ def check_powered_on_by_owner(cluster, _operation):
     expect_running_machine_to_stay_on(cluster, slot=WORKSTATION)
 
 
+def check_kept_on(cluster, _operation):
+    """A server that was powered on manually is not shut down if its pool sets `manualPowerOn.keepFor`."""
+    cluster.apply_group(manualPowerOn={"keepFor": "2h"})
+    expect_running_machine_to_stay_on(cluster)
+
+
+def check_never_powers_on(cluster, operation):
+    """The claim for a manual power-on does not start a machine that is off."""
+    cluster.add_machine(**FAST)
+    cluster.create_claim(call=Call.MANUAL_POWER_ON)
+    cluster.run(20)
+    assert created_jobs(cluster, operation) == []
+
+
+def check_claim_failed_while_running(cluster, operation):
+    """A machine that the startup Job found on is not shut down when the claim fails."""
+    restart_with(cluster, job_timeout=20, registration_wait=1)
+    cluster.add_machine(on=True, never_boots=True, slot=redfish_slot_spec("m"))
+    claim = cluster.create_claim()
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", step=10)
+    cluster.run(10)
+    assert created_jobs(cluster, operation) == []
+
+
 def check_mass_failure(cluster, _operation):
     """An unclaimed machine is not shut down just after most machines of its pool went off at once."""
     claims = []
@@ -404,6 +428,9 @@ SCENARIOS = {
     guards.adoptable: check_adoptable,
     guards.never_used: check_never_used,
     guards.powered_on_by_owner: check_powered_on_by_owner,
+    guards.kept_on: check_kept_on,
+    guards.never_powers_on: check_never_powers_on,
+    guards.claim_failed_while_running: check_claim_failed_while_running,
     guards.mass_failure: check_mass_failure,
     guards.return_grace: check_return_grace,
     guards.never_booted: check_never_booted,

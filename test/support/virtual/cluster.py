@@ -413,6 +413,10 @@ class VirtualCluster:
         """Return the simulated machine with this name."""
         return self.room.fleet[machine]
 
+    def press_power_button(self, machine: str = "m") -> None:
+        """Press the machine's power button, which toggles the power."""
+        self.call_in_loop(self.simulated_machine(machine).press_button)
+
     def set_behaviour(self, machine: str, **values: Any) -> None:
         """Change fields of a simulated machine's behaviour."""
         simulated = self.simulated_machine(machine)

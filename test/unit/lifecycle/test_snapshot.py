@@ -276,7 +276,7 @@ LOST_JOB_RECORD = {
 }
 
 
-def slot_with(make, shutdown_record=None, *, shut_down_at=None, grace_until=None, taken_by_schedule=None, **fields):
+def slot_with(make, shutdown_record=None, *, shut_down_at=None, grace_until=None, reclaimed=False, **fields):
     """Return a slot with a shutdown record, a completed shutdown, a return grace period or a handled reclaim."""
     annotations = {}
     if shutdown_record:
@@ -286,8 +286,8 @@ def slot_with(make, shutdown_record=None, *, shut_down_at=None, grace_until=None
         annotations[names.ANNOTATION_PENDING_SHUTDOWN] = json.dumps(completed)
     if grace_until:
         annotations[names.ANNOTATION_RETURN_UNTIL] = timestamp_at(grace_until)
-    if taken_by_schedule is not None:
-        annotations[names.ANNOTATION_LAST_RECLAIM] = json.dumps({"reclaimUid": "uid-r", "lent": taken_by_schedule})
+    if reclaimed:
+        annotations[names.ANNOTATION_LAST_RECLAIM] = json.dumps({"reclaimUid": "uid-r"})
     return make.slot(metadata={"annotations": annotations}, **fields)
 
 
@@ -336,31 +336,6 @@ def test_deleted_claim_of_an_unreachable_machine_needs_one_finished_shutdown(
         ).has_pending_shutdown
         is pending
     )
-
-
-@pytest.mark.parametrize(
-    ("node", "heartbeat", "history", "expected"),
-    [
-        (node_since("True", -50), Heartbeat.UNKNOWN, {}, True),
-        (node_since("True", -50), Heartbeat.UNKNOWN, {"shut_down_at": -51}, True),
-        (node_since("True", -50), Heartbeat.UNKNOWN, {"shut_down_at": -50}, False),
-        (node_since("True", -50), Heartbeat.UNKNOWN, {"shut_down_at": -99, "grace_until": -49}, False),
-        (node_since("True", -50), Heartbeat.UNKNOWN, {"grace_until": -49, "taken_by_schedule": False}, False),
-        (node_since("True", -50), Heartbeat.UNKNOWN, {"grace_until": -49, "taken_by_schedule": True}, True),
-        (node_since("True", None), Heartbeat.UNKNOWN, {"shut_down_at": -51}, False),
-        (node_since("False", -50), Heartbeat.UNKNOWN, {}, False),
-        (node_since("False", -50), Heartbeat.ALIVE, {"shut_down_at": -51}, False),
-        (node_since("False", -60, created=-50), Heartbeat.ALIVE, {"shut_down_at": -51}, True),
-        (node_since(None, None), Heartbeat.ALIVE, {}, False),
-        (None, Heartbeat.NOT_FOUND, {}, False),
-    ],
-)
-def test_owner_powered_the_machine_on_if_it_booted_after_the_last_operation(make, node, heartbeat, history, expected):
-    """The owner is assumed only for an unclaimed slot with `killIfCommands` whose Node came up afterwards."""
-    slot = slot_with(make, spec={"killIfCommands": ["game"]}, **history)
-    assert make.snapshot(node=node, heartbeat=heartbeat, slot=slot).powered_on_by_owner is expected
-    assert not make.snapshot(make.claim(), node=node, heartbeat=heartbeat, slot=slot).powered_on_by_owner
-    assert not make.snapshot(node=node, heartbeat=heartbeat, slot=slot_with(make, **history)).powered_on_by_owner
 
 
 @pytest.mark.parametrize(
@@ -464,7 +439,7 @@ def test_slot_is_unused_until_it_has_a_claim_an_activation_or_a_pending_shutdown
 def test_machine_is_returning_only_when_a_completed_reclaim_is_deleted(make, deleted, handled):
     reclaim = make.reclaim()
     metadata = reclaim.metadata.model_copy(update={"deletion_timestamp": make.now if deleted else None})
-    slot = slot_with(make, taken_by_schedule=False if handled else None, spec={"killIfCommands": ["game"]})
+    slot = slot_with(make, reclaimed=handled, spec={"killIfCommands": ["game"]})
     snapshot = make.snapshot(reclaim=reclaim.model_copy(update={"metadata": metadata}), slot=slot)
     assert snapshot.is_returning is (deleted and handled)
     assert not replace(snapshot, node=make.node(annotations={names.ANNOTATION_RECLAIM_REQUESTED: "true"})).is_returning

@@ -46,7 +46,7 @@ def test_request_time_needs_a_time_zone_and_at_most_64_characters(make, text, va
     ("commands", "handled", "is_pending"),
     [
         (["steam"], HandledReclaimRequest("uid-node", "2026-03-04T09:00:00Z", "r"), False),
-        (["steam"], HandledReclaimRequest("uid-node", "2026-03-04T08:00:00Z", "r", taken_by_schedule=True), True),
+        (["steam"], HandledReclaimRequest("uid-node", "2026-03-04T08:00:00Z", "r"), True),
         (["steam"], HandledReclaimRequest("uid-old-node", "2026-03-04T09:00:00Z", "r"), True),
         ([], HandledReclaimRequest("uid-node", "2026-03-04T08:00:00Z", "r"), False),
     ],

@@ -6,34 +6,29 @@ docs/design/reclaim.md, and "Why emergency reclaim exists" in the documentation 
 
 from __future__ import annotations
 
-from dataclasses import replace
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.meta import ObjectMeta
 from homelab_api.v2alpha1 import Node, NodeReclaim, NodeReclaimSpec, ReclaimSource, SlotRef
 from homelab_autoscaler.lifecycle import events
-from homelab_autoscaler.runtime import AlreadyExistsError, MergePatch
+from homelab_autoscaler.runtime import AlreadyExistsError, MergePatch, NotFoundError
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, EventRecorder
-    from homelab_autoscaler.slot.reclaim_request import HandledReclaimRequest
 
 
-class ManualPowerOn:
-    """Manages reclaims with the source PowerButton."""
+class PowerButtonReclaims:
+    """Creates and ends reclaims with the source PowerButton."""
 
     def __init__(self, client: Client, recorder: EventRecorder) -> None:
         self._client = client
         self._events = recorder
 
-    def reclaim_for_owner(self, slot: Node, reason: str) -> None:
-        """Create a NodeReclaim for the slot, unless one exists already.
-
-        Args:
-            slot: The machine's slot.
-            reason: The evidence that the owner is using the machine.
-        """
+    def create(self, slot: Node) -> None:
+        """Create a NodeReclaim for the slot, unless one exists already."""
+        reason = "the machine was powered on manually"
         spec = NodeReclaimSpec(slot_ref=SlotRef(name=slot.name), reason=reason, source=ReclaimSource.POWER_BUTTON)
         try:
             self._client.create(NodeReclaim(metadata=ObjectMeta(name=slot.name, namespace=slot.namespace), spec=spec))
@@ -45,20 +40,20 @@ class ManualPowerOn:
         )
         self._events.event(slot, "Normal", events.POWERED_ON_BY_OWNER, text)
 
-    def record_taken_by_schedule(self, slot: Node, handled: HandledReclaimRequest) -> None:
-        """Record that a schedule window takes the machine, although its owner has not returned it.
-
-        Call this before deleting the NodeReclaim, so that the machine stays with its owner if this write fails.
-
-        Args:
-            slot: The machine's slot.
-            handled: The slot's record of this reclaim. It is written back with `taken_by_schedule` set.
+    def end(self, reclaim: NodeReclaim) -> None:
+        """Delete the NodeReclaim although the owner has not returned the machine. An annotation records that first.
 
         Raises:
-            ConflictError: The slot has changed since it was read.
+            ConflictError: The NodeReclaim has changed since it was read.
         """
-        if handled.taken_by_schedule:
-            return
-        annotations = {names.ANNOTATION_LAST_RECLAIM: replace(handled, taken_by_schedule=True).serialize()}
-        body = {"metadata": {"annotations": annotations, "resourceVersion": slot.metadata.resource_version}}
-        self._client.patch(Node, slot.name, slot.namespace, MergePatch(body))
+        annotations = {names.ANNOTATION_ENDED_BY_OPERATOR: "true"}
+        body = {"metadata": {"annotations": annotations, "resourceVersion": reclaim.metadata.resource_version}}
+        with suppress(NotFoundError):
+            if not is_ended_by_operator(reclaim):
+                self._client.patch(NodeReclaim, reclaim.name, reclaim.namespace, MergePatch(body))
+            self._client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
+
+
+def is_ended_by_operator(reclaim: NodeReclaim | None) -> bool:
+    """Return whether the operator, and not the machine's owner, ends the reclaim."""
+    return reclaim is not None and names.ANNOTATION_ENDED_BY_OPERATOR in reclaim.metadata.annotations

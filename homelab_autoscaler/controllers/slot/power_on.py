@@ -1,0 +1,160 @@
+"""The slot controller's steps for a machine that the operator did not power on.
+
+`record_power_on` keeps the slot's power-on record up to date. `leave_to_owner` and `keep_on` run instead of a shutdown
+that a guard has blocked for them. `lifecycle/power_on.py` makes the decisions. See docs/design/powered-on.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING
+
+import structlog
+
+from homelab_api import names
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import PowerState
+from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
+from homelab_autoscaler.claim.names import is_next_name_free
+from homelab_autoscaler.claim.sources import MANUAL_POWER_ON
+from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
+from homelab_autoscaler.lifecycle import events, power_on
+from homelab_autoscaler.lifecycle.guards import KEPT_ON, POWERED_ON_BY_OWNER
+from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver
+from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
+from homelab_autoscaler.lifecycle.shutdown import launch as shutdown
+from homelab_autoscaler.lifecycle.shutdown.drain import current_drain_start
+from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.lifecycle.transition import RequeueError
+from homelab_autoscaler.phase import Operation
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_autoscaler.controllers.dependencies import ControllerDependencies
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.transition import TransitionContext
+
+log = structlog.get_logger(__name__)
+
+
+def record_power_on(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Store who powered the machine on, or that it is off, as soon as there is evidence."""
+    slot, stored = snapshot.slot, snapshot.power_on_record
+    if snapshot.group is None or snapshot.unsupported_spec or snapshot.namespace_conflict:
+        return CONTINUE
+    cached_record = power_on.current_record(snapshot, deps.settings)
+    if cached_record.is_manual and not (stored and stored.is_manual) and not _is_manual_uncached(deps, snapshot):
+        return stop_and_requeue(deps, snapshot)
+    record = _with_startup_result(deps, snapshot, cached_record)
+    if _watches_lease(snapshot, record) and _has_resumed(deps, snapshot, record):
+        record = power_on.manual_record(snapshot, record, deps.settings)
+
+    is_absent = names.ANNOTATION_POWERED_ON not in slot.metadata.annotations
+    if record == stored or (is_absent and record.is_off):
+        is_polling = _watches_lease(snapshot, record) and snapshot.settle_until() is not None
+        return StepResult(snapshot.now + timedelta(seconds=deps.heartbeats.poll_seconds) if is_polling else None)
+    patch_slot_metadata(deps.client, slot, {"annotations": record.changes_to(slot)})
+    if stored is None and not is_absent:
+        message = f"annotation {names.ANNOTATION_POWERED_ON} has an invalid value, so it was reset to {record.state}"
+        deps.recorder.event(slot, "Warning", events.ANNOTATION_UNREADABLE, message)
+    return stop_and_requeue(deps, snapshot)
+
+
+def _is_manual_uncached(deps: ControllerDependencies, snapshot: SlotSnapshot) -> bool:
+    """Confirm a manual power-on. The caches may lack the operator's own startup, or show a Node that is gone."""
+    uncached = deps.uncached_snapshots.read(*snapshot.key)
+    return uncached is not None and power_on.current_record(uncached, deps.settings).is_manual
+
+
+def _with_startup_result(deps: ControllerDependencies, snapshot: SlotSnapshot, record: PowerOnRecord) -> PowerOnRecord:
+    """Correct the record if the startup Job's pod shows that the machine was on before the operator's command."""
+    job = power_on.startup_job(snapshot, record) if record.startup_claim_uid else None
+    if job is None:
+        return record
+    if not job.finished:
+        was_on = power_on.has_come_on(snapshot, record) and not deps.pods.has_started(job)
+    elif job.succeeded and runs_power_driver(job):
+        result = deps.pods.driver_exit(job)
+        # After a failed pod, the Job's next pod may have found the effect of the first pod's command.
+        was_on = result is not None and "already on" in result.message and not job.status.failed
+        record = replace(record, startup_claim_uid="")
+    else:
+        return record
+    return power_on.manual_record(snapshot, record, deps.settings) if was_on else record
+
+
+def _watches_lease(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
+    """Return whether only the Lease can show a wake from suspend, because the Node has stayed Ready."""
+    return record.state is PowerOnState.SHUT_DOWN and power_on.detects_wake(snapshot)
+
+
+def _has_resumed(deps: ControllerDependencies, snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
+    """Return whether the kubelet has renewed its Lease after a confirmed power-off or after a pause.
+
+    Any other renewal proves nothing. The machine may be slow to shut down, or may have ignored the command.
+    """
+    if not record.lease_renewed_at:
+        return deps.heartbeats.renewed_after_pause(snapshot.node_name)
+    renewed_at = deps.heartbeats.last_renewal(snapshot.node_name)
+    return renewed_at is not None and renewed_at.isoformat() != record.lease_renewed_at
+
+
+def leave_to_owner(deps: ControllerDependencies, ctx: TransitionContext) -> StepResult:
+    """Drain the node as for a shutdown, then create a PowerButton reclaim, which ends the claim.
+
+    Raises:
+        LockHeldError: Another operation holds the slot lock.
+    """
+    snapshot, claim = ctx.snapshot, ctx.claim
+    if claim is not None and claim.active:
+        if power_on.has_outlived_claim(snapshot, deps.settings):
+            return CONTINUE  # The claim controller completes the claim first.
+    elif deps.schedules.is_claim_due(snapshot.slot) and not snapshot.slot.deleting:
+        return CONTINUE
+    if current_drain_start(snapshot) is None and not _is_blocked_uncached(ctx, POWERED_ON_BY_OWNER):
+        return stop_and_requeue(deps, snapshot)
+    try:
+        shutdown.lock_slot(ctx)
+        shutdown.cordon_and_drain_node(ctx)
+        shutdown.wait_for_volumes(ctx)
+    except RequeueError as wait:
+        return StepResult(wait.requeue_at, wait.conditions)
+    if _is_blocked_uncached(ctx, POWERED_ON_BY_OWNER):
+        deps.power_button_reclaims.create(snapshot.slot)
+    return stop_and_requeue(deps, snapshot)
+
+
+def keep_on(deps: ControllerDependencies, ctx: TransitionContext, until: datetime | None) -> StepResult:
+    """Create the expiring claim of `manualPowerOn.keepFor`. Until that is possible, the guard keeps the machine on."""
+    snapshot, slot = ctx.snapshot, ctx.snapshot.slot
+    is_under_test = names.ANNOTATION_POWER_CYCLE_TEST in slot.metadata.annotations
+    if until is None or snapshot.power is PowerState.OFF or is_under_test:
+        return CONTINUE
+    predecessor_uid = ctx.claim.uid if ctx.claim and ctx.claim.active else ""
+    if predecessor_uid and power_on.has_outlived_claim(snapshot, deps.settings):
+        return CONTINUE  # The claim controller completes the claim first.
+    if not predecessor_uid and not is_next_name_free(slot, snapshot.claims):
+        return StepResult(deps.after_requeue_delay(snapshot.now))
+    if not _is_blocked_uncached(ctx, KEPT_ON):
+        return stop_and_requeue(deps, snapshot)
+    # A schedule would otherwise release the claim outside its windows.
+    annotations = {ANNOTATION_OUTSIDE_WINDOW: "true"}
+    request = ClaimRequest(MANUAL_POWER_ON, expires_at=until, annotations=annotations, handover_from=predecessor_uid)
+    try:
+        claim = deps.claim_factory.create(slot, request, read_at=None)
+    except SlotUnavailableError as error:
+        log.info("could not claim manually powered-on machine", slot=slot.name, error=str(error))
+    else:
+        message = f"the machine was powered on manually, so claim {claim.name} keeps it on until {format_time(until)}"
+        deps.recorder.event(slot, "Normal", events.POWERED_ON_MANUALLY, message)
+    return stop_and_requeue(deps, snapshot)
+
+
+def _is_blocked_uncached(ctx: TransitionContext, reason: str) -> bool:
+    """Return whether the same guard blocks the shutdown on an uncached read. The machine may have just been claimed."""
+    blocked = check_guards(ctx, Operation.SHUTDOWN_NODE, ctx.deps.uncached_snapshots.read(*ctx.snapshot.key))
+    return blocked is not None and blocked.reason == reason

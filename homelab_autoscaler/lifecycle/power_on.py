@@ -1,0 +1,272 @@
+"""Determines who powered a machine on, and whether it therefore stays on when no claim requests it.
+
+`current_record` applies the evidence in a snapshot to the slot's stored record. The slot controller stores the result,
+and the guards use it even before it is stored. All functions here are pure. See docs/design/powered-on.md.
+
+A machine that is powered on *manually* is one that the operator did not power on.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import timedelta
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import PowerState, Reason
+from homelab_autoscaler.claim.sources import MANUAL_POWER_ON, source_of
+from homelab_autoscaler.claim.transitions import POWER_OFF_REASONS, STARTUP_FAILURES, end_reason
+from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
+from homelab_autoscaler.phase import find_owning_claim
+from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
+from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.core import CoreNode, Job
+    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
+
+_QUICK_RETURN_LIMIT: Final = 2
+"""A machine that comes straight back after this many shutdowns in a row is assumed to power on by itself."""
+
+
+# Who powered the machine on
+
+
+def current_record(snapshot: SlotSnapshot, settings: Settings) -> PowerOnRecord:
+    """Return the slot's record, updated with the evidence in the snapshot."""
+    record = _stored_record(snapshot)
+    claim = snapshot.owning_claim
+    serving_claim_uid = claim.uid if claim is not None and claim.wants_machine and claim.committed else ""
+
+    if record.startup_claim_uid and _startup_was_cancelled(snapshot, record):
+        record = replace(record, state=PowerOnState.OFF, startup_claim_uid="")
+    if (record.is_off or _startup_has_sent_nothing(snapshot, record)) and has_come_on(snapshot, record):
+        record = manual_record(snapshot, record, settings)
+    elif record.is_off and serving_claim_uid and snapshot.is_kubelet_running:
+        record = _operator_record(snapshot, record)  # The machine ignored its shutdown, and a new claim uses it.
+    elif not record.is_off and claim is None and _is_confirmed_off(snapshot):
+        state = PowerOnState.OFF if record.is_manual else PowerOnState.LOST
+        record = PowerOnRecord(state, _now(snapshot))
+
+    if not record.is_manual:
+        return record
+    if _is_power_off_requested(snapshot, record):
+        return _operator_record(snapshot, record)
+    # BY_OWNER never changes back, because `killIfCommands` disappears together with a deleted schedule.
+    state = PowerOnState.BY_OWNER if snapshot.is_reclaimable else record.state
+    return replace(record, state=state, claim_uid=serving_claim_uid)
+
+
+def _stored_record(snapshot: SlotSnapshot) -> PowerOnRecord:
+    """Return the stored record. Without one, only a claim's power command shows that the operator powered on."""
+    record = snapshot.power_on_record
+    if record is not None:
+        return replace(record, since=_now(snapshot)) if record.since and record.since > snapshot.now else record
+    if any(claim.status.power_requested_at and snapshot.claim_needs_shutdown(claim) for claim in snapshot.claims):
+        return PowerOnRecord(PowerOnState.BY_OPERATOR, _now(snapshot))
+    return PowerOnRecord(PowerOnState.OFF)
+
+
+def has_come_on(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
+    """Return whether the kubelet runs, and has started or resumed since the record's `boot` was stored.
+
+    A suspend keeps the boot ID, so a new transition of the Ready condition to True counts too.
+    """
+    node = snapshot.node
+    if node is None or not snapshot.is_kubelet_running:
+        return False
+    if snapshot.identity.wrong_machine_message or snapshot.namespace_conflict:
+        return False
+    return _boot(node) != record.boot or (
+        record.ready_changed_at != "" and _ready_changed_at(node, "True") not in {"", record.ready_changed_at}
+    )
+
+
+def manual_record(snapshot: SlotSnapshot, previous: PowerOnRecord, settings: Settings) -> PowerOnRecord:
+    """Return the record for a machine that has just been found to be powered on manually."""
+    state = PowerOnState.BY_OWNER if snapshot.is_reclaimable else PowerOnState.BY_USER
+    if previous.since is None and not _came_on_after_slot_creation(snapshot):
+        return PowerOnRecord(state)
+    is_quick_return = previous.state is PowerOnState.SHUT_DOWN and _may_still_return(snapshot, previous, settings)
+    return PowerOnRecord(state, _now(snapshot), quick_returns=previous.quick_returns + 1 if is_quick_return else 0)
+
+
+def record_for_startup(snapshot: SlotSnapshot, claim_uid: str, settings: Settings) -> PowerOnRecord:
+    """Return the record to store before a startup Job is created."""
+    record = current_record(snapshot, settings)
+    pending = PendingShutdown.read(snapshot.slot)
+    may_be_on = snapshot.is_kubelet_running or (pending is not None and pending.is_pending)
+    if may_be_on and not record.is_off:
+        return record  # A power-on command does not change who powered a running machine on.
+    # If a machine without an owner is found on, the operator's own earlier boot is hung and needs a power-off.
+    may_be_hung = record.state in {PowerOnState.BY_OPERATOR, PowerOnState.LOST} and not snapshot.is_reclaimable
+    record = PowerOnRecord(PowerOnState.BY_OPERATOR, _now(snapshot), startup_claim_uid="" if may_be_hung else claim_uid)
+    return with_current_boot(record, snapshot.node)
+
+
+def with_current_boot(record: PowerOnRecord, node: CoreNode | None) -> PowerOnRecord:
+    """Return the record with the boot that the next power command applies to."""
+    if node is None:
+        return replace(record, boot="", ready_changed_at="")
+    # A kubelet that reports Ready=False may be starting, and may become Ready just before it shuts down.
+    return replace(record, boot=_boot(node), ready_changed_at=_ready_changed_at(node, "True", "Unknown"))
+
+
+def record_after_shutdown(stored: PowerOnRecord | None, snapshot: SlotSnapshot, lease_renewed_at: str) -> PowerOnRecord:
+    """Return the record to store when a shutdown Job has succeeded."""
+    record = stored or PowerOnRecord(PowerOnState.OFF)
+    record = record if record.boot else with_current_boot(record, snapshot.node)
+    return replace(
+        record,
+        state=PowerOnState.SHUT_DOWN,
+        since=_now(snapshot),
+        claim_uid="",
+        startup_claim_uid="",
+        lease_renewed_at=lease_renewed_at,
+    )
+
+
+def startup_job(snapshot: SlotSnapshot, record: PowerOnRecord) -> Job | None:
+    """Return the unsuspended startup Job of the record's `startup_claim_uid`, or None."""
+    jobs = (job for job in snapshot.jobs if job_type(job) == names.JOB_TYPE_STARTUP and not job.suspended)
+    return next((job for job in jobs if is_requested_by(job, record.startup_claim_uid)), None)
+
+
+def _startup_was_cancelled(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
+    pending = PendingShutdown.read(snapshot.slot)
+    return pending is not None and pending.cancelled and pending.claim_uid == record.startup_claim_uid
+
+
+def _startup_has_sent_nothing(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
+    claim = next((claim for claim in snapshot.claims if claim.uid == record.startup_claim_uid), None)
+    return claim is not None and claim.status.power_requested_at is None and startup_job(snapshot, record) is None
+
+
+def _is_confirmed_off(snapshot: SlotSnapshot) -> bool:
+    """Return whether the heartbeat has stopped, and no operation is left that would record its own result."""
+    inputs = snapshot.decision_input()
+    return inputs.off_confirmed and not inputs.shutdown_pending and inputs.unrecorded_operation is None
+
+
+def _came_on_after_slot_creation(snapshot: SlotSnapshot) -> bool:
+    created, ready = snapshot.slot.metadata.creation_timestamp, snapshot.node_ready_condition
+    times = [snapshot.node and snapshot.node.metadata.creation_timestamp, ready and ready.last_transition_time]
+    return created is not None and any(at is not None and created < at <= snapshot.now for at in times)
+
+
+def _may_still_return(snapshot: SlotSnapshot, record: PowerOnRecord, settings: Settings) -> bool:
+    """Return whether a machine that powered on directly after its shutdown could still be booting."""
+    boot_time = settings.effective_job_timeout(snapshot.slot.spec.startup_timeout) + settings.registration_wait
+    return record.since is not None and snapshot.now <= record.since + timedelta(seconds=boot_time)
+
+
+def _operator_record(snapshot: SlotSnapshot, previous: PowerOnRecord) -> PowerOnRecord:
+    return PowerOnRecord(PowerOnState.BY_OPERATOR, _now(snapshot), quick_returns=previous.quick_returns)
+
+
+def _boot(node: CoreNode) -> str:
+    return f"{node.uid}/{node.status.node_info.boot_id}"
+
+
+def _ready_changed_at(node: CoreNode, *statuses: str) -> str:
+    ready = node.condition("Ready")
+    changed_at = ready.last_transition_time if ready is not None and ready.status in statuses else None
+    return format_time(changed_at) if changed_at else ""
+
+
+def _now(snapshot: SlotSnapshot) -> datetime:
+    return snapshot.now.replace(microsecond=0)
+
+
+# What happens to a manually powered-on machine that no claim requests
+
+
+def _is_power_off_requested(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
+    """Return whether the claim has ended in a way that powers the machine off, regardless of who powered it on."""
+    if record.state is PowerOnState.BY_USER and _forbids_staying_on(snapshot):
+        return True
+    claim = snapshot.owning_claim
+    if snapshot.is_reclaimed or (claim is not None and claim.wants_machine):
+        return False
+    if claim is None:
+        return _was_force_deleted(snapshot, record.claim_uid)
+    deleted_at = claim.metadata.deletion_timestamp
+    is_deleted_since_power_on = deleted_at is not None and (record.since is None or deleted_at > record.since)
+    if not snapshot.has_pending_shutdown and not is_deleted_since_power_on:
+        return False  # The claim's shutdown was carried out, and the machine was powered on again afterwards.
+    # A foreground deletion of the slot deletes its claims too. That is not a request to power off.
+    reason = end_reason(claim) if claim.deleting and not snapshot.slot.deleting else None
+    is_time_up = reason is Reason.EXPIRED and source_of(claim) is MANUAL_POWER_ON
+    return reason in POWER_OFF_REASONS or is_time_up or _forbids_staying_on(snapshot)
+
+
+def _was_force_deleted(snapshot: SlotSnapshot, claim_uid: str) -> bool:
+    """Return whether a claim that requested the machine has vanished. Only a user removes such a claim's finalizer."""
+    pending, created = snapshot.orphaned_shutdown, snapshot.slot.metadata.creation_timestamp
+    if not claim_uid or pending is None or any(claim.uid == claim_uid for claim in snapshot.claims):
+        return False
+    # Annotations that are older than their slot were restored from a backup that did not include the claim.
+    return pending.committed_at is not None and created is not None and pending.committed_at >= created
+
+
+def _forbids_staying_on(snapshot: SlotSnapshot) -> bool:
+    """Return whether an emergency measure applies to the slot. The kill switch is the only one."""
+    schedule = effective_schedule(snapshot.schedules)
+    return schedule is not None and schedule.spec.kill_switch
+
+
+def keep_for(snapshot: SlotSnapshot) -> timedelta | None:
+    """Return the pool's `manualPowerOn.keepFor`, or None if it is not set."""
+    manual_power_on = snapshot.group.spec.manual_power_on if snapshot.group else None
+    return manual_power_on.keep_for if manual_power_on else None
+
+
+def detects_wake(snapshot: SlotSnapshot) -> bool:
+    """Return whether a wake from suspend would keep the machine on, so that it is worth reading its Lease."""
+    return snapshot.power is PowerState.ON and (snapshot.is_reclaimable or keep_for(snapshot) is not None)
+
+
+def kept_on_until(snapshot: SlotSnapshot, record: PowerOnRecord) -> datetime | None:
+    """Return until when `manualPowerOn.keepFor` keeps the machine on, or None if it does not."""
+    duration = keep_for(snapshot)
+    if duration is None or record.state is not PowerOnState.BY_USER or record.since is None or snapshot.slot.deleting:
+        return None
+    until = record.since + duration
+    return until if snapshot.now < until and record.quick_returns < _QUICK_RETURN_LIMIT else None
+
+
+def powers_on_by_itself(snapshot: SlotSnapshot, record: PowerOnRecord, settings: Settings) -> bool:
+    """Return whether `manualPowerOn.keepFor` is withheld, because the machine keeps returning after its shutdowns."""
+    if record.quick_returns < _QUICK_RETURN_LIMIT or keep_for(snapshot) is None or snapshot.is_reclaimable:
+        return False
+    return not record.is_off or snapshot.is_kubelet_running or _may_still_return(snapshot, record, settings)
+
+
+def failed_claim_name(snapshot: SlotSnapshot, record: PowerOnRecord) -> str:
+    """Return the last claim's name if it failed to start while the machine was powered on manually, otherwise ""."""
+    claim, summary = find_owning_claim(snapshot.claims), snapshot.slot.status.last_claim
+    if claim is not None:
+        name, reason, finished_at = claim.name, claim.status.reason, claim.status.finished_at
+    elif summary is not None:
+        name, reason, finished_at = summary.name, summary.reason, summary.finished_at
+    else:
+        return ""
+    if not record.is_manual or reason not in STARTUP_FAILURES or finished_at is None or snapshot.slot.deleting:
+        return ""
+    return name if record.since is None or finished_at >= record.since else ""
+
+
+def has_outlived_claim(snapshot: SlotSnapshot, settings: Settings) -> bool:
+    """Return whether the machine stays on for a manual power-on that the released claim need not shut down.
+
+    Such a claim would otherwise wait forever for the machine to be confirmed off.
+    """
+    if snapshot.has_pending_shutdown or snapshot.power_on_record is None or not snapshot.power_on_record.is_manual:
+        return False
+    record = current_record(snapshot, settings)
+    return record.state is PowerOnState.BY_OWNER or kept_on_until(snapshot, record) is not None

@@ -1,0 +1,364 @@
+"""A machine that has an owner stays on unless the operator powered it on, however its claim ends."""
+
+from datetime import timedelta
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.drivers import redfish_slot_spec
+from virtual.queries import is_off_and_idle, job_commands
+from virtual.request_hooks import RequestHook, is_job_creation
+
+from homelab_api import names
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+OWNED = {"killIfCommands": ["steam"]}
+BOOT_SECONDS = [3, 20, 60, 300]
+POWER_METHODS = {"script": {}, "redfish": redfish_slot_spec("m")}
+
+
+def is_left_to_owner(cluster):
+    reclaim = cluster.get(NodeReclaim, "m")
+    return reclaim is not None and reclaim.spec.source == "PowerButton" and reclaim.status.phase == "Held"
+
+
+def wait_for_ready_claim(cluster):
+    def ready():
+        return [claim for claim in cluster.claims() if claim.phase == "ready" and not claim.deleting]
+
+    cluster.until("a claim is ready", ready, step=5)
+    return ready()[0]
+
+
+def open_window_on_owners_machine(cluster, boot_seconds=3, to="09:30"):
+    """The owner powers on, and then a window takes the machine. Only the schedule has `killIfCommands`."""
+    cluster.add_machine(boot_seconds=boot_seconds)
+    opens = "09:01" if boot_seconds < 30 else "09:07"
+    cluster.apply_schedule(schedule={"windows": [{"from": opens, "to": to}]}, gracefulShutdownTimeout="1s", **OWNED)
+    cluster.run(2)
+    cluster.press_power_button()
+    cluster.until("reclaimed", lambda: is_left_to_owner(cluster), step=5)
+    return wait_for_ready_claim(cluster)
+
+
+def remove_finalizers(cluster, claim):
+    cluster.client.patch(NodeClaim, claim.name, NAMESPACE, MergePatch({"metadata": {"finalizers": None}}))
+
+
+def close_window(cluster, _claim):
+    cluster.apply_schedule(schedule={"windows": [{"from": "20:00", "to": "21:00"}]})
+
+
+def disable_schedule(cluster, _claim):
+    cluster.apply_schedule(schedule={"enabled": False})
+
+
+def delete_schedule(cluster, _claim):
+    cluster.client.delete(ScheduledMachine, "hours", NAMESPACE)
+
+
+def scale_down(cluster, claim):
+    cluster.delete_claim(claim, "NodeDeleted")
+
+
+def scale_down_and_remove_finalizer(cluster, claim):
+    scale_down(cluster, claim)
+    cluster.run(0.1)
+    remove_finalizers(cluster, claim)
+
+
+def supersede_and_expire(cluster, _claim):
+    expires_at = (cluster.time.now() + timedelta(minutes=2)).isoformat()
+    cluster.create_manual_claim("short", expiresAt=expires_at)
+    cluster.run(5)
+    cluster.apply_schedule(mode="OnDemand")
+
+
+def reboot_and_close_window(cluster, claim):
+    cluster.call_in_loop(cluster.simulated_machine("m").reboot)
+    cluster.run(310)
+    close_window(cluster, claim)
+
+
+def corrupt_record_and_close_window(cluster, claim):
+    cluster.annotate(cluster.slot(), {names.ANNOTATION_POWERED_ON: '{"state": ["OnByOperator"]}'})
+    close_window(cluster, claim)
+
+
+def restart_and_delete_schedule(cluster, claim):
+    cluster.kill_operator()
+    delete_schedule(cluster, claim)
+    cluster.start()
+
+
+@pytest.mark.matrix(short=2)
+@pytest.mark.requirement("OWNER-1", "OWNER-2")
+@pytest.mark.parametrize("boot_seconds", [3, 300])
+@pytest.mark.parametrize(
+    "end_claim",
+    [
+        delete_schedule,
+        close_window,
+        disable_schedule,
+        scale_down,
+        scale_down_and_remove_finalizer,
+        supersede_and_expire,
+        reboot_and_close_window,
+        corrupt_record_and_close_window,
+        restart_and_delete_schedule,
+    ],
+)
+def test_owners_machine_is_drained_and_left_on_when_its_claim_ends(cluster, end_claim, boot_seconds):
+    claim = open_window_on_owners_machine(cluster, boot_seconds)
+    cluster.create_pod("work")
+    cluster.run(2)
+    end_claim(cluster, claim)
+    cluster.until("left to its owner", lambda: is_left_to_owner(cluster), within=900, step=5)
+    cluster.run(150)
+    assert "eviction" in [write.subresource for write in cluster.writes() if write.name == "work"]
+    assert not [claim for claim in cluster.claims() if claim.active]
+    assert job_commands(cluster) == []
+    assert names.ANNOTATION_LOCK not in cluster.slot().metadata.annotations
+
+
+@pytest.mark.requirement("OWNER-2")
+def test_reclaim_waits_for_pod_disruption_budget_during_drain(cluster):
+    claim = open_window_on_owners_machine(cluster)
+    cluster.create_pod("work")
+    cluster.create_pdb("never", {"app": "work"})
+    delete_schedule(cluster, claim)
+    cluster.run(20)
+    assert cluster.node().spec.unschedulable
+    assert cluster.get(NodeReclaim, "m") is None
+    assert [pod.name for pod in cluster.pods()] == ["work"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("OWNER-1")
+@pytest.mark.parametrize("cascade_first", [False, True])
+def test_owners_machine_stays_on_when_its_slot_is_deleted(cluster, cascade_first):
+    claim = open_window_on_owners_machine(cluster)
+    cluster.client.delete(Node, "m", NAMESPACE)
+    if cascade_first:
+        cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
+    cluster.until("the slot is gone", lambda: cluster.slot() is None, within=120)
+    assert job_commands(cluster) == []
+    assert not cluster.node().spec.unschedulable
+
+
+def unclaim(cluster, claim):
+    cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
+
+
+def force_delete(cluster, claim):
+    remove_finalizers(cluster, claim)
+    unclaim(cluster, claim)
+
+
+def kill_switch(cluster, _claim):
+    cluster.apply_schedule(killSwitch=True)
+
+
+def kill_switch_during_drain(cluster, claim):
+    cluster.create_pod("work")
+    cluster.create_pdb("never", {"app": "work"})
+    close_window(cluster, claim)
+    cluster.until("released", lambda: cluster.refetch(claim).deleting)
+    kill_switch(cluster, claim)
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("OWNER-3")
+@pytest.mark.parametrize("end_claim", [unclaim, force_delete, kill_switch, kill_switch_during_drain])
+def test_explicit_request_powers_off_owners_machine_only_once(cluster, end_claim):
+    end_claim(cluster, open_window_on_owners_machine(cluster))
+    cluster.until("off", lambda: cluster.power() == "off", within=120)
+    cluster.run(10)
+    cluster.press_power_button()
+    cluster.run(200)
+    assert job_commands(cluster) == ["off"]
+    assert is_left_to_owner(cluster)
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("OWNER-4")
+@pytest.mark.parametrize("interruption", ["reboot", "reclaim"])
+def test_machine_that_operator_powered_on_is_powered_off_after_interruption(cluster, interruption):
+    cluster.add_machine(slot=OWNED, boot_seconds=3)
+    claim = cluster.claim_and_wait_until_ready()
+    if interruption == "reboot":
+        cluster.call_in_loop(cluster.simulated_machine("m").reboot)
+        cluster.run(30)
+    else:
+        reclaim = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}
+        cluster.client.create_json(NodeReclaim, reclaim, NAMESPACE)
+        cluster.run(10)
+        cluster.client.delete(NodeReclaim, "m", NAMESPACE)
+        cluster.run(30)  # The next claim comes well after the return.
+        cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "09:03"}]})
+        claim = wait_for_ready_claim(cluster)
+    if interruption == "reboot":
+        scale_down(cluster, claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster), step=10)
+    assert cluster.commands() == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("OWNER-4")
+def test_returned_machine_is_powered_off_after_grace_period(cluster):
+    cluster.add_machine(slot=OWNED, boot_seconds=3, on=True)
+    cluster.until("reclaimed", lambda: is_left_to_owner(cluster), step=5)
+    cluster.client.delete(NodeReclaim, "m", NAMESPACE)
+    cluster.until("off", lambda: cluster.power() == "off", within=700, step=20)
+
+
+def shut_down_workstation(cluster, method, **behaviour):
+    cluster.add_machine(slot={**OWNED, **POWER_METHODS[method]}, **behaviour)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready())
+    cluster.until("off", lambda: cluster.power() == "off")
+
+
+@pytest.mark.matrix(short=2)
+@pytest.mark.requirement("OWNER-5", "OWNER-6")
+@pytest.mark.parametrize("boot_seconds", BOOT_SECONDS)
+@pytest.mark.parametrize("pause", [15, 70])
+@pytest.mark.parametrize("method", POWER_METHODS)
+@pytest.mark.parametrize("suspends", [True, False])
+def test_power_on_soon_after_shutdown_is_reclaimed_at_once(cluster, suspends, method, pause, boot_seconds):
+    if suspends:
+        cluster.apply_group(deleteNodeObjects=False)
+    shut_down_workstation(cluster, method, boot_seconds=boot_seconds, suspends=suspends)
+    cluster.run(pause)
+    writes_before = len(cluster.writes())
+    cluster.press_power_button()
+    cluster.until("up", lambda: cluster.power() == "up")
+    cluster.until("reclaimed", lambda: is_left_to_owner(cluster), within=20)
+    cluster.run(150)
+    assert job_commands(cluster) == ["on", "off"]
+    nodes = [
+        write.after for write in cluster.writes(writes_before) if write.name == "node-m" and write.resource == "nodes"
+    ]
+    for node in filter(None, nodes):
+        is_ready = any((entry["type"], entry["status"]) == ("Ready", "True") for entry in node["status"]["conditions"])
+        assert node["spec"].get("unschedulable") or not is_ready, "the node could accept pods"
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("OWNER-5")
+@pytest.mark.parametrize(
+    ("method", "suspends", "pause"), [("redfish", True, 5), ("script", False, 5), ("script", True, 200)]
+)
+def test_power_on_while_operator_is_down_is_reclaimed(cluster, method, suspends, pause):
+    cluster.apply_group(deleteNodeObjects=False)
+    shut_down_workstation(cluster, method, boot_seconds=3, suspends=suspends)
+    cluster.run(5)
+    cluster.kill_operator()
+    cluster.run(pause)
+    cluster.press_power_button()
+    cluster.run(150)
+    cluster.start()
+    cluster.run(30)
+    assert is_left_to_owner(cluster)
+    assert job_commands(cluster) == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("OWNER-7")
+def test_shutdown_is_retried_if_workstation_ignores_it(cluster):
+    cluster.add_machine(slot=OWNED, boot_seconds=3)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.set_power_script("off", "m", commands_sent=0)
+    cluster.delete_claim(claim)
+    cluster.run(60)
+    cluster.set_power_script("off", "m")
+    cluster.until("off", lambda: cluster.power() == "off", within=120, step=5)
+    assert "PoweredOnByOwner" not in cluster.reasons()
+
+
+def device_reports_on(cluster):
+    cluster.add_machine(slot={**OWNED, **POWER_METHODS["redfish"]}, boot_seconds=60, on=True)
+    return cluster.create_claim()
+
+
+def node_registers_before_job_starts(cluster):
+    cluster.add_machine(slot=OWNED, boot_seconds=20, on=True)
+    cluster.set_power_script("on", "m", image_missing=True)
+    claim = cluster.create_claim()
+    cluster.run(40)
+    cluster.set_power_script("on", "m")
+    return claim
+
+
+def node_registers_before_job_is_unsuspended(cluster):
+    cluster.add_machine(slot=OWNED, boot_seconds=20, on=True)
+    hook = RequestHook(cluster, is_job_creation, kills_operator=True)
+    claim = cluster.create_claim()
+    cluster.until("the Job exists", lambda: hook.triggered)
+    cluster.kill_operator()
+    cluster.run(40)
+    cluster.start()
+    return claim
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("OWNER-8")
+@pytest.mark.parametrize(
+    "claim_after_owner", [device_reports_on, node_registers_before_job_starts, node_registers_before_job_is_unsuspended]
+)
+def test_machine_that_owner_powered_on_just_before_startup_is_left_on(cluster, claim_after_owner):
+    claim = claim_after_owner(cluster)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", step=5)
+    scale_down(cluster, claim)
+    cluster.run(30)
+    assert is_left_to_owner(cluster)
+    assert "off" not in cluster.commands()
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("OWNER-1", "OWNER-8")
+@pytest.mark.parametrize("joins", [True, False], ids=["tainted", "other-operating-system"])
+def test_failed_readiness_gate_leaves_owners_machine_on(cluster, joins):
+    taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoSchedule"}
+    slot = {**OWNED, **POWER_METHODS["redfish"]}
+    cluster.add_machine(slot=slot, boot_seconds=20, on=True, never_boots=not joins, taints=(taint,))
+    claim = cluster.create_claim()
+    cluster.run(cluster.settings.boot_budget)
+    if cluster.refetch(claim).active:
+        scale_down(cluster, claim)
+    cluster.run(30)
+    assert not [claim for claim in cluster.claims() if claim.active]
+    assert "off" not in cluster.commands()
+    cluster.press_power_button()
+    cluster.run(200)
+    assert is_off_and_idle(cluster, expect_node_deleted=False)
+    assert cluster.reasons().count("PoweredOnByOwner") == 1
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("OWNER-1")
+@pytest.mark.parametrize("end", ["window closes", "MachineGone"])
+def test_owners_machine_without_heartbeat_gets_no_shutdown(cluster, end):
+    """The owner may have started another operating system."""
+    claim = open_window_on_owners_machine(cluster)
+    cluster.apply_schedule(mode="OnDemand")
+    cluster.call_in_loop(cluster.simulated_machine("m").crash)
+    cluster.run(70)
+    if end == "window closes":
+        close_window(cluster, claim)
+    cluster.until("ended", lambda: not any(entry.holds_machine for entry in cluster.claims()), step=30)
+    cluster.run(30)
+    assert job_commands(cluster) == []
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("OWNER-4")
+def test_owners_next_power_cycle_belongs_to_operator(cluster):
+    cluster.add_machine(slot=OWNED, boot_seconds=3, on=True)
+    cluster.until("reclaimed", lambda: is_left_to_owner(cluster), step=5)
+    cluster.press_power_button()
+    cluster.until("the reclaim has ended", lambda: cluster.get(NodeReclaim, "m") is None, step=5)
+    cluster.delete_claim(cluster.claim_and_wait_until_ready(call=Call.INCREASE_SIZE))
+    cluster.until("off", lambda: cluster.power() == "off", within=60)

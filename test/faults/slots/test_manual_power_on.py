@@ -1,0 +1,192 @@
+"""`manualPowerOn.keepFor`: a machine without an owner that is powered on manually gets an expiring claim."""
+
+from datetime import timedelta
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.drivers import redfish_slot_spec
+from virtual.queries import job_commands
+
+from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+KEEP_FOR = timedelta(minutes=8)
+
+
+@pytest.fixture
+def pool(cluster):
+    cluster.apply_group(manualPowerOn={"keepFor": "8m"})
+    return cluster
+
+
+def requesting_claims(cluster):
+    return [claim for claim in cluster.claims() if claim.wants_machine]
+
+
+def power_on(cluster):
+    """Press the power button and wait until the operator has seen the kubelet."""
+    cluster.run(2)
+    cluster.press_power_button()
+    cluster.until("up", lambda: cluster.power() == "up")
+    cluster.run(20)
+
+
+def wait_until_off(cluster, within=600):
+    cluster.until("off", lambda: cluster.power() == "off", within=within, step=5)
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("OWNER-10", "OWNER-11")
+@pytest.mark.parametrize("boot_seconds", [3, 60, 300])
+@pytest.mark.parametrize("history", ["new slot", "just shut down", "just suspended", "off for a while"])
+def test_manual_power_on_gets_claim_that_expires(pool, history, boot_seconds):
+    pool.apply_group(adoptRunningMachines=True, **({"deleteNodeObjects": False} if "suspended" in history else {}))
+    pool.add_machine(boot_seconds=boot_seconds, suspends="suspended" in history)
+    if history != "new slot":
+        pool.delete_claim(pool.claim_and_wait_until_ready(), "DeletedByHand")
+        wait_until_off(pool)
+        pool.run(200 if history == "off for a while" else 12)
+    commands = job_commands(pool)
+    power_on(pool)
+    (claim,) = requesting_claims(pool)
+    assert (claim.spec.call, claim.phase) == ("ManualPowerOn", "ready")
+    assert KEEP_FOR - timedelta(seconds=25) < claim.spec.expires_at - pool.time.now() <= KEEP_FOR
+    assert pool.node().metadata.annotations[names.ANNOTATION_SCALE_DOWN_DISABLED] == "true"
+    pool.restart()
+    pool.run((claim.spec.expires_at - pool.time.now()).total_seconds() - 5)
+    assert job_commands(pool) == commands
+    wait_until_off(pool, within=30)
+    assert job_commands(pool) == [*commands, "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("OWNER-12")
+@pytest.mark.parametrize("adopts", [True, False])
+def test_machine_that_ran_before_its_slot_existed_gets_no_expiring_claim(pool, adopts):
+    pool.apply_group(adoptRunningMachines=adopts)
+    pool.add_machine(on=True, boot_seconds=3, create_slot=False)
+    pool.run(15)
+    pool.client.create_json(Node, pool.slot_body("m"), NAMESPACE)
+    pool.run(10)
+    assert [claim.spec.call for claim in pool.claims()] == (["Adopt"] if adopts else [])
+
+
+@pytest.mark.requirement("OWNER-12")
+def test_machine_with_owner_is_reclaimed_instead_of_claimed(pool):
+    pool.add_machine(boot_seconds=3, slot={"killIfCommands": ["steam"]})
+    power_on(pool)
+    assert pool.get(NodeReclaim, "m") is not None
+    assert pool.claims() == []
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("OWNER-12")
+@pytest.mark.parametrize("kill_switch_first", [True, False])
+def test_kill_switch_powers_off_manually_started_machine(pool, kill_switch_first):
+    pool.add_machine(boot_seconds=3)
+    pool.apply_schedule(killSwitch=kill_switch_first, schedule={"windows": [{"from": "20:00", "to": "21:00"}]})
+    power_on(pool)
+    assert bool(pool.claims()) is not kill_switch_first
+    pool.apply_schedule(killSwitch=True)
+    wait_until_off(pool, within=90)
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("OWNER-13")
+@pytest.mark.parametrize("action", ["delete", "shorten"])
+def test_user_can_end_claim_early(pool, action):
+    pool.add_machine(boot_seconds=3)
+    power_on(pool)
+    (claim,) = pool.claims()
+    if action == "delete":
+        pool.client.delete(NodeClaim, claim.name, NAMESPACE)
+    else:
+        spec = {"expiresAt": format_time(pool.time.now() + timedelta(seconds=5))}
+        pool.client.patch(NodeClaim, claim.name, NAMESPACE, MergePatch({"spec": spec}))
+    wait_until_off(pool, within=30)
+    pool.run(70)
+    assert pool.claims() == []
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("OWNER-11")
+@pytest.mark.parametrize(
+    ("window", "off_at"), [(("20:00", "21:00"), "09:08"), (("09:02", "09:04"), "09:08"), (("09:05", "09:12"), "09:12")]
+)
+def test_machine_stays_on_for_both_its_claim_and_its_window(pool, window, off_at):
+    pool.add_machine(boot_seconds=3)
+    pool.apply_schedule(schedule={"windows": [{"from": window[0], "to": window[1]}]}, gracefulShutdownTimeout="1s")
+    power_on(pool)
+    pool.advance_to(off_at)
+    assert job_commands(pool) == []
+    wait_until_off(pool, within=60)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("OWNER-11")
+def test_machine_powered_on_during_freeze_is_claimed_afterwards(pool):
+    pool.add_machine(boot_seconds=3)
+    pool.annotate(pool.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2026-03-04T09:02:00Z"})
+    power_on(pool)
+    pool.advance_to("09:03")
+    assert [claim.phase for claim in pool.claims()] == ["ready"]
+    assert job_commands(pool) == []
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("OWNER-14")
+def test_waiting_claim_never_powers_machine_on(pool):
+    pool.apply_group(deleteNodeObjects=False)
+    pool.add_machine(boot_seconds=3)
+    pool.delete_claim(pool.claim_and_wait_until_ready())
+    pool.until("the claim is gone", lambda: not pool.claims(), step=5)
+    cordon = {"metadata": {"annotations": {names.ANNOTATION_CORDONED_BY: None}}, "spec": {"unschedulable": True}}
+    pool.client.patch(CoreNode, "node-m", None, MergePatch(cordon))
+    power_on(pool)
+    assert [claim.phase for claim in pool.claims()] == ["pending"]
+    pool.press_power_button()
+    pool.until("the claim is gone", lambda: not pool.claims(), within=900, step=30)
+    assert job_commands(pool).count("on") == 1
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("OWNER-15")
+@pytest.mark.parametrize("boot_seconds", [3, 60, 300])
+def test_machine_that_returns_after_two_shutdowns_gets_condition_and_no_claim(pool, boot_seconds):
+    pool.apply_group(manualPowerOn={"keepFor": "1m"})
+    pool.add_machine(boot_seconds=boot_seconds)
+    pool.delete_claim(pool.claim_and_wait_until_ready())
+    wait_until_off(pool)
+    power_on(pool)
+    assert requesting_claims(pool)
+    assert not pool.condition(pool.slot(), "PowersOnByItself")
+    wait_until_off(pool)
+    pool.run(2)
+    pool.press_power_button()
+    pool.until("shut down again", lambda: job_commands(pool).count("off") == 3, within=boot_seconds + 30)
+    assert pool.reasons().count("PoweredOnManually") == 1
+    assert pool.condition(pool.slot(), "PowersOnByItself")
+
+    pool.run(700)
+    assert not pool.condition(pool.slot(), "PowersOnByItself")
+    power_on(pool)
+    assert requesting_claims(pool)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("OWNER-9")
+def test_failed_claim_leaves_machine_on_until_user_deletes_it(cluster):
+    """The machine was already on, for example in a firmware update."""
+    cluster.add_machine(on=True, never_boots=True, slot=redfish_slot_spec("m"))
+    claim = cluster.create_claim()
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", step=30)
+    cluster.run(30)
+    assert cluster.condition(cluster.slot(), "NeedsHuman").reason == "LeftRunning"
+    assert job_commands(cluster) == []
+    cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
+    wait_until_off(cluster, within=30)
