@@ -118,6 +118,7 @@ nav:
       - design/schedules.md
       - design/schedule-rules.md
       - design/reclaim.md
+      - design/powered-on.md
       - design/power-drivers.md
       - design/remembered-nodes.md
       - design/provider.md

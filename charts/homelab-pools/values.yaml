@@ -7,7 +7,8 @@ namespace: homelab-pools
 keep: true
 
 # Groups by name. Each entry is the spec of a Group, plus `machines`, which has the spec of each slot by name.
-# `adoptRunningMachines` defaults to true, and a machine's `kubernetesNodeName` defaults to its name.
+# `adoptRunningMachines` defaults to true, and `manualPowerOn` to `{keepFor: 2h}`. Use `manualPowerOn: {}` to turn that
+# off. A machine's `kubernetesNodeName` defaults to its name.
 groups: {}
 #  rack:
 #    template:

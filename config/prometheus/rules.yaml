@@ -88,6 +88,13 @@ spec:
             summary: Machine {{ $labels.slot }} is powered on and off too often
             description: Its shutdowns are paused. Find out what keeps powering it on or claiming it.
             runbook_url: docs/reference/reasons.md#powerflapping
+        - alert: HomelabAutoscalerPowersOnByItself
+          expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="PowersOnByItself"}) == 1
+          labels: {severity: warning}
+          annotations:
+            summary: Machine {{ $labels.slot }} comes back on after each shutdown
+            description: Check its Wake-on-LAN and power restore settings.
+            runbook_url: docs/reference/reasons.md#powersonbyitself
         - alert: HomelabAutoscalerExhausted
           expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="Exhausted"}) == 1
           labels: {severity: warning}

@@ -8,6 +8,10 @@ spec:
   # because they have no claim. Cluster Autoscaler can still scale them down later.
   adoptRunningMachines: true
 
+  # Keep a machine on for this long if you power it on manually. Without this setting, it is powered off again at once.
+  manualPowerOn:
+    keepFor: 2h
+
   minSize: 0
   maxSize: 3
 

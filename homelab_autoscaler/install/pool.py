@@ -71,11 +71,11 @@ def pool_warnings(nodes: Sequence[CoreNode]) -> Iterator[str]:
 
 
 def group_manifest(name: str, namespace: str, nodes: Iterable[CoreNode]) -> JsonObject:
-    """Return a Group that keeps running machines on.
+    """Return a Group that keeps running and manually started machines on.
 
     It has neither a size nor a capacity. Both follow from the slots, so adding a slot needs no change to the Group.
     """
-    spec: JsonObject = {"adoptRunningMachines": True}
+    spec: JsonObject = {"adoptRunningMachines": True, "manualPowerOn": {"keepFor": "2h"}}
     architectures = {node.metadata.labels.get(names.LABEL_ARCH) for node in nodes}
     if len(architectures) == 1 and None not in architectures:
         spec["template"] = {"labels": {names.LABEL_ARCH: architectures.pop()}}

@@ -73,8 +73,8 @@ class ScheduleLookup(Protocol):
     def due_request(self, snapshot: SlotSnapshot) -> ClaimRequest | None:
         """Return the claim with which a schedule requests the machine now, or None."""
 
-    def objection_to(self, snapshot: SlotSnapshot, claim: NodeClaim) -> str:
-        """Return why a schedule releases this claim, or "" if none does."""
+    def objection_to(self, snapshot: SlotSnapshot, claim: NodeClaim | None) -> str:
+        """Return why a schedule releases this claim, or a new one for None. "" if none does."""
 
 
 class Dependencies:

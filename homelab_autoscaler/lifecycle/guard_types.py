@@ -98,8 +98,8 @@ class OperatorState:
         """Return the claim with which a schedule requests the machine now, or None."""
         return None
 
-    def schedule_objection(self, _snapshot: SlotSnapshot, _claim: NodeClaim, /) -> str:
-        """Return why a schedule releases this claim, or "" if none does."""
+    def schedule_objection(self, _snapshot: SlotSnapshot, _claim: NodeClaim | None, /) -> str:
+        """Return why a schedule releases this claim, or a new one for None. "" if none does."""
         return ""
 
     def denied_until(self, _snapshot: SlotSnapshot, /) -> datetime | None:

@@ -223,6 +223,7 @@ def adoptable(inputs: GuardInput) -> Blocked | None:
     if (
         not _is_new_slot(snapshot)
         or hosts_manager
+        or inputs.operator.schedule_objection(snapshot, None)  # The schedule would release the claim at once.
         or not (snapshot.group and snapshot.group.spec.adopt_running_machines)
     ):
         return None

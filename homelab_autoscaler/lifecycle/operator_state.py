@@ -47,7 +47,7 @@ class RunningOperatorState(OperatorState):
         """Evaluate the snapshot's schedules."""
         return self._deps.schedules.due_request(snapshot)
 
-    def schedule_objection(self, snapshot: SlotSnapshot, claim: NodeClaim, /) -> str:
+    def schedule_objection(self, snapshot: SlotSnapshot, claim: NodeClaim | None, /) -> str:
         """Evaluate the snapshot's schedules."""
         return self._deps.schedules.objection_to(snapshot, claim)
 

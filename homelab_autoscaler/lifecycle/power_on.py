@@ -154,8 +154,8 @@ def _is_confirmed_off(snapshot: SlotSnapshot) -> bool:
 
 
 def _came_on_after_slot_creation(snapshot: SlotSnapshot) -> bool:
-    created, ready = snapshot.slot.metadata.creation_timestamp, snapshot.node_ready_condition
-    times = [snapshot.node and snapshot.node.metadata.creation_timestamp, ready and ready.last_transition_time]
+    created, node, ready = snapshot.slot.metadata.creation_timestamp, snapshot.node, snapshot.node_ready_condition
+    times = [node.metadata.creation_timestamp if node else None, ready.last_transition_time if ready else None]
     return created is not None and any(at is not None and created < at <= snapshot.now for at in times)
 
 

@@ -144,19 +144,18 @@ class CachedScheduleLookup:
             return None
         return schedule_request(schedule, snapshot)
 
-    def objection_to(self, snapshot: SlotSnapshot, claim: NodeClaim) -> str:
-        """Return why a schedule releases this claim, or "" if none does. An invalid schedule releases nothing."""
+    def objection_to(self, snapshot: SlotSnapshot, claim: NodeClaim | None) -> str:
+        """Return why a schedule releases this claim, or a new one for None. An invalid schedule releases nothing."""
         for deleted in snapshot.schedules:
-            if deleted.deleting and was_created_for(claim, deleted):
+            if deleted.deleting and claim is not None and was_created_for(claim, deleted):
                 return f'schedule "{deleted.name}" is being deleted'
         schedule = effective_schedule(snapshot.schedules)
         if schedule is None:
             return ""
         state = self._states.get(schedule, snapshot.now)
         is_closed = not state.enabled or (state.calendar is not None and not state.in_window)
-        return (
-            _closed_message(schedule, state) if state.kill_switch or (is_closed and not ignores_schedule(claim)) else ""
-        )
+        is_exempt = claim is not None and ignores_schedule(claim)
+        return _closed_message(schedule, state) if state.kill_switch or (is_closed and not is_exempt) else ""
 
 
 def schedule_request(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot) -> ClaimRequest:

@@ -31,6 +31,7 @@ _BLOCKING_CONDITIONS = (
     SlotCondition.NEEDS_HUMAN,
     SlotCondition.POWER_UNKNOWN,
     SlotCondition.POWER_FLAPPING,
+    SlotCondition.POWERS_ON_BY_ITSELF,
     SlotCondition.EXHAUSTED,
     SlotCondition.PROTECTED,
     SlotCondition.WRONG_MACHINE,

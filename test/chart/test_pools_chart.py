@@ -23,10 +23,18 @@ def render(values):
 
 
 def test_explicit_values_override_the_defaults():
-    group = {"adoptRunningMachines": False, "machines": {"a": {"kubernetesNodeName": "a.lan"}}}
+    group = {"adoptRunningMachines": False, "manualPowerOn": {}, "machines": {"a": {"kubernetesNodeName": "a.lan"}}}
     objects = list(yaml.safe_load_all(render({"namespace": "cellar", "groups": {"rack": group}}).stdout))
-    assert [body["spec"] for body in objects] == [{"adoptRunningMachines": False}, {"kubernetesNodeName": "a.lan"}]
+    assert [body["spec"] for body in objects] == [
+        {"adoptRunningMachines": False, "manualPowerOn": {}},
+        {"kubernetesNodeName": "a.lan"},
+    ]
     assert {body["metadata"]["namespace"] for body in objects} == {"cellar"}
+
+
+def test_pool_keeps_running_and_manually_started_machines_on_by_default():
+    (group,) = yaml.safe_load_all(render({"groups": {"rack": {}}}).stdout)
+    assert group["spec"] == {"adoptRunningMachines": True, "manualPowerOn": {"keepFor": "2h"}}
 
 
 def test_machine_in_two_groups_is_rejected():

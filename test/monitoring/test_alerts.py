@@ -64,7 +64,10 @@ CASES = {
         {WEBHOOK_SERIES(500): "0+1x90"},
         {WEBHOOK_SERIES(200): "0+1x90"},
     ),
-    **{name: slot_case(name, 0) for name in ("NeedsHuman", "PowerMismatch", "PowerFlapping", "Exhausted")},
+    **{
+        name: slot_case(name, 0)
+        for name in ("NeedsHuman", "PowerMismatch", "PowerFlapping", "PowersOnByItself", "Exhausted")
+    },
     **{name: slot_case(name, 15) for name in ("PowerUnknown", "InvalidSlot", "UnknownGroup", "RequestDenied")},
     **{name: slot_case(name, 5) for name in ("WrongMachine", "Protected")},
     "DrainBlocked": slot_case("DrainBlocked", 60),

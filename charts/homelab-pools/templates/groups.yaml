@@ -8,7 +8,8 @@ metadata:
   name: {{ $group | quote }}
   {{- include "homelab-pools.metadata" $ | nindent 2 }}
 spec:
-  {{- set (omit $spec "machines") "adoptRunningMachines" (dig "adoptRunningMachines" true $spec) | toYaml | nindent 2 }}
+  {{- $groupSpec := set (omit $spec "machines") "adoptRunningMachines" (dig "adoptRunningMachines" true $spec) }}
+  {{- set $groupSpec "manualPowerOn" (dig "manualPowerOn" (dict "keepFor" "2h") $spec) | toYaml | nindent 2 }}
 {{- range $name, $machine := $spec.machines }}
 {{- with get $groupOfMachine $name }}
   {{- fail (printf "The machine %s is in both groups.%s.machines and groups.%s.machines. A machine can be in only one Group, so remove one entry." $name . $group) }}

@@ -440,6 +440,7 @@ spec:
                     - Manual
                     - Schedule
                     - Adopt
+                    - ManualPowerOn
                 required:
                 - name
                 - uid

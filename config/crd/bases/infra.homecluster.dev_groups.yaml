@@ -423,6 +423,29 @@ spec:
                 description: Keep a machine on if it is already running when its slot is created. If false, it is
                   powered off.
                 type: boolean
+              manualPowerOn:
+                description: What happens to a machine without an owner that is powered on manually, for example
+                  for maintenance.
+                type: object
+                properties:
+                  keepFor:
+                    description: Give the machine a claim that expires after this time, at most 720h. By default,
+                      it is powered off again.
+                    x-kubernetes-int-or-string: true
+                    maxLength: 32
+                    x-kubernetes-validations:
+                    - rule: type(self) == string && self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                      message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                      messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
+                        such as 90s or 12m10s'''
+                    - rule: type(self) != string || self.matches('[1-9]')
+                      message: 'must be greater than zero: omit the field to use the default'
+                      messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to
+                        use the default'''
+                    - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                        || duration(self.replace('µ', 'u')) <= duration('720h')
+                      message: 'too long: use at most 720h'
+                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 720h'''
               nodeObjects:
                 description: 'Whether the Node object is kept or deleted when its machine is powered off.
 

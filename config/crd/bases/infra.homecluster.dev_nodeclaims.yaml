@@ -68,6 +68,7 @@ spec:
                 - Manual
                 - Schedule
                 - Adopt
+                - ManualPowerOn
                 x-kubernetes-validations:
                 - rule: self == oldSelf
                   message: 'spec.call is immutable: delete this claim and create a new one'
@@ -95,8 +96,8 @@ spec:
                 type: string
                 format: date-time
               expiresAt:
-                description: When a Manual claim ends and its machine is powered off. If omitted, the claim lasts
-                  until it is deleted.
+                description: When a Manual or ManualPowerOn claim ends. If omitted, the claim lasts until it is
+                  deleted.
                 type: string
                 format: date-time
               maxNodeProvisionTime:
@@ -141,7 +142,7 @@ spec:
             - call
             - group
             x-kubernetes-validations:
-            - rule: '!has(self.expiresAt) || self.call == ''Manual'''
+            - rule: '!has(self.expiresAt) || self.call in [''Manual'', ''ManualPowerOn'']'
               message: 'spec.expiresAt is only allowed if spec.call is Manual: remove expiresAt'
               messageExpression: '''spec.expiresAt is only allowed if spec.call is "Manual", not "'' + self.call
                 + ''": remove expiresAt'''

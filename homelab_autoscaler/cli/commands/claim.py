@@ -15,7 +15,7 @@ from homelab_api.meta import format_time, parse_duration
 from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, Node, NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
-from homelab_autoscaler.claim.sources import MANUAL, source_of
+from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.commands.freeze import frozen_pool_warning
 from homelab_autoscaler.cli.connection import (
@@ -170,9 +170,11 @@ def _describe_expiry(expires_at: datetime, now: datetime) -> str:
 
 
 def _find_manual_claim(client: Client, slot: Node) -> NodeClaim | None:
-    """Return the manual claim that currently requests the slot's machine, or None."""
+    """Return the claim with which a user, or a manual power-on, currently requests the slot's machine, or None."""
     claims = list_claims_for_slots(client, slot.namespace, {slot.name})
-    return next((candidate for candidate in claims if candidate.wants_machine and source_of(candidate) is MANUAL), None)
+    return next(
+        (entry for entry in claims if entry.wants_machine and source_of(entry) in {MANUAL, MANUAL_POWER_ON}), None
+    )
 
 
 def _update_expiry(client: Client, existing: NodeClaim, expires_at: datetime, now: datetime) -> None:

@@ -80,7 +80,7 @@ def _with_startup_result(deps: ControllerDependencies, snapshot: SlotSnapshot, r
     elif job.succeeded and runs_power_driver(job):
         result = deps.pods.driver_exit(job)
         # After a failed pod, the Job's next pod may have found the effect of the first pod's command.
-        was_on = result is not None and "already on" in result.message and not job.status.failed
+        was_on = result is not None and result.was_already_on and not job.status.failed
         record = replace(record, startup_claim_uid="")
     else:
         return record

@@ -229,7 +229,7 @@ def shut_down_workstation(cluster, method, **behaviour):
 @pytest.mark.parametrize("suspends", [True, False])
 def test_power_on_soon_after_shutdown_is_reclaimed_at_once(cluster, suspends, method, pause, boot_seconds):
     if suspends:
-        cluster.apply_group(deleteNodeObjects=False)
+        cluster.apply_group(nodeObjects="Keep")
     shut_down_workstation(cluster, method, boot_seconds=boot_seconds, suspends=suspends)
     cluster.run(pause)
     writes_before = len(cluster.writes())
@@ -252,7 +252,7 @@ def test_power_on_soon_after_shutdown_is_reclaimed_at_once(cluster, suspends, me
     ("method", "suspends", "pause"), [("redfish", True, 5), ("script", False, 5), ("script", True, 200)]
 )
 def test_power_on_while_operator_is_down_is_reclaimed(cluster, method, suspends, pause):
-    cluster.apply_group(deleteNodeObjects=False)
+    cluster.apply_group(nodeObjects="Keep")
     shut_down_workstation(cluster, method, boot_seconds=3, suspends=suspends)
     cluster.run(5)
     cluster.kill_operator()

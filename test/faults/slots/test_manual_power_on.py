@@ -45,7 +45,7 @@ def wait_until_off(cluster, within=600):
 @pytest.mark.parametrize("boot_seconds", [3, 60, 300])
 @pytest.mark.parametrize("history", ["new slot", "just shut down", "just suspended", "off for a while"])
 def test_manual_power_on_gets_claim_that_expires(pool, history, boot_seconds):
-    pool.apply_group(adoptRunningMachines=True, **({"deleteNodeObjects": False} if "suspended" in history else {}))
+    pool.apply_group(adoptRunningMachines=True, nodeObjects="Keep" if "suspended" in history else "Auto")
     pool.add_machine(boot_seconds=boot_seconds, suspends="suspended" in history)
     if history != "new slot":
         pool.delete_claim(pool.claim_and_wait_until_ready(), "DeletedByHand")
@@ -74,6 +74,16 @@ def test_machine_that_ran_before_its_slot_existed_gets_no_expiring_claim(pool, a
     pool.client.create_json(Node, pool.slot_body("m"), NAMESPACE)
     pool.run(10)
     assert [claim.spec.call for claim in pool.claims()] == (["Adopt"] if adopts else [])
+
+
+@pytest.mark.requirement("OWNER-16")
+def test_machine_is_not_adopted_outside_its_window(cluster):
+    cluster.apply_group(adoptRunningMachines=True)
+    cluster.apply_schedule()
+    cluster.add_machine(on=True, boot_seconds=3)
+    cluster.run(20)
+    assert [write for write in cluster.writes() if write.resource == "nodeclaims"] == []
+    assert cluster.condition(cluster.slot(), "Waiting").reason == "NeverClaimed"
 
 
 @pytest.mark.requirement("OWNER-12")
@@ -141,7 +151,7 @@ def test_machine_powered_on_during_freeze_is_claimed_afterwards(pool):
 @pytest.mark.slow
 @pytest.mark.requirement("OWNER-14")
 def test_waiting_claim_never_powers_machine_on(pool):
-    pool.apply_group(deleteNodeObjects=False)
+    pool.apply_group(nodeObjects="Keep")
     pool.add_machine(boot_seconds=3)
     pool.delete_claim(pool.claim_and_wait_until_ready())
     pool.until("the claim is gone", lambda: not pool.claims(), step=5)

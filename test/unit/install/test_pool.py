@@ -28,6 +28,7 @@ def test_slot_has_every_resource_that_the_node_offers():
 @pytest.mark.parametrize(("architectures", "labels"), [(["arm64", "arm64"], {ARCH: "arm64"}), (["arm64", "amd64"], {})])
 def test_group_adopts_running_machines_and_names_a_shared_architecture(architectures, labels):
     spec = Group.from_json(group_manifest("rack", "pool", [node("w", {ARCH: name}) for name in architectures])).spec
+    assert spec.manual_power_on.keep_for.total_seconds() == 7200
     assert spec.adopt_running_machines
     assert (spec.template.labels if spec.template else {}) == labels
 

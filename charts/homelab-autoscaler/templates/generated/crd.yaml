@@ -154,6 +154,24 @@ spec:
                 ignoreDaemonSetsUtilization:
                   description: 'Exclude DaemonSet pods from the utilization.'
                   type: boolean
+                manualPowerOn:
+                  description: 'What happens to a machine without an owner that is powered on manually, for example for maintenance.'
+                  properties:
+                    keepFor:
+                      description: 'Give the machine a claim that expires after this time, at most 720h. By default, it is powered off again.'
+                      maxLength: 32
+                      x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                        - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
+                          messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
+                          rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
+                        - message: 'must be greater than zero: omit the field to use the default'
+                          messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
+                          rule: 'type(self) != string || self.matches(''[1-9]'')'
+                        - message: 'too long: use at most 720h'
+                          messageExpression: '''"'' + string(self) + ''" is too long: use at most 720h'''
+                          rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''720h'')'
+                  type: object
                 maxNodeProvisionTime:
                   description: |-
                     How long Cluster Autoscaler waits for a node.
@@ -641,6 +659,7 @@ spec:
                     - Manual
                     - Schedule
                     - Adopt
+                    - ManualPowerOn
                   type: string
                   x-kubernetes-validations:
                     - message: 'spec.call is immutable: delete this claim and create a new one'
@@ -665,7 +684,7 @@ spec:
                       messageExpression: '''"'' + string(self) + ''" is too long: use at most 24h'''
                       rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''24h'')'
                 expiresAt:
-                  description: 'When a Manual claim ends and its machine is powered off. If omitted, the claim lasts until it is deleted.'
+                  description: 'When a Manual or ManualPowerOn claim ends. If omitted, the claim lasts until it is deleted.'
                   format: date-time
                   type: string
                 group:
@@ -731,7 +750,7 @@ spec:
                   message: 'spec.expiresAt is only allowed if spec.call is Manual: remove expiresAt'
                   messageExpression: '''spec.expiresAt is only allowed if spec.call is "Manual", not "'' + self.call + ''": remove expiresAt'''
                   reason: FieldValueForbidden
-                  rule: '!has(self.expiresAt) || self.call == ''Manual'''
+                  rule: '!has(self.expiresAt) || self.call in [''Manual'', ''ManualPowerOn'']'
             status:
               default:
                 observedGeneration: -1
@@ -4574,6 +4593,7 @@ spec:
                         - Manual
                         - Schedule
                         - Adopt
+                        - ManualPowerOn
                       type: string
                     deadlineAt:
                       description: 'Startup deadline, if the machine never became ready.'
@@ -5127,6 +5147,7 @@ spec:
                         - Manual
                         - Schedule
                         - Adopt
+                        - ManualPowerOn
                       type: string
                     name:
                       description: 'Name of the claim.'

@@ -126,6 +126,14 @@ spec:
           expr: 'max by (group, slot) (homelab_autoscaler_slot_condition{condition="PowerFlapping"}) == 1'
           labels:
             severity: warning
+        - alert: HomelabAutoscalerPowersOnByItself
+          annotations:
+            description: 'Check its Wake-on-LAN and power restore settings.'
+            runbook_url: 'docs/reference/reasons.md#powersonbyitself'
+            summary: 'Machine {{ "{{" }} $labels.slot }} comes back on after each shutdown'
+          expr: 'max by (group, slot) (homelab_autoscaler_slot_condition{condition="PowersOnByItself"}) == 1'
+          labels:
+            severity: warning
         - alert: HomelabAutoscalerExhausted
           annotations:
             description: 'The machine is temporarily not used. Fix the cause, then run "homelab-autoscaler claim {{ "{{" }} $labels.slot }}" to retry.'
