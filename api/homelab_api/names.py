@@ -117,7 +117,9 @@ ANNOTATION_FORCE_DRAIN: Final = f"{GROUP}/force-drain"
 
 On a claim, the value is `true`. On a slot without a claim, it is the name of the current shutdown's Job.
 """
-OPERATOR_ONLY_ANNOTATIONS: Final = (ANNOTATION_REMEMBERED_NODE,)
+ANNOTATION_MANUAL_REQUEST: Final = f"{GROUP}/manual-request"
+"""The UID of a manual claim without an end. If that claim fails, the operator claims the machine again."""
+OPERATOR_ONLY_ANNOTATIONS: Final = (ANNOTATION_MANUAL_REQUEST, ANNOTATION_REMEMBERED_NODE)
 """Slot annotations that an admission policy lets only the operator set or change. Any slot author can remove them."""
 
 # Annotations on claims
@@ -132,7 +134,7 @@ ANNOTATION_RESTORED_AFTER_TEST: Final = ANNOTATION_POWER_CYCLE_TEST
 ANNOTATION_PAUSED_TIMERS: Final = f"{GROUP}/paused-timers"
 """JSON: until when the claim's timers are paused, and how much of its startup time was left."""
 ANNOTATION_HANDOVER: Final = f"{GROUP}/handover-from"
-"""On a claim that takes over a running machine: the UID of the active claim that it replaces, or empty if none."""
+"""On a claim from a handover or a renewal: the UID of the active claim that it replaces, or empty if none."""
 ANNOTATION_REQUEST_ID: Final = f"{GROUP}/request-id"
 """Random ID set by the creator, to recognize its own claim among claims of the same name after a lost response."""
 

@@ -29,6 +29,11 @@ spec:
   - name: after
     expression: 'object != null && has(object.metadata.annotations) ? object.metadata.annotations : {}'
   validations:
+  - expression: '!(''infra.homecluster.dev/manual-request'' in variables.after) || ''infra.homecluster.dev/manual-request''
+      in variables.before && variables.before[''infra.homecluster.dev/manual-request''] == variables.after[''infra.homecluster.dev/manual-request'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/manual-request. Remove it
+      from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
   - expression: '!(''infra.homecluster.dev/remembered-node'' in variables.after) || ''infra.homecluster.dev/remembered-node''
       in variables.before && variables.before[''infra.homecluster.dev/remembered-node''] == variables.after[''infra.homecluster.dev/remembered-node'']'
     message: only the operator can set or change the annotation infra.homecluster.dev/remembered-node. Remove it

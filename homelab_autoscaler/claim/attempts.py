@@ -11,7 +11,7 @@ After `max_attempts` failures the slot is *exhausted*. It is not offered again u
 from __future__ import annotations
 
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.v2alpha1 import STARTUP_FAILURE_REASONS, Call, ClaimPhase, LastClaim, Reason
 from homelab_autoscaler.claim.sources import SOURCES
@@ -19,6 +19,17 @@ from homelab_autoscaler.claim.sources import SOURCES
 if TYPE_CHECKING:
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.settings import Settings
+
+_MIN_BACKOFF: Final = timedelta(seconds=10)
+MAX_BACKOFF: Final = timedelta(minutes=5)
+_MAX_DOUBLINGS: Final = 8
+"""Keeps the delay from overflowing before `MAX_BACKOFF` is applied."""
+
+
+def creation_backoff(failures: int) -> timedelta:
+    """Return how long a source waits before it requests a machine again after this many consecutive failures."""
+    doublings = min(max(failures - 1, 0), _MAX_DOUBLINGS)
+    return min(_MIN_BACKOFF * (1 << doublings), MAX_BACKOFF)
 
 
 def is_exhausted(last_claim: LastClaim | None, now: datetime, settings: Settings) -> bool:
@@ -39,15 +50,19 @@ def exhausted_until(last_claim: LastClaim | None, settings: Settings) -> datetim
     return last_claim.streak_at + timedelta(seconds=settings.exhausted_after)
 
 
-def next_attempt(last_claim: LastClaim | None, call: Call, now: datetime, settings: Settings) -> int:
+def next_attempt(
+    last_claim: LastClaim | None, call: Call, now: datetime, settings: Settings, *, is_successor: bool = False
+) -> int:
     """Return the attempt number for a new claim: one more than the last during a streak, otherwise 1.
 
-    An exhausted slot restarts at 1 for a manual claim, and for any claim after the cooldown.
+    An exhausted slot restarts at 1 for a manual claim, and for any claim after the cooldown. A successor, such as the
+    renewal of a manual claim, does not count as a manual claim here.
     """
     if last_claim is None or last_claim.streak_at is None:
         return 1
     out_of_attempts = last_claim.attempt >= settings.max_attempts
-    if out_of_attempts and (SOURCES[call].resets_attempts or not is_exhausted(last_claim, now, settings)):
+    resets_attempts = SOURCES[call].resets_attempts and not is_successor
+    if out_of_attempts and (resets_attempts or not is_exhausted(last_claim, now, settings)):
         return 1
     return last_claim.attempt + 1
 

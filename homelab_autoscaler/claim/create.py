@@ -120,8 +120,8 @@ class ClaimRequest:
         expires_at: When the claim expires. None keeps it until it is released. The CRD allows this only for manual
             claims.
         annotations: Additional annotations for the claim.
-        handover_from: None for an ordinary claim. For a claim that takes over a running machine, the UID of the active
-            claim that it replaces, or "" if there is none.
+        handover_from: None for an ordinary claim. For a successor, the UID of the active claim that it replaces,
+            or "" if there is none.
     """
 
     source: ClaimSource

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.slot.freeze import ActiveFreeze
 
+STILL_REQUESTED: Final = "StillRequested"
 _CLAIM_CONDITION_TYPES: Final = {
     SlotCondition.JOB_FAILED.value: ClaimCondition.JOB_FAILED.value,
     SlotCondition.LOCKED.value: ClaimCondition.LOCKED.value,
@@ -74,6 +75,11 @@ def never_used(slot_name: str, until: datetime) -> Condition:
         f"on, run `homelab-autoscaler claim {slot_name}`"
     )
     return new_condition(SlotCondition.WAITING, True, "NeverClaimed", message)
+
+
+def still_requested(message: str) -> Condition:
+    """Return the condition for a machine whose claim has ended, and that waits for its next claim."""
+    return new_condition(SlotCondition.WAITING, True, STILL_REQUESTED, message)
 
 
 def earlier_shutdown_possible(until: datetime) -> Condition:

@@ -23,12 +23,12 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.control_plane import control_plane_marker
 from homelab_api.meta import format_duration, format_time
-from homelab_api.v2alpha1 import PowerState, SlotCondition
+from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
 from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle import conditions, events, power_on
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
-from homelab_autoscaler.lifecycle.handover import find_successor_request
+from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request, successor_due_at
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.pause import ClaimPause, cordon_pause_end
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
@@ -44,7 +44,6 @@ Guard = Callable[[GuardInput], Blocked | None]
 # Reasons that other modules react to.
 ADOPTING: Final = "Adopting"
 DEVICE_COOLDOWN: Final = "DeviceCooldown"
-HANDOVER: Final = "Handover"
 KEPT_ON: Final = "PoweredOnManually"
 POWERED_ON_BY_OWNER: Final = "PoweredOnByOwner"
 
@@ -200,10 +199,9 @@ def still_requested(inputs: GuardInput) -> Blocked | None:
     request = find_successor_request(inputs.snapshot, inputs.operator)
     if request is None:
         return None
-    message = f"{request.source.description} requests the machine, so it stays on and gets a new claim"
-    if inputs.snapshot.power is PowerState.OFF:
-        message += " when its node is Ready"
-    return Blocked(HANDOVER, message, inputs.after(inputs.settings.retry_interval))
+    due_at = successor_due_at(inputs.snapshot, inputs.settings)
+    waiting = conditions.still_requested(describe_successor(inputs.snapshot, request, due_at))
+    return Blocked.from_condition(waiting, inputs.after(inputs.settings.retry_interval))
 
 
 def kept_on(inputs: GuardInput) -> Blocked | None:

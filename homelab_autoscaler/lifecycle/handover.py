@@ -1,11 +1,11 @@
-"""Hands a running machine from one claim to the next without a power cycle.
+"""Decides which claim follows a slot's last one, so that a machine that is still requested is not powered off.
 
-When a claim ends while another source requests the machine, that source gets a *successor* claim. The shutdown guard
-`still_requested` keeps the machine on until the successor exists. From then on, the usual rules for two claims apply:
-the predecessor fails as Superseded, the drain is aborted, and the successor takes over the finalizer and the pending
-shutdown. The successor is the only write, so a crash cannot leave a handover half done.
+When a claim ends while a schedule or a manual request wants the machine, that source gets a *successor* claim. The
+shutdown guard `still_requested` keeps the machine on until the successor exists. From then on, the usual rules for two
+claims apply: the predecessor fails as Superseded, the drain is aborted, and the successor takes over the finalizer and
+the pending shutdown. The successor is the only write, so a crash cannot leave a handover half done.
 
-This module only decides. `controllers/slot/next_claim.py` creates the successor. See docs/design/claims.md.
+This module writes nothing. `controllers/slot/next_claim.py` creates the successor. See docs/design/claims.md.
 """
 
 from __future__ import annotations
@@ -13,33 +13,81 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.v2alpha1 import Reason
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import PowerState, Reason
+from homelab_autoscaler.claim.attempts import creation_backoff, exhausted_until, is_exhausted
+from homelab_autoscaler.claim.create import ClaimRequest
+from homelab_autoscaler.claim.manual_request import find_claim_to_renew, is_open_ended
+from homelab_autoscaler.claim.sources import MANUAL, source_of
 from homelab_autoscaler.claim.transitions import demands_power_off
 
 if TYPE_CHECKING:
+    from datetime import datetime
+
     from homelab_api.v2alpha1 import NodeClaim
-    from homelab_autoscaler.claim.create import ClaimRequest
     from homelab_autoscaler.lifecycle.guard_types import OperatorState
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.settings import Settings
+
+
+def find_manual_request(snapshot: SlotSnapshot, operator: OperatorState) -> NodeClaim | None:
+    """Return the claim that the slot's `manual-request` annotation should name, or None if there is no such request."""
+    claim = snapshot.owning_claim
+    if claim is not None and claim.wants_machine and source_of(claim) is MANUAL:
+        return claim if is_open_ended(claim) else None  # The user's latest claim replaces an earlier request.
+    failed = find_claim_to_renew(snapshot.slot, snapshot.claims)
+    if failed is None or snapshot.is_reclaimed or (claim is not None and demands_power_off(claim)):
+        return None
+    return None if operator.schedule_objection(snapshot, failed) else failed
 
 
 def find_successor_request(snapshot: SlotSnapshot, operator: OperatorState) -> ClaimRequest | None:
-    """Return the claim that keeps the machine on after its owning claim, or None if the machine is to be shut down.
+    """Return the claim that follows the owning claim, or None if the machine is to be shut down when that claim ends.
 
-    Only sources that the operator can ask are considered. Users and Cluster Autoscaler create their own successors.
+    Only sources that the operator can ask are considered. The `claim` command and Cluster Autoscaler create their own
+    successors.
     """
-    if not _accepts_claims(snapshot) or _must_power_off(snapshot):
+    slot, manual = snapshot.slot, find_manual_request(snapshot, operator)
+    is_withheld = slot.deleting or names.ANNOTATION_POWER_CYCLE_TEST in slot.metadata.annotations
+    if is_withheld or snapshot.is_reclaimed or snapshot.identity.wrong_machine_message:
         return None
-    return operator.schedule_request(snapshot)
+    if _must_power_off(snapshot, has_manual_request=manual is not None):
+        return None
+    if manual is not None:
+        annotations = {
+            key: value for key, value in manual.metadata.annotations.items() if key == ANNOTATION_OUTSIDE_WINDOW
+        }
+        return ClaimRequest(MANUAL, manual.spec.max_node_provision_time, annotations=annotations)
+    return None if slot.spec.paused else operator.schedule_request(snapshot)
 
 
-def _accepts_claims(snapshot: SlotSnapshot) -> bool:
-    slot = snapshot.slot
-    is_withheld = slot.deleting or slot.spec.paused or names.ANNOTATION_POWER_CYCLE_TEST in slot.metadata.annotations
-    return not (is_withheld or snapshot.is_reclaimed or snapshot.identity.wrong_machine_message)
+def successor_due_at(snapshot: SlotSnapshot, settings: Settings) -> datetime | None:
+    """Return when the successor may be created, or None if it waits for the node or for a user."""
+    claim, last, now = snapshot.owning_claim, snapshot.slot.status.last_claim, snapshot.now
+    if snapshot.power is PowerState.ON or (claim is not None and claim.active):
+        return now
+    if snapshot.is_kubelet_running:
+        return None  # The machine is booting by itself, and a claim would send it a power-on command.
+    if is_exhausted(last, now, settings):
+        return exhausted_until(last, settings)
+    if last is None or last.finished_at is None or last.finished_at > now:  # A future time is from a wrong clock.
+        return now
+    return last.finished_at + creation_backoff(last.attempt)
 
 
-def _must_power_off(snapshot: SlotSnapshot) -> bool:
+def describe_successor(snapshot: SlotSnapshot, request: ClaimRequest, due_at: datetime | None) -> str:
+    """Return a message that states who requests the machine, and when it gets its next claim."""
+    requested = f"{request.source.description} still requests the machine"
+    if snapshot.power is PowerState.ON:
+        return f"{requested}, so it stays on and gets a new claim"
+    if due_at is not None and due_at <= snapshot.now:
+        return f"{requested}, so it gets a new claim"
+    when = f"at {format_time(due_at.replace(microsecond=0))}, or " if due_at else ""
+    return f"{requested}. It gets a new claim {when}as soon as its node is Ready"
+
+
+def _must_power_off(snapshot: SlotSnapshot, *, has_manual_request: bool) -> bool:
     """Return whether the way in which the last claim ended rules out a handover."""
     claim = snapshot.owning_claim
     if claim is None:
@@ -49,7 +97,10 @@ def _must_power_off(snapshot: SlotSnapshot) -> bool:
         return True
     if claim.active:
         return False
-    return not snapshot.is_kubelet_running or _is_failed_boot(snapshot, claim)
+    if snapshot.is_kubelet_running:
+        return _is_failed_boot(snapshot, claim)
+    # After a power cut, the machine may start to boot at any moment. A shutdown between two renewals could hit it.
+    return not (has_manual_request and (claim.is_successor or claim.status.ready_at is not None))
 
 
 def _is_failed_boot(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
+from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.lifecycle import pause
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
@@ -525,6 +526,8 @@ class SlotSnapshot:
         """
         if self.is_reclaimed or self.freeze is not None or self.unusable_node_wait:
             return True
+        if self.power is PowerState.OFF and find_claim_to_renew(self.slot, self.claims):
+            return False
         return matching_rule(self.decision_input()).name in _SETTLED_RULES
 
     def decision_input(self, *, ignore_job_uid: str = "") -> Input:

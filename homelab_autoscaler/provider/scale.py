@@ -20,6 +20,7 @@ from homelab_api.core import CoreNode
 from homelab_api.meta import KubeObject, format_time
 from homelab_api.v2alpha1 import ClaimPhase, NodeClaim, NodeReclaim, Reason
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
+from homelab_autoscaler.claim.manual_request import carries_request
 from homelab_autoscaler.claim.sources import AUTOSCALER, source_of
 from homelab_autoscaler.provider.errors import CallError, ErrorCode
 from homelab_autoscaler.provider.state.view import is_node_ready_or_new
@@ -128,6 +129,8 @@ class Scaler:
                     log.info("nothing to delete", group=view.id, node=str(ref), reason=target.reason)
                     if target.warning:
                         warn(target.warning)
+                elif _is_awaited_by_user(view, target.claim):
+                    warn(f"machine {target.claim.slot_name} is kept, because a user has claimed it without an end")
                 else:
                     claims_by_uid[target.claim.uid] = target.claim
             claims = list(claims_by_uid.values())
@@ -163,6 +166,7 @@ class Scaler:
             view = self._read_group(group_id)
             requested = [instance.claim for instance in view.instances if instance.claim.wants_machine]
             unregistered = [claim for claim in requested if not self._pool.has_registered_node(claim)]
+            unregistered = [claim for claim in unregistered if not _is_awaited_by_user(view, claim)]
             autoscaler_claims = [claim for claim in unregistered if source_of(claim).cancelled_first]
             try:
                 released = self._cancel_claims(autoscaler_claims, -delta)
@@ -370,6 +374,11 @@ def _not_enough_slots_error(view: GroupView, delta: int, free: int, rejections: 
     if reasons:
         message += f" ({'; '.join(reasons)})"
     return CallError(ErrorCode.FAILED_PRECONDITION, message)
+
+
+def _is_awaited_by_user(view: GroupView, claim: NodeClaim) -> bool:
+    """Return whether the claim is starting a machine for a manual request, which deleting the claim would end."""
+    return claim.is_starting_up and any(carries_request(slot, claim) for slot in view.slots)
 
 
 def _creation_order(claim: NodeClaim) -> tuple[str, str]:

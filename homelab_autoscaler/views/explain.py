@@ -25,7 +25,9 @@ from homelab_api.v2alpha1 import (
     SlotCondition,
 )
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
+from homelab_autoscaler.claim.manual_request import carries_request, find_claim_to_renew
 from homelab_autoscaler.claim.sources import ADOPTION, source_of
+from homelab_autoscaler.claim.transitions import can_hand_over
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.display_status import display_status
 from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
@@ -197,18 +199,14 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
     if _is_job_stuck(snapshot):
         return "Its power Job cannot start. The Job continues once you fix the cause."
     is_claimed = claim is not None and claim.wants_machine
+    if not is_claimed and find_claim_to_renew(snapshot.slot, snapshot.claims):
+        return "A user has claimed it without an end, so the operator keeps claiming it until you run `unclaim`."
     stays_off = "It stays off until Cluster Autoscaler, a schedule or a user claims it."
     if snapshot.slot.spec.paused:
         stays_off = "It stays off. Its slot is paused (spec.paused), so it is not offered for new claims."
     elif closed_schedule is not None:
         stays_off = _sentence(closed_schedule.message)
-    stays_on = "It stays on until its claim is released."
-    if claim is not None and claim.spec.call is Call.SCHEDULE:
-        stays_on = "It stays on until the window of its schedule closes."
-    elif claim is not None and claim.spec.expires_at:
-        stays_on = "It stays on until its claim expires."
-    elif claim is not None and not source_of(claim).protects_from_scale_down:
-        stays_on = "It stays on until Cluster Autoscaler scales it down or you release its claim."
+    stays_on = _describe_end_of_claim(snapshot)
     becomes_ready = "It becomes Ready as soon as its node can accept pods."
     return {
         DisplayStatus.OFF: stays_off,
@@ -229,6 +227,20 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
         DisplayStatus.UNMANAGED: "The operator does not power it on or off until you correct the configuration.",
         DisplayStatus.UNKNOWN: "Its power state stays unknown until its node is Ready or a shutdown succeeds.",
     }[status]
+
+
+def _describe_end_of_claim(snapshot: SlotSnapshot) -> str:
+    claim = snapshot.owning_claim
+    stays_on = "It stays on until its claim is released."
+    if claim is not None and claim.spec.call is Call.SCHEDULE:
+        stays_on = "It stays on until the window of its schedule closes."
+    elif claim is not None and claim.spec.expires_at:
+        stays_on = "It stays on until its claim expires."
+    elif claim is not None and carries_request(snapshot.slot, claim):
+        stays_on = "It stays on until its claim is released. If the claim fails, the operator claims it again."
+    elif claim is not None and not source_of(claim).protects_from_scale_down:
+        stays_on = "It stays on until Cluster Autoscaler scales it down or you release its claim."
+    return stays_on
 
 
 def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) -> Iterator[Deadline]:
@@ -280,6 +292,9 @@ def _actions(
         return
     if claim is not None and claim.wants_machine:
         yield Action("Release the claim, which drains and powers off the machine", commands.own("unclaim", slot.name))
+    elif find_claim_to_renew(slot, snapshot.claims):
+        yield Action("Try again now", commands.own("claim", slot.name, *(["--force"] if closed_schedule else [])))
+        yield Action("Stop requesting the machine", commands.own("unclaim", slot.name))
     else:
         yield _claim_action(snapshot, status, commands, closed_schedule)
     if snapshot.is_reclaimable:
@@ -327,6 +342,8 @@ def _claim_action(
         description = "Power the machine on"
     elif status is DisplayStatus.KEPT_ON and snapshot.owning_claim is None:
         description = "Keep the machine on"
+    elif snapshot.owning_claim is not None and can_hand_over(snapshot.owning_claim):
+        description = "Stop the drain and keep the machine on"
     else:
         description = "Claim the machine again after it has been powered off"
     if closed_schedule is None:

@@ -12,7 +12,9 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, Node, NodeClaim, SlotCondition
+from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import ADOPTION, source_of
+from homelab_autoscaler.lifecycle.conditions import STILL_REQUESTED
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.phase import unusable_reason
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -85,6 +87,11 @@ def summarize_slots(snapshot: PoolSnapshot) -> list[SlotSummary]:
 def summarize_slot(machine: MachineObjects, slot_schedules: SlotSchedules) -> SlotSummary:
     """Return the row for one slot. `slot_schedules` evaluates whether its schedule's window is open."""
     slot, claim = machine.slot, machine.claim
+    reason = _blocking_reason(slot, claim) or _status_reason(machine, slot_schedules)
+    if claim is None and find_claim_to_renew(slot, machine.claims):
+        # A condition such as Exhausted must not hide that the operator keeps trying.
+        waiting = (entry.message for entry in slot.status.conditions if entry.reason == STILL_REQUESTED)
+        reason = next(waiting, f"requested by a user; {reason}")
     return SlotSummary(
         slot=slot.name,
         group=slot.group,
@@ -94,7 +101,7 @@ def summarize_slot(machine: MachineObjects, slot_schedules: SlotSchedules) -> Sl
         claim=claim.name if claim else "",
         claim_deleting=claim is not None and claim.deleting,
         since=slot.status.display_status_since,
-        reason=_blocking_reason(slot, claim) or _status_reason(machine, slot_schedules),
+        reason=reason,
     )
 
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import NodeClaim
-from homelab_autoscaler.claim.sources import source_of
+from homelab_autoscaler.claim.sources import MANUAL_POWER_ON, source_of
 from homelab_autoscaler.claim.transitions import can_hand_over
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.webhook.rejection import reject
@@ -82,7 +82,8 @@ class ClaimValidator:
         if slot.deleting:
             yield FieldCause("spec.slotRef", f'Forbidden: slot "{slot.name}" is being deleted', "FieldValueForbidden")
         for other in self._claims_of_slot(claim.namespace, claim.slot_name):
-            if other.active and other.name != claim.name and not can_hand_over(other):
+            is_replaceable = can_hand_over(other) or (other.wants_machine and source_of(other) is MANUAL_POWER_ON)
+            if other.active and other.name != claim.name and not is_replaceable:
                 yield FieldCause(
                     "spec.slotRef",
                     f'Forbidden: slot "{slot.name}" already has the active NodeClaim "{other.name}" in phase '

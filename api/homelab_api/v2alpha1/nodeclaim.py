@@ -182,7 +182,7 @@ class NodeClaim(TolerantObject):
 
     @property
     def is_successor(self) -> bool:
-        """Whether the claim was created to take over a running machine in a handover."""
+        """Whether the claim was created in a handover, or to renew a manual request."""
         return names.ANNOTATION_HANDOVER in self.metadata.annotations
 
     def condition(self, condition_type: str) -> Condition | None:

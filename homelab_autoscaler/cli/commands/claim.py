@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from dataclasses import replace
 from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final
@@ -15,6 +16,7 @@ from homelab_api.meta import format_time, parse_duration
 from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, Node, NodeClaim, Reason, SlotCondition
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.lookup import list_claims_for_slots
+from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import MANUAL, MANUAL_POWER_ON, source_of
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.commands.freeze import frozen_pool_warning
@@ -72,8 +74,10 @@ def claim(
 ) -> None:
     """Power on machines and keep them on until you run `unclaim`. Cluster Autoscaler does not remove them.
 
-    With --for or --until, the claim expires automatically. If you have already claimed the machine, these flags change
-    when that claim expires.
+    If the claim fails, for example in a power cut, the operator claims the machine again.
+
+    With --for or --until, the claim expires automatically and is not renewed. If you have already claimed the machine,
+    these flags change when that claim expires.
 
     Examples:
         # Power on a machine and wait until it can accept pods
@@ -90,7 +94,8 @@ def claim(
 
         def claim_slot(slot: Node) -> Goal:
             manual_claim = _find_manual_claim(cluster.client, slot) if expires_at or seconds else None
-            if manual_claim is None:
+            # The claim of a manual power-on must expire, so a claim without an end replaces it.
+            if manual_claim is None or (expires_at is None and source_of(manual_claim) is MANUAL_POWER_ON):
                 manual_claim = _create_claim(cluster, slot, expires_at, read_at, force=force)
             elif expires_at is not None:
                 _update_expiry(cluster.client, manual_claim, expires_at, cluster.clock.now())
@@ -113,7 +118,9 @@ def _create_claim(
     factory = ClaimFactory(client, clock, read_settings(flag_values={}))
     try:
         claims = list_claims_for_slots(client, slot.namespace, {slot.name})
-        created = factory.create(slot, request.succeeding(claims), read_at=read_at)
+        kept_on = next((entry for entry in claims if entry.wants_machine and source_of(entry) is MANUAL_POWER_ON), None)
+        request = replace(request, handover_from=kept_on.uid) if kept_on else request.succeeding(claims)
+        created = factory.create(slot, request, read_at=read_at)
     except SlotUnavailableError as error:
         raise CommandError(str(error)) from error
     if created.spec.expires_at != expires_at:
@@ -260,13 +267,16 @@ def _find_claim_or_slot(cluster: Cluster, name: str) -> NodeClaim | Node:
 
 
 def _release(cluster: Cluster, target: NodeClaim | Node, *, force: bool) -> Goal | None:
-    """Release the claim, or the slot's active claim, and print the confirmation."""
+    """Release the claim or the slot's active claim, end the slot's manual request, and print the confirmation."""
+    had_request = _end_manual_request(cluster.client, target)
     if isinstance(target, Node):
         claims = list_claims_for_slots(cluster.client, target.namespace, {target.name})
         active = [candidate for candidate in claims if candidate.active]
         if not active:
             if force and _force_unclaimed_drain(cluster.client, target, claims):
                 typer.echo(f"{target.name} will be powered off; pods that cannot be evicted are deleted")
+                return _power_off_goal(cluster, target)
+            if had_request:
                 return _power_off_goal(cluster, target)
             raise CommandError(
                 f"{target.name} has no active claim. If it is still on, run "
@@ -289,6 +299,20 @@ def _release(cluster: Cluster, target: NodeClaim | Node, *, force: bool) -> Goal
     except NotFoundError:
         return None  # A claim can outlive its slot.
     return _power_off_goal(cluster, slot)
+
+
+def _end_manual_request(client: Client, target: NodeClaim | Node) -> bool:
+    """Delete the failed claim that the operator would otherwise renew. Return whether the slot had one."""
+    try:
+        slot = target if isinstance(target, Node) else client.get(Node, target.slot_name, target.namespace)
+        failed = find_claim_to_renew(slot, list_claims_for_slots(client, slot.namespace, {slot.name}))
+        if failed is None:
+            return False
+        client.delete(NodeClaim, failed.name, failed.namespace, uid=failed.uid)
+    except NotFoundError:
+        return False
+    typer.echo(f'nodeclaim "{failed.name}" deleted; the operator stops renewing it')
+    return True
 
 
 def _force_unclaimed_drain(client: Client, slot: Node, claims: list[NodeClaim]) -> bool:

@@ -33,7 +33,7 @@ from homelab_autoscaler.controllers.claim.cleanup import (
 )
 from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
 from homelab_autoscaler.controllers.slot import conditions
-from homelab_autoscaler.controllers.slot.next_claim import hand_over
+from homelab_autoscaler.controllers.slot.next_claim import hand_over, record_manual_request
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.pause import ClaimPause, updated_claim_pause
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
@@ -88,7 +88,9 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
     if claim.deleting:
         return reconcile_deleting(deps, snapshot, claim)
     if claim.status.attempt == 0:  # Not assigned yet. The first attempt is 1.
-        if claim.is_successor and snapshot.extra_claims:  # The number follows from how the predecessor ends.
+        # A successor's number follows from how its predecessor ends. A manual request is recorded before its claim
+        # can start the machine or fail.
+        if (claim.is_successor and snapshot.extra_claims) or record_manual_request(deps, snapshot).stop:
             return deps.after_requeue_delay(snapshot.now)
         claim = _assign_attempt(deps, snapshot, claim)
     if _is_finalizer_missing(snapshot, claim):
@@ -223,8 +225,10 @@ def _assign_attempt(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     slot = snapshot.slot
     for finished in sorted(claims_to_summarize(snapshot), key=lambda entry: entry.status.finished_at or snapshot.now):
         slot = record_summary(deps, slot, finished)
-    last_claim = slot.status.last_claim
-    return deps.claim_status.set_attempt(claim, next_attempt(last_claim, claim.spec.call, snapshot.now, deps.settings))
+    attempt = next_attempt(
+        slot.status.last_claim, claim.spec.call, snapshot.now, deps.settings, is_successor=claim.is_successor
+    )
+    return deps.claim_status.set_attempt(claim, attempt)
 
 
 def _find_exceeded_startup_limit(

@@ -29,6 +29,7 @@ from homelab_api.v2alpha1 import (
     SlotCondition,
 )
 from homelab_autoscaler.claim.attempts import needs_summary, summarize_claim
+from homelab_autoscaler.claim.manual_request import carries_request
 from homelab_autoscaler.claim.transitions import end_reason
 from homelab_autoscaler.controllers.claim.heartbeat import update_kubelet_alive_condition
 from homelab_autoscaler.lifecycle import power_on
@@ -277,13 +278,15 @@ def _remove_finalizer(deps: ControllerDependencies, claim: NodeClaim) -> None:
 
 
 def _delete_after_ttl(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
-    """Delete a finished claim after its TTL, unless one of its Jobs is still running."""
+    """Delete a finished claim after its TTL, unless one of its Jobs is still running or it awaits its renewal."""
     finished_at = claim.status.finished_at or claim.metadata.creation_timestamp or snapshot.now
     min_ttl = deps.settings.min_claim_ttl
     ttl = max(ttl_seconds(deps, claim), min_ttl)
     delete_at = finished_at + timedelta(seconds=ttl)
     if snapshot.now < delete_at:
         return delete_at
+    if carries_request(snapshot.slot, claim):
+        return None
     if _has_unfinished_job(snapshot, claim):
         return snapshot.now + timedelta(seconds=deps.settings.finalizer_poll)
     delete_claim(deps, claim)

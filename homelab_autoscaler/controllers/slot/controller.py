@@ -22,6 +22,7 @@ from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.slot import (
     cleanup,
     finalizer,
+    next_claim,
     operations,
     pending_shutdown,
     power_on,
@@ -46,6 +47,7 @@ Step: TypeAlias = "Callable[[ControllerDependencies, SlotSnapshot], StepResult]"
 
 REPAIR_STEPS: Final[tuple[Step, ...]] = (
     pending_shutdown.sync,
+    next_claim.record_manual_request,
     cleanup.finish_missed_return,
     cleanup.delete_tampered_jobs,
     power_on.record_power_on,
@@ -75,6 +77,7 @@ POWER_STEPS: Final[tuple[Step, ...]] = (
     cleanup.clear_stale_lock,
     cleanup.record_machine_identity,
     cleanup.clean_up_powered_off,
+    next_claim.renew_manual_request,
     cleanup.probe_power_device,
 )
 """These run in order until a result has `stop` set."""

@@ -12,9 +12,9 @@ from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.controllers.slot.status import check_config, copy_waits_to_claim, publish_if_changed
-from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle import conditions, events
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
-from homelab_autoscaler.lifecycle.guards import ADOPTING, HANDOVER, POWERED_ON_BY_OWNER
+from homelab_autoscaler.lifecycle.guards import ADOPTING, POWERED_ON_BY_OWNER
 from homelab_autoscaler.lifecycle.transition import TransitionContext
 from homelab_autoscaler.phase import Operation, RuleName, matching_rule, next_event
 from homelab_autoscaler.slot.freeze import FreezeCause
@@ -73,7 +73,7 @@ def _describe_operation(snapshot: SlotSnapshot, operation: Operation, blocked: B
         return f"adopt the running machine {name} into pool {snapshot.slot.group} (adoptRunningMachines)"
     if blocked is not None and blocked.reason == POWERED_ON_BY_OWNER:
         return f"leave machine {name} on, because its owner powered it on"
-    if blocked is not None and blocked.reason == HANDOVER:
+    if blocked is not None and blocked.reason == conditions.STILL_REQUESTED:
         return f"keep machine {name} on: {blocked.message}"
     if blocked is not None and blocked.effect is Effect.CANCEL:
         return f"leave machine {name} unchanged: {blocked.message}"

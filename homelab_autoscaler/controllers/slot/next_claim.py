@@ -1,4 +1,7 @@
-"""Creates the claim that follows a slot's last one. `lifecycle/handover.py` decides whether there is such a claim."""
+"""Records a slot's manual request and creates successor claims. `lifecycle/handover.py` makes the decisions.
+
+Each write is decided again on an uncached read, because a stale cache could undo a user's delete.
+"""
 
 from __future__ import annotations
 
@@ -7,38 +10,79 @@ from typing import TYPE_CHECKING
 
 import structlog
 
-from homelab_api.v2alpha1 import PowerState
+from homelab_api import names
+from homelab_autoscaler.claim.attempts import needs_summary
 from homelab_autoscaler.claim.create import SlotUnavailableError
 from homelab_autoscaler.claim.deadlines import is_expired
 from homelab_autoscaler.claim.names import is_next_name_free
-from homelab_autoscaler.lifecycle.handover import find_successor_request
+from homelab_autoscaler.claim.sources import MANUAL
+from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
+from homelab_autoscaler.lifecycle import conditions, handover
 from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
+from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 
 if TYPE_CHECKING:
+    from homelab_autoscaler.claim.create import ClaimRequest
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
 log = structlog.get_logger(__name__)
 
 
+def record_manual_request(deps: ControllerDependencies, cached: SlotSnapshot) -> StepResult:
+    """Set, move or remove the slot's `manual-request` annotation. An invalid value is removed too."""
+    snapshot = deps.uncached_snapshots.read(*cached.key) if _annotation_changes(deps, cached) else None
+    if snapshot is None:
+        return CONTINUE
+    if changes := _annotation_changes(deps, snapshot):
+        patch_slot_metadata(deps.client, snapshot.slot, {"annotations": changes})
+    return stop_and_requeue(deps, cached)
+
+
+def _annotation_changes(deps: ControllerDependencies, snapshot: SlotSnapshot) -> dict[str, str | None]:
+    claim = handover.find_manual_request(snapshot, RunningOperatorState(deps))
+    key, value = names.ANNOTATION_MANUAL_REQUEST, claim.uid if claim else None
+    return {} if snapshot.slot.metadata.annotations.get(key) == value else {key: value}
+
+
+def renew_manual_request(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Claim a machine that is off again for its manual request, or report the backoff."""
+    request = handover.find_successor_request(snapshot, RunningOperatorState(deps))
+    if request is None or request.source is not MANUAL or any(claim.active for claim in snapshot.claims):
+        return CONTINUE
+    if hand_over(deps, snapshot):
+        return stop_and_requeue(deps, snapshot)
+    due_at = handover.successor_due_at(snapshot, deps.settings)
+    waiting = conditions.still_requested(handover.describe_successor(snapshot, request, due_at))
+    return StepResult(due_at and max(due_at, deps.after_requeue_delay(snapshot.now)), (waiting,))
+
+
 def hand_over(deps: ControllerDependencies, cached: SlotSnapshot) -> bool:
-    """Create the successor of the owning claim if one is due and need not wait. Return whether it was created."""
-    snapshot = deps.uncached_snapshots.read(*cached.key)  # A stale cache could undo a user's delete.
-    request = find_successor_request(snapshot, RunningOperatorState(deps)) if snapshot else None
+    """Create the successor of the owning claim if it is due. Return whether it was created."""
+    snapshot = deps.uncached_snapshots.read(*cached.key) if _due_request(deps, cached) else None
+    request = _due_request(deps, snapshot) if snapshot else None
     if snapshot is None or request is None:
         return False
-    claim = snapshot.owning_claim
-    if claim is not None and claim.wants_machine and not is_expired(claim, snapshot.now):
-        return False  # The claim was extended, or it is the successor.
-    predecessor_uid = claim.uid if claim is not None and claim.active else ""
-    # Without a predecessor, wait for the node. The claim would otherwise power on a machine that is already booting.
-    if not predecessor_uid and not (
-        snapshot.power is PowerState.ON and is_next_name_free(snapshot.slot, snapshot.claims)
-    ):
-        return False
     try:
-        deps.claim_factory.create(snapshot.slot, replace(request, handover_from=predecessor_uid), read_at=None)
+        deps.claim_factory.create(snapshot.slot, request, read_at=None)
     except SlotUnavailableError as error:
         log.info("could not hand over machine", slot=snapshot.slot.name, error=str(error))
         return False
     return True
+
+
+def _due_request(deps: ControllerDependencies, snapshot: SlotSnapshot) -> ClaimRequest | None:
+    claim = snapshot.owning_claim
+    if claim is not None and claim.wants_machine and not is_expired(claim, snapshot.now):
+        return None  # The claim was extended, or it is the successor.
+    request = handover.find_successor_request(snapshot, RunningOperatorState(deps))
+    due_at = handover.successor_due_at(snapshot, deps.settings)
+    if request is None or due_at is None or snapshot.now < due_at:
+        return None
+    if claim is not None and claim.active:
+        return replace(request, handover_from=claim.uid)
+    # The name and the backoff follow from the slot's `status.lastClaim`, so it must be up to date.
+    slot, claims = snapshot.slot, snapshot.claims
+    if any(needs_summary(other, slot.status.last_claim) for other in claims) or not is_next_name_free(slot, claims):
+        return None
+    return replace(request, handover_from="")

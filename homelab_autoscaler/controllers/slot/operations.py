@@ -21,7 +21,7 @@ from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResul
 from homelab_autoscaler.lifecycle import conditions, events
 from homelab_autoscaler.lifecycle.fsm import NodeFSM
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
-from homelab_autoscaler.lifecycle.guards import ADOPTING, HANDOVER, KEPT_ON, POWERED_ON_BY_OWNER
+from homelab_autoscaler.lifecycle.guards import ADOPTING, KEPT_ON, POWERED_ON_BY_OWNER
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.lock import LockHeldError, LockKind, read_lock
 from homelab_autoscaler.lifecycle.monitor import end_if_finished, needs_monitor
@@ -191,7 +191,7 @@ def _interrupt_drain(deps: ControllerDependencies, snapshot: SlotSnapshot, block
 
 def _act_instead_of_shutdown(deps: ControllerDependencies, ctx: TransitionContext, blocked: Blocked) -> StepResult:
     """Claim or reclaim the machine if a guard blocked its shutdown for that purpose. Either keeps it powered on."""
-    if blocked.reason == HANDOVER:
+    if blocked.reason == conditions.STILL_REQUESTED:
         hand_over(deps, ctx.snapshot)
     if blocked.reason == ADOPTING:
         return _adopt(deps, ctx.snapshot)

@@ -9,12 +9,11 @@ values that the controller should store there.
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from datetime import timedelta
 from enum import StrEnum
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from datetime import datetime
+    from datetime import datetime, timedelta
 
     from homelab_api.fivespot.v1alpha1 import (
         ClaimRef,
@@ -26,17 +25,6 @@ if TYPE_CHECKING:
     )
     from homelab_api.meta import Condition
     from homelab_autoscaler.slot.reclaim_request import ReclaimRequest
-
-_MIN_BACKOFF: Final = timedelta(seconds=10)
-MAX_BACKOFF: Final = timedelta(minutes=5)
-_MAX_DOUBLINGS: Final = 8
-"""Keeps the delay from overflowing before `MAX_BACKOFF` is applied."""
-
-
-def creation_backoff(failures: int) -> timedelta:
-    """Return how long a backend waits after this many consecutive failures to provide a machine."""
-    doublings = min(max(failures - 1, 0), _MAX_DOUBLINGS)
-    return min(_MIN_BACKOFF * (1 << doublings), MAX_BACKOFF)
 
 
 class RemovalCause(StrEnum):

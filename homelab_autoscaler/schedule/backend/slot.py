@@ -24,7 +24,7 @@ from homelab_api.fivespot.v1alpha1 import (
 )
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimPhase, NodeReclaim, PowerState, Reason, ReclaimSource
-from homelab_autoscaler.claim.attempts import exhausted_until
+from homelab_autoscaler.claim.attempts import MAX_BACKOFF, creation_backoff, exhausted_until
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
 from homelab_autoscaler.claim.create import ClaimFactory, SlotUnavailableError
 from homelab_autoscaler.claim.sources import SCHEDULE
@@ -40,13 +40,11 @@ from homelab_autoscaler.reclaim.auto_return import (
 )
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.schedule.backend.base import (
-    MAX_BACKOFF,
     BackendResult,
     MachineRefs,
     ObservedMachine,
     RemovalCause,
     RemovalRequest,
-    creation_backoff,
 )
 from homelab_autoscaler.schedule.slot_schedule import (
     ignores_schedule,

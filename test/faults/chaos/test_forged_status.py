@@ -39,7 +39,9 @@ FORGED_CLAIM_STATUSES = [
 
 def claim_in_phase(cluster, phase):
     cluster.add_machine(boot_seconds=45)
-    claim = cluster.create_manual_claim("c")
+    claim = cluster.create_manual_claim(
+        "c", expiresAt="2026-03-05T09:00:00Z"
+    )  # A claim without an end would be renewed.
     cluster.until("booting", lambda: cluster.power() == "booting")
     if phase == "ready":
         cluster.until("ready", lambda: cluster.phase(claim) == "ready")

@@ -159,6 +159,24 @@ def test_window_that_opens_just_before_the_job_is_unsuspended_keeps_the_machine_
     assert "off" not in job_commands(cluster)
 
 
+@pytest.mark.requirement("HANDOVER-2", "HANDOVER-3")
+@pytest.mark.parametrize("successor", [Call.SCHEDULE, Call.MANUAL])
+@pytest.mark.matrix
+def test_manually_powered_on_machine_is_handed_over(cluster, cli, successor):
+    cluster.apply_group(manualPowerOn={"keepFor": "2m"})
+    cluster.add_machine(**FAST)
+    cluster.run(2)
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
+    cluster.until("kept on", lambda: requesting(cluster) == [(Call.MANUAL_POWER_ON, "ready")])
+    if successor is Call.SCHEDULE:
+        cluster.apply_schedule(schedule=windows((0, 60)))
+    else:
+        cli.claim(["m"])
+    cluster.advance_to("09:04")
+    assert requesting(cluster) == [(successor, "ready")]
+    assert job_commands(cluster) == []
+
+
 @pytest.mark.requirement("HANDOVER-4")
 @pytest.mark.parametrize("reason", ["DeletedByHand", "KillSwitch"])
 @pytest.mark.matrix

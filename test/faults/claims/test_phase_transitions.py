@@ -265,7 +265,9 @@ def test_overdue_claim_fails_and_late_machine_is_powered_off(cluster, phase):
     if phase == "pending":
         cluster.operator.reconcilers["slot"] = _PausedReconciler(cluster.operator.reconcilers["slot"])
     deadline = cluster.clock.now() + timedelta(seconds=45)
-    claim = cluster.create_manual_claim("mine", deadlineAt=deadline.isoformat().replace("+00:00", "Z"))
+    claim = cluster.create_manual_claim(
+        "mine", deadlineAt=deadline.isoformat().replace("+00:00", "Z"), expiresAt="2026-03-05T09:00:00Z"
+    )
     cluster.run(30)
     assert cluster.phase(claim) == phase
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=30)

@@ -43,7 +43,7 @@ def test_output_starts_with_the_answer_and_shows_internals_only_if_verbose(clust
         "m is on and ready because a user requested it.\n"
         "\n"
         "What happens next:\n"
-        "  It stays on until its claim is released.\n"
+        "  It stays on until its claim is released. If the claim fails, the operator claims it again.\n"
         "\n"
         "What you can do:\n"
         "  Release the claim, which drains and powers off the machine:\n"

@@ -258,6 +258,18 @@ def test_operator_restart_keeps_boot_order_and_limit(cluster, seconds):
     assert wait_until_all_ready(cluster, claims, limit=1) == ["d", "c", "b", "a"]
 
 
+def test_finished_claim_does_not_cost_its_slot_the_place_in_the_queue_after_restart(cluster):
+    add_machines(cluster, names=("a", "b"), boot_seconds=3)
+    cluster.kill_operator()
+    claims = claim_each(cluster, ("b", "a"), interval=1)
+    for claim in claims:
+        cluster.client.patch_status(claim, {"attempt": 1})
+    finished = cluster.create_manual_claim("z-finished", "b")
+    cluster.client.patch_status(finished, {"phase": "failed", "reason": "Superseded"})
+    cluster.start()
+    assert wait_until_all_ready(cluster, claims, limit=1) == ["b", "a"]
+
+
 def test_queued_claims_boot_oldest_first_without_delay_after_restart(cluster):
     add_machines(cluster, names=("a", "b", "c"), boot_seconds=8)
     claims = claim_each(cluster, ("a", "c", "b"), interval=1)

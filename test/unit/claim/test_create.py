@@ -166,6 +166,18 @@ def test_write_order_decides_between_claims_of_same_second(factory, clock, store
     assert [claim.uid for claim in active_claims(store)] == [ours.uid]
 
 
+def test_claim_of_same_second_that_has_superseded_ours_keeps_slot(factory, clock, store, slot, make_claim):
+    def supersede_ours():
+        (ours,) = active_claims(store)
+        add_claim(store, make_claim, slot, created=clock.now())
+        store.change(ours, {"status": {"phase": "failed", "reason": "Superseded"}})
+
+    store.faults.append(Fault(verb="list", before=supersede_ours))
+    with pytest.raises(SlotTakenError):
+        factory.create(slot, MANUAL_REQUEST, read_at=clock.monotonic())
+    assert [claim.name for claim in active_claims(store)] == ["by-hand"]
+
+
 def test_booting_claim_of_same_second_keeps_slot(factory, clock, store, slot, make_claim):
     store.faults.append(
         Fault(verb="list", before=lambda: add_claim(store, make_claim, slot, created=clock.now(), phase="booting"))

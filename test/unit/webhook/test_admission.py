@@ -48,6 +48,14 @@ def test_second_active_claim_is_denied_with_slot_claim_and_phase(make):
     )
 
 
+@pytest.mark.requirement("HANDOVER-3", "HANDOVER-4")
+@pytest.mark.parametrize(("reason", "allowed"), [("Expired", True), ("DeletedByHand", False), ("KillSwitch", False)])
+def test_claim_for_draining_machine_is_allowed_unless_power_off_was_demanded(make, reason, allowed):
+    released = make.claim("old", phase="ready", committed=True, deleting=True)
+    released.metadata.annotations["infra.homecluster.dev/end-reason"] = reason
+    assert claim_admission(make, released)(review(make.claim("next"))).allowed is allowed
+
+
 @pytest.mark.requirement("CLAIM-28")
 def test_claim_is_allowed_after_previous_claim_ended(make):
     ended = make.claim("old", phase="failed", reason="DeadlineExceeded", committed=True)

@@ -20,8 +20,9 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import new_condition
 from homelab_api.fivespot.v1alpha1 import MachineCondition, MachineReason, ObjectRef
+from homelab_autoscaler.claim.attempts import MAX_BACKOFF, creation_backoff
 from homelab_autoscaler.runtime import AlreadyExistsError, ApiError, ForbiddenError
-from homelab_autoscaler.schedule.backend.base import MAX_BACKOFF, BackendResult, creation_backoff
+from homelab_autoscaler.schedule.backend.base import BackendResult
 from homelab_autoscaler.schedule.backend.capi.discovery import CORE_GROUP, MACHINE_VERSIONS
 from homelab_autoscaler.schedule.backend.capi.lookup import ALLOWED_GROUPS, POLL_INTERVAL, adopt_objects
 from homelab_autoscaler.schedule.backend.capi.objects import (

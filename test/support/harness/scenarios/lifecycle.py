@@ -13,12 +13,14 @@ from typing import TYPE_CHECKING, Any
 
 from homelab_api import names
 from homelab_api.core import CoreNode, CSINode
+from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.runtime import MergePatch
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from harness.pool import PoolClient
+    from homelab_api.v2alpha1 import NodeClaim
 
 READINESS_TAINT = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}
 
@@ -119,6 +121,22 @@ def supersede(pool: PoolClient, machine: str) -> None:
     )
     pool.untaint(f"node-{machine}", READINESS_TAINT["key"])
     pool.until("ready", lambda: pool.phase(second) == "ready")
+
+
+def manual_request_renewed(pool: PoolClient, machine: str) -> None:
+    """A manual claim without an end fails to boot and is renewed, until a user deletes the failed claim."""
+    first = pool.create_claim(machine, Call.MANUAL)
+
+    def failed_renewals() -> list[NodeClaim]:
+        return [
+            claim
+            for claim in pool.claims()
+            if claim.uid != first.uid and claim.status.attempt == 3 and not claim.active
+        ]
+
+    pool.until("the attempts are used up", lambda: bool(failed_renewals()))
+    pool.settle()
+    pool.delete_claim(failed_renewals()[0], "DeletedByHand")
 
 
 def claim_deleted_at_readiness_gate(pool: PoolClient, machine: str) -> None:
@@ -260,6 +278,7 @@ LIFECYCLE_SCENARIOS = (
     ),
     Scenario(startup_job_fails_three_times, slot={"startup": "fails"}, settings={"power_off_wait": 0.5}, rounds=3),
     Scenario(node_metadata, before=boot, rounds=2),
+    Scenario(manual_request_renewed, slot={"startup": "fails"}, rounds=3, virtual_only=True),
     Scenario(slot_deletion, before=boot),
     Scenario(
         suspend,

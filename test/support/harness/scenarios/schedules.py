@@ -55,7 +55,7 @@ def window_reopens_during_drain(pool: PoolClient, machine: str) -> None:
     """The window reopens during the drain. The machine is handed over to a new claim and stays on."""
     ScheduleClient(pool).change(nodeDrainTimeout="1h")
     _start_blocked_drain(pool, machine)
-    pool.settle()
+    pool.until("the drain has begun", lambda: bool(pool.node(f"node-{machine}").spec.unschedulable))
     ScheduleClient(pool).set_override(None)
     _wait_until_active(pool)
 

@@ -1,0 +1,37 @@
+"""The manual request: a user's claim without an end keeps requesting its machine, even after the claim has failed.
+
+A slot annotation names the claim that carries the request. If that claim fails, the operator keeps it until a new
+claim, the *renewal*, carries the request instead. The annotation alone means nothing. Deleting the claim therefore ends
+the request even while the operator is down, and editing a slot is not enough to start one. See docs/design/claims.md.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_api import names
+from homelab_api.v2alpha1 import ClaimPhase, Reason
+from homelab_autoscaler.claim.sources import MANUAL, source_of
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from homelab_api.v2alpha1 import Node, NodeClaim
+
+
+def is_open_ended(claim: NodeClaim) -> bool:
+    """Return whether a user requested the machine without an end, and has not deleted the claim."""
+    is_manual = source_of(claim) is MANUAL and not claim.spec.unsupported_reason  # An unknown source reads as Manual.
+    return is_manual and claim.spec.expires_at is None and not claim.deleting
+
+
+def carries_request(slot: Node, claim: NodeClaim) -> bool:
+    """Return whether the slot has a manual request, and this claim carries it."""
+    is_named = slot.metadata.annotations.get(names.ANNOTATION_MANUAL_REQUEST) == claim.uid
+    has_ended_request = claim.phase is ClaimPhase.COMPLETED or claim.status.reason is Reason.EMERGENCY_RECLAIM
+    return is_named and is_open_ended(claim) and not has_ended_request
+
+
+def find_claim_to_renew(slot: Node, claims: Iterable[NodeClaim]) -> NodeClaim | None:
+    """Return the failed claim that carries the slot's manual request, or None."""
+    return next((claim for claim in claims if not claim.active and carries_request(slot, claim)), None)
