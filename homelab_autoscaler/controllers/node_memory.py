@@ -1,7 +1,7 @@
 """The node memory controller: restores a machine's labels, taints and annotations, and keeps their record up to date.
 
 It has its own queue and ignores locks, claims, freezes and reclaims, so that a new Node gets its taints as early as
-possible, whoever powered the machine on. See docs/design/remembered-nodes.md.
+possible, even after a manual power-on. See docs/design/remembered-nodes.md.
 """
 
 from __future__ import annotations
