@@ -11,7 +11,7 @@ from virtual.queries import is_off_and_idle, operator_writes_to
 
 from homelab_api import names
 from homelab_api.core import CoreNode
-from homelab_api.v2alpha1 import Call, Node, SlotCondition
+from homelab_api.v2alpha1 import Call, Group, Node, SlotCondition
 from homelab_autoscaler.provider.template import template_node
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch, Result
 from homelab_autoscaler.slot.remembered_node import MAX_RECORD_BYTES, RememberedNode
@@ -168,6 +168,29 @@ def test_node_that_registered_while_operator_was_down_gets_only_missing_keys(clu
     cluster.start()
     cluster.run(1)
     assert user_metadata(cluster) == (LABELS | {"gpu": "no"}, ANNOTATIONS, [TAINT])
+
+
+@pytest.mark.requirement("NODEMETA-2")
+def test_machine_powered_on_manually_during_a_freeze_is_restored(cluster):
+    adopt(cluster)
+    power_off(cluster)
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: "2030-01-01T00:00:00Z"})
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
+    cluster.until("registered", lambda: cluster.node() is not None)
+    assert user_metadata(cluster) == EVERYTHING
+
+
+@pytest.mark.requirement("NODEMETA-3")
+def test_key_removed_from_kept_node_while_machine_is_off_stays_removed(cluster):
+    adopt(cluster)
+    cluster.apply_group(nodeObjects="Keep")
+    release(cluster)
+    cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), step=5)
+    cluster.set_taints()
+    cluster.apply_group(nodeObjects="Delete")
+    cluster.until("deleted", lambda: cluster.node() is None, step=5)
+    cluster.claim_and_wait_until_ready()
+    assert user_metadata(cluster) == (LABELS, ANNOTATIONS, [])
 
 
 @pytest.mark.requirement("NODEMETA-5")
