@@ -454,7 +454,7 @@ def _name_for(slot: Node, request: ClaimRequest) -> str:
 
 def _is_predecessor(other: NodeClaim, ours: NodeClaim) -> bool:
     """Return whether `ours` was created to replace `other`, and no user or kill switch has deleted `other` since."""
-    return ours.metadata.annotations.get(names.ANNOTATION_HANDOVER) == other.uid and not demands_power_off(other)
+    return ours.predecessor_uid == other.uid and not demands_power_off(other)
 
 
 def _shortened_drain_timeout(claim: NodeClaim, requested: timedelta | None) -> timedelta | None:

@@ -183,7 +183,12 @@ class NodeClaim(TolerantObject):
     @property
     def is_successor(self) -> bool:
         """Whether the claim was created in a handover, or to renew a manual request."""
-        return names.ANNOTATION_HANDOVER in self.metadata.annotations
+        return self.predecessor_uid is not None
+
+    @property
+    def predecessor_uid(self) -> str | None:
+        """The UID of the active claim that a successor replaces, or "" if there was none. None for other claims."""
+        return self.metadata.annotations.get(names.ANNOTATION_HANDOVER)
 
     def condition(self, condition_type: str) -> Condition | None:
         """Return the condition of the given type, or None."""
