@@ -152,7 +152,10 @@ class Ejector:
             yield
         except ApiError as error:
             request = snapshot.reclaim_request
-            if request is not None and not is_stale_read(error) and not snapshot.namespace_conflict:
+            if request is None or snapshot.namespace_conflict:
+                raise
+            # A request without a timestamp usually causes a conflict because it has just received one.
+            if request.has_timestamp or not is_stale_read(error):
                 steps = StepRunner(self._deps.clock)
                 self.eject(
                     snapshot,

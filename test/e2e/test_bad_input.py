@@ -138,6 +138,7 @@ def test_failed_startup_job_fails_claim_and_slot_returns_to_off(lab, create_slot
             lab.kubectl("delete", "nodeclaim", claim["metadata"]["name"], "--timeout=60s")
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize("mounts_secret", [False, True])
 def test_failed_script_shows_its_log_only_if_it_mounts_no_secret(lab, create_slot, wait_until, mounts_secret):
     name = f"log-{str(mounts_secret).lower()}"

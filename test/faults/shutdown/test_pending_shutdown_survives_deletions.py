@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import pytest
 from virtual.cluster import run_sync
 from virtual.queries import is_off_and_idle, job_commands
+from virtual.request_hooks import RequestHook
 
 from homelab_api import names
 from homelab_api.core import Job
@@ -279,6 +280,9 @@ def test_abandoning_a_deleted_slot_also_frees_its_claim(cluster, operator_is_run
     cluster.client.delete(Node, "m", "lab")
     cluster.run(20)
     cluster.annotate(cluster.slot(), {names.ANNOTATION_ABANDON: cluster.slot().uid})
+    cluster.restart()
+    crash = RequestHook(cluster, lambda _method, _target, body: b"/abandon" in body, kills_operator=True)
+    cluster.until("the operator crashed after it annotated the claim", lambda: crash.triggered, within=5)
     cluster.restart()
     cluster.until("both are gone", lambda: cluster.slot() is None and not cluster.claims(), within=30)
     assert cluster.power() == "up"
