@@ -119,7 +119,8 @@ class ScheduledMachineReconciler:
                 dedupe_window=_WARNING_DEDUPE_SECONDS,
             )
             return Result(requeue_after=self._five_spot.recheck_interval.total_seconds())
-        if FINALIZER not in scheduled_machine.metadata.finalizers:
+        dry_run = self._deps.options.dry_run
+        if FINALIZER not in scheduled_machine.metadata.finalizers and not dry_run:
             if not scheduled_machine.deleting:
                 self._patch_finalizers(scheduled_machine, [*scheduled_machine.metadata.finalizers, FINALIZER])
             return Result()  # The patch triggers the next reconcile.
@@ -130,7 +131,10 @@ class ScheduledMachineReconciler:
             backend.observe(scheduled_machine, now),
             now,
         )
-        if conflict_message is None:
+        if dry_run and scheduled_machine.spec.slot_ref is not None:
+            # The slot controller reports what the action would lead to.
+            outcome = BackendResult(done=False)
+        elif conflict_message is None:
             outcome = self._run_action(backend, snapshot)
         else:
             requeue_at = now + self._five_spot.recheck_interval
@@ -138,7 +142,7 @@ class ScheduledMachineReconciler:
                 done=False, error=conflict_message, reason=MachineReason.ANOTHER_CONTROLLER, requeue_at=requeue_at
             )
         is_deletion = snapshot.rule.action is ScheduleAction.REMOVE_FOR_DELETION
-        if is_deletion and (outcome.done or _is_abandoned(scheduled_machine)):
+        if is_deletion and not dry_run and (outcome.done or _is_abandoned(scheduled_machine)):
             self._patch_finalizers(
                 scheduled_machine, [entry for entry in scheduled_machine.metadata.finalizers if entry != FINALIZER]
             )

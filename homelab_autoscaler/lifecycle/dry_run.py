@@ -1,7 +1,7 @@
 """The allowlist of API writes in dry-run mode, enforced on every request of the operator's client.
 
-The list allows every write in some API groups, including the operator's own, and a few writes in the core group. All
-other writes are rejected, such as writing Jobs, Kubernetes Nodes or Cluster API Machines, or evicting or deleting pods.
+A dry run writes reports, events, its Lease and the fields that pause timers. It also maintains the certificates and the
+leader label without which the operator's own servers cannot be reached. Every other write is rejected.
 """
 
 from __future__ import annotations
@@ -14,47 +14,61 @@ from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_autoscaler.runtime import ForbiddenError
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from homelab_autoscaler.runtime.client import RequestInfo
 
-_ALLOWED_GROUPS: Final = frozenset(
+_ALLOWED_RESOURCES: Final = frozenset(
     {
-        names.GROUP,
-        ScheduledMachine.resource.group,
-        "coordination.k8s.io",
-        "events.k8s.io",
-        "authentication.k8s.io",
-        "authorization.k8s.io",
-        "admissionregistration.k8s.io",
+        "events",
+        "leases.coordination.k8s.io",
+        "secrets",
+        "validatingwebhookconfigurations.admissionregistration.k8s.io",
+        "selfsubjectreviews.authentication.k8s.io",
+        "tokenreviews.authentication.k8s.io",
+        "subjectaccessreviews.authorization.k8s.io",
     }
 )
-"""The operator's own API groups, and those it needs for leader election, events, auth checks and webhook CA bundles."""
-_ALLOWED_CORE_WRITES: Final = frozenset(
-    {("events", "create"), ("events", "patch"), ("secrets", "create"), ("secrets", "patch")}
-)
-"""(resource, verb) pairs in the core group, for events and the operator's own certificates."""
-_POD_PATCH: Final = ("pods", "patch", "")
-"""(resource, verb, subresource) that matches any patch of any pod.
+"""The resources that may be created and patched. The reviews are questions to the API server, and store nothing."""
+_ALLOWED_FIELDS: Final[dict[str, tuple[tuple[str, ...], ...]]] = {
+    f"groups.{names.GROUP}": (("status",),),
+    f"nodes.{names.GROUP}": (("status",), ("metadata", "annotations", names.ANNOTATION_SHUTDOWN_RECORD)),
+    f"nodeclaims.{names.GROUP}": (
+        ("status", "conditions"),
+        ("status", "observedGeneration"),
+        ("spec", "deadlineAt"),
+        ("metadata", "annotations", names.ANNOTATION_PAUSED_TIMERS),
+    ),
+    ScheduledMachine.resource.group_resource: (("status",),),
+    "pods": (("metadata", "labels", names.LABEL_LEADER),),
+}
+"""For each other resource, the paths that a merge patch may change."""
+_PRECONDITION: Final = ("metadata", "resourceVersion")
 
-The operator needs it to label the leader's pod, so that the operator's Service routes to that pod.
-"""
 
-
-def enforce_dry_run(request: RequestInfo) -> None:
-    """Reject a request that could affect a machine.
+def enforce_dry_run(request: RequestInfo, body: object) -> None:
+    """Reject a write that is not on the allowlist.
 
     Raises:
-        ForbiddenError: The request is not on the allowlist. It is not sent.
+        ForbiddenError: The request is not allowed. It is not sent.
     """
-    resource = request.kind.resource
-    if request.is_read or resource.group in _ALLOWED_GROUPS:
+    resource = request.kind.resource.group_resource
+    if request.is_read or (resource in _ALLOWED_RESOURCES and request.verb in {"create", "patch"}):
         return
-    is_core = resource.group == ""
-    is_allowed_write = (resource.plural, request.verb) in _ALLOWED_CORE_WRITES
-    is_pod_patch = (resource.plural, request.verb, request.subresource) == _POD_PATCH
-    if is_core and (is_allowed_write or is_pod_patch):
-        return
+    if request.verb == "patch" and resource in _ALLOWED_FIELDS:
+        allowed = (*_ALLOWED_FIELDS[resource], _PRECONDITION)
+        if all(any(path[: len(prefix)] == prefix for prefix in allowed) for path in _changed_paths(body)):
+            return
     raise ForbiddenError(
-        f'the operator is in dry-run mode, so it did not send the request "{request.verb} {resource.group_resource} '
-        f'{request.name}"',
+        f'the operator is in dry-run mode, so it did not send the request "{request.verb} {resource} {request.name}"',
         status=HTTPStatus.FORBIDDEN.value,
     )
+
+
+def _changed_paths(patch: object, parent: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
+    """Yield the path of each value in a merge patch. Any other kind of patch counts as replacing the whole object."""
+    if not isinstance(patch, dict):
+        yield parent
+        return
+    for key, value in patch.items():
+        yield from _changed_paths(value, (*parent, key))

@@ -29,7 +29,7 @@ from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import ApiError, NotFoundError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Sequence
 
     from homelab_api.v2alpha1 import Group, Node
     from homelab_autoscaler.provider.state.pool import NodeRef, PoolState
@@ -92,6 +92,7 @@ class Scaler:
                     read_at = self._clock.monotonic()
                     view = self._read_group(group_id)
                     self._check_can_grow(view, delta)
+                    _reject_in_dry_run(view, "claim and power on", (slot.name for slot in view.free[:delta]))
                     self._claim_slots(view, delta, read_at, new_claims)
                 _check_client_is_waiting(group_id, is_active)
             except BaseException as error:
@@ -136,6 +137,7 @@ class Scaler:
             claims = list(claims_by_uid.values())
             to_release = [claim for claim in claims if claim.wants_machine]
             self._check_can_shrink(view, to_release)
+            _reject_in_dry_run(view, "release", (claim.slot_name for claim in claims))
             failures: list[str] = []
             for claim in claims:
                 try:
@@ -168,6 +170,7 @@ class Scaler:
             unregistered = [claim for claim in requested if not self._pool.has_registered_node(claim)]
             unregistered = [claim for claim in unregistered if not _is_awaited_by_user(view, claim)]
             autoscaler_claims = [claim for claim in unregistered if source_of(claim).cancelled_first]
+            _reject_in_dry_run(view, "release", (claim.slot_name for claim in (autoscaler_claims or unregistered)))
             try:
                 released = self._cancel_claims(autoscaler_claims, -delta)
                 if not released:
@@ -384,6 +387,13 @@ def _is_awaited_by_user(view: GroupView, claim: NodeClaim) -> bool:
 def _creation_order(claim: NodeClaim) -> tuple[str, str]:
     created = claim.metadata.creation_timestamp
     return (format_time(created) if created else "", claim.name)
+
+
+def _reject_in_dry_run(view: GroupView, action: str, slot_names: Iterable[str]) -> None:
+    """In a dry run, raise an error that describes the action. The service publishes it as an event."""
+    if view.is_dry_run and (machines := ", ".join(slot_names)):
+        message = f'group "{view.id}": would {action} {machines}; the operator is in dry-run mode'
+        raise CallError(ErrorCode.FAILED_PRECONDITION, message)
 
 
 def _check_client_is_waiting(group_id: str, is_active: Callable[[], bool]) -> None:

@@ -102,6 +102,15 @@ def reconcile_active(deps: ControllerDependencies, snapshot: SlotSnapshot, claim
     return _check_time_limits(deps, snapshot, deps.claim_status.update_observed_generation(claim))
 
 
+def pause_in_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> None:
+    """Pause the claim's timers. A dry run does nothing else with a claim."""
+    if not claim.wants_machine or claim.spec.unsupported_reason:
+        return
+    claim = deps.claim_status.update_observed_generation(_record_pause(deps, snapshot, claim))
+    if claim.is_starting_up:
+        _update_no_deadline_condition(deps, snapshot, claim)
+
+
 def _check_time_limits(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> datetime | None:
     """Check the heartbeat of a ready claim, or the deadline of any other. Return when to requeue, or None."""
     if claim.phase is ClaimPhase.READY:

@@ -236,9 +236,8 @@ def _clean_up_and_remove_finalizer(
     Returns:
         When to requeue if the node cannot be deleted yet, or None once the finalizer is removed.
     """
-    may_delete_node = delete_node and not snapshot.dry_run
     # A stopped heartbeat is not enough to delete the node. A shutdown Job must also have succeeded.
-    if may_delete_node and snapshot.shutdown_succeeded_since_boot and can_finalize_claim(snapshot.decision_input()):
+    if delete_node and snapshot.shutdown_succeeded_since_boot and can_finalize_claim(snapshot.decision_input()):
         off_at = claim.status.finished_at if claim.phase is ClaimPhase.COMPLETED else snapshot.shutdown_ended_at()
         requeue_at = deps.node_deleter.delete_or_wait(snapshot, off_at)
         if requeue_at is not None:

@@ -16,7 +16,7 @@ from homelab_api.v2alpha1 import (
     NodeReclaim,
     Reason,
 )
-from homelab_autoscaler.controllers.claim.active import limit_requeue_to_expiry, reconcile_active
+from homelab_autoscaler.controllers.claim.active import limit_requeue_to_expiry, pause_in_dry_run, reconcile_active
 from homelab_autoscaler.controllers.claim.cleanup import delete_claim, reconcile_finished, ttl_seconds
 from homelab_autoscaler.lifecycle.api_denials import GLOBAL_KEY, DenialKey
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, MergePatch, NotFoundError, Result
@@ -45,6 +45,10 @@ class ClaimReconciler:
             return Result()
         snapshot = deps.snapshots.read(claim.namespace, claim.slot_name)
         now = deps.clock.now()
+        if deps.options.dry_run:
+            if snapshot is not None:
+                pause_in_dry_run(deps, snapshot, claim)
+            return Result(requeue_after=deps.settings.idle_resync)
         if snapshot is None:
             requeue_at = _reconcile_without_slot(deps, claim, now)
         elif _needs_newer_operator(snapshot, claim):

@@ -95,7 +95,7 @@ class SlotReconciler:
         deps = self._deps
         snapshot = deps.snapshots.read(request.namespace, request.name)
         if snapshot is None:
-            return finalizer.delete_orphaned_reclaim(deps, request)
+            return Result() if deps.options.dry_run else finalizer.delete_orphaned_reclaim(deps, request)
         if snapshot.dry_run:
             result = report_dry_run(deps, snapshot)
             return self._requeue(snapshot, result | status.write(deps, snapshot, result))

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import json
 from dataclasses import dataclass, replace
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final
 
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 _TIME_KEYS: Final = ("lastAttemptAt", "endedAt", "drainSince", "forcedAt", "leftSince")
 _STRING_KEYS: Final = ("jobName", "asker", "lost", "countedJob", "said")
 """JSON keys by the type of their value. `ShutdownRecord.serialize` shows which attribute each key stores."""
+_PAUSED_START: Final = datetime(2900, 1, 1, tzinfo=UTC)
 
 
 class ShutdownPhase(Enum):
@@ -211,9 +212,9 @@ class ShutdownRecord:
         """Set the drain's start and timeout. Without a start, the timeout is cleared too."""
         return replace(self, drain_started_at=since, drain_timeout=timeout if since is not None else None)
 
-    def with_drain_paused(self, until: datetime) -> ShutdownRecord:
-        """Move the drain's start to `until`, the end of a freeze, so that its full timeout counts from then."""
-        return replace(self, drain_started_at=until, forced_at=None, detach_started_at=None)
+    def with_drain_paused(self) -> ShutdownRecord:
+        """Move the drain's start into the future, so that the drain gets its full timeout when it continues."""
+        return replace(self, drain_started_at=_PAUSED_START, forced_at=None, detach_started_at=None)
 
     def ended(
         self,

@@ -23,8 +23,8 @@ from homelab_autoscaler.lifecycle.node.patches import undrain_patch
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
 from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
+from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.runtime import ApiError, NotFoundError
-from homelab_autoscaler.slot.freeze import MAX_FREEZE_DURATION
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
@@ -86,18 +86,15 @@ def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
 
 
 def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> None:
-    """Pause a drain in progress during a freeze. The cordon and taint stay.
+    """Pause a drain in progress during a freeze or dry run. The cordon and taint stay.
 
-    The drain timeout restarts when the freeze ends. To record that now, the drain's start is set to the end of the
-    freeze. `current_drain_start` ignores a start in the future, so neither a crash nor an early unfreeze shortens
-    the timeout.
+    The drain timeout restarts afterwards. To record that now, the drain's start is moved far into the future.
+    `current_drain_start` ignores such a start, so neither a crash nor the length of the pause shortens the timeout.
     """
-    freeze = snapshot.freeze
-    if freeze is None or not snapshot.shutdown_record.in_progress or current_drain_start(snapshot) is None:
+    if snapshot.freeze is None or not snapshot.shutdown_record.in_progress or current_drain_start(snapshot) is None:
         return
-    freeze_end = freeze.until or (snapshot.now.replace(microsecond=0) + MAX_FREEZE_DURATION)
-    record = snapshot.shutdown_record.with_drain_paused(freeze_end)
-    deps.locks.acquire(snapshot.slot, LockKind.SCALE_DOWN, {names.ANNOTATION_SHUTDOWN_RECORD: record.serialize()})
+    annotations = {names.ANNOTATION_SHUTDOWN_RECORD: snapshot.shutdown_record.with_drain_paused().serialize()}
+    patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotations})
 
 
 def unlock_as_aborted(deps: Dependencies, snapshot: SlotSnapshot, job_name: str = "") -> None:

@@ -113,9 +113,9 @@ class GroupView:
         return key_of(self.group)
 
     @property
-    def _is_frozen(self) -> bool:
-        """Whether a freeze other than a dry run is in effect."""
-        return bool(_claim_blocking_freeze_message(self.freeze))
+    def is_dry_run(self) -> bool:
+        """Whether the operator runs in dry-run mode."""
+        return self.freeze is not None and self.freeze.cause is FreezeCause.DRY_RUN
 
     @property
     def max_size(self) -> int:
@@ -124,7 +124,7 @@ class GroupView:
         During a freeze it equals the target size. The autoscaler then requests nothing, drains nothing and does not
         give up on a pending request.
         """
-        if self._is_frozen:
+        if self.freeze is not None and not self.is_dry_run:
             return self.target
         reachable = self.target + (0 if self.group.deleting else len(self.free))
         limit = self.group.spec.max_size
@@ -134,14 +134,10 @@ class GroupView:
     def min_size(self) -> int:
         """`spec.minSize`, capped at `max_size`.
 
-        During a freeze it equals the target size. In a dry run it is the number of ready machines: they cannot be
-        powered off, but pending requests can still be cancelled.
+        During a freeze or dry run it equals the target size.
         """
-        if self._is_frozen:
+        if self.freeze is not None:
             return self.target
-        if self.freeze is not None:  # A dry run.
-            claims = (instance.claim for instance in self.instances)
-            return sum(claim.wants_machine and claim.phase is ClaimPhase.READY for claim in claims)
         return max(0, min(self.group.spec.min_size, self.max_size))
 
     def describe(self) -> str:
@@ -271,7 +267,7 @@ def _unavailable_reason(
 
 
 def _claim_blocking_freeze_message(freeze: ActiveFreeze | None) -> str | None:
-    """Return the freeze message, or None if the group is not frozen. A dry run still accepts claims."""
+    """Return the freeze message, or None if the group is not frozen. A dry run still reports free slots."""
     return None if freeze is None or freeze.cause is FreezeCause.DRY_RUN else freeze.message
 
 

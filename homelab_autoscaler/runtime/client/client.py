@@ -366,7 +366,7 @@ class Client:
         server may have processed it.
         """
         for check in self._request_checks:
-            check(request_info)
+            check(request_info, body)
         data = None if body is None else orjson.dumps(body)
         try:
             reply = self._send(method, target, data, content_type, repeatable=repeatable)

@@ -63,8 +63,8 @@ class RequestInfo(NamedTuple):
 WriteObserver = Callable[[Write], None]
 ResponseObserver = Callable[[RequestInfo, "ApiError | None"], None]
 """Called with each request and its error, or with None if the request succeeded."""
-RequestCheck = Callable[[RequestInfo], None]
-"""Called before each request. It raises to prevent the request."""
+RequestCheck = Callable[[RequestInfo, object], None]
+"""Called before each request, with its JSON body or None. It raises to prevent the request."""
 
 
 def collection_path(resource: ResourceInfo, namespace: str | None) -> str:

@@ -44,7 +44,7 @@ def test_web_ui_delegates_auth_to_api_server_and_caches_results(installed):
     streams = EventStreams()
     requests = []
     manager = Manager(ManagerOptions(config=load_config(installed.kubeconfig_of(MANAGER_USER)), clock=clock))
-    manager.client.before_request(lambda request: requests.append(request.kind.resource.kind))
+    manager.client.before_request(lambda request, _: requests.append(request.kind.resource.kind))
     routes = [web.get("/live", streams.serve), text_route("/{path:.*}", "seen")]
     with pytest.raises(UnsafeAddressError, match=r"webUI\.enabled"):
         serve_web_ui(manager, ":0", routes, OPERATOR_NAMESPACE)
