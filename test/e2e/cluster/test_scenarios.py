@@ -6,7 +6,7 @@ import asyncssh
 import pytest
 from environments.installers import AUTOSCALER
 from environments.machines import GROUP, set_power_manually
-from environments.pool import CLAIMS, JOBS, RECLAIMS, SLOTS
+from environments.pool import CLAIMS, GROUPS, JOBS, RECLAIMS, SLOTS
 from installed.claims import claim_body
 
 from homelab_api import names
@@ -57,6 +57,37 @@ def test_running_machines_are_adopted_and_stay_on_until_unclaimed(empty_pool, in
     for machine in machines:
         pool.until_off(machine)
         assert pool.commands(machine) == ["off"]
+    installation.doctor()
+
+
+def test_cordoned_node_survives_adoption(pool, installation, cluster, workload, machines):
+    machine, other = machines
+    set_power_manually(machine, on=True)
+    workload.scale(1)
+    pods = workload.running()
+    cluster.kubectl("cordon", machine.node_name)
+
+    cluster.patch(f"{GROUPS}/{GROUP}", {"spec": {"adoptRunningMachines": True}})
+    pool.define(machine)
+    pool.define(other)
+
+    def waiting_claims():
+        """Return the claims that wait for the node. Without a deadline or a lock, no timer can end that wait."""
+        is_locked = names.ANNOTATION_LOCK in pool.slot(machine)["metadata"].get("annotations", {})
+        waiting = [claim for claim in pool.claims(machine) if condition_is(claim, "Waiting")]
+        return not is_locked and [claim for claim in waiting if "deadlineAt" not in claim["spec"]]
+
+    (claim,) = cluster.until("the claim waits without a deadline", waiting_claims)
+    assert (claim["spec"]["call"], claim["status"].get("phase", "pending")) == ("Adopt", "pending")
+    assert f"kubectl uncordon {machine.node_name}" in str(claim["status"]["conditions"])
+    installation.kill_manager()
+    assert [uid(entry) for entry in cluster.until("the claim still waits", waiting_claims)] == [uid(claim)]
+    assert machine.node()["spec"]["unschedulable"]
+
+    cluster.kubectl("uncordon", machine.node_name)
+
+    assert uid(pool.until_ready(machine)) == uid(claim)
+    assert (workload.running(), pool.commands(machine)) == (pods, [])
     installation.doctor()
 
 
