@@ -30,7 +30,7 @@ from homelab_autoscaler.lifecycle import conditions, events, power_on
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.handover import describe_successor, find_successor_request, successor_due_at
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
-from homelab_autoscaler.lifecycle.pause import ClaimPause, cordon_pause_end
+from homelab_autoscaler.lifecycle.pause import ClaimPause, cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.shutdown.attempts import can_reuse_sequence, next_shutdown_attempt
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import delayed_until, detect_mass_failure
 from homelab_autoscaler.phase import Operation, next_event
@@ -163,7 +163,7 @@ def schedule_closed(inputs: GuardInput) -> Blocked | None:
 def already_running(inputs: GuardInput) -> Blocked | None:
     """Do not start a machine that is running or rebooting, although its Node is not Ready."""
     snapshot = inputs.snapshot
-    if not snapshot.claim_found_machine_running and cordon_pause_end(snapshot) is None:
+    if not found_machine_running(snapshot) and cordon_pause_end(snapshot) is None:
         return None
     pause = ClaimPause.read_active(snapshot.owning_claim, snapshot.now)
     return Blocked.from_condition(conditions.node_not_ready(snapshot.node_name), pause.until if pause else None)

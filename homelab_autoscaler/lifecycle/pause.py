@@ -132,10 +132,17 @@ def found_machine_running(snapshot: SlotSnapshot) -> bool:
     return snapshot.is_kubelet_running or _is_rebooting(snapshot, claim)
 
 
+def unusable_node_wait(snapshot: SlotSnapshot) -> str | None:
+    """Return why a claim that found its machine running has to wait for the Node, or None if it does not."""
+    if not found_machine_running(snapshot):
+        return None
+    return snapshot.gate_blocker(snapshot.node) if snapshot.node is not None else snapshot.unusable_reason
+
+
 def cordon_pause_end(snapshot: SlotSnapshot) -> datetime | None:
     """Return when the pause for a foreign cordon ends at the latest, or None if there is no such pause now."""
     claim = _starting_claim(snapshot)
-    if claim is None or snapshot.claim_found_machine_running:
+    if claim is None or found_machine_running(snapshot):
         return None
     if snapshot.node is not None and not has_foreign_cordon(snapshot.node):
         return None
@@ -153,7 +160,7 @@ def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Sett
     wait = _current_wait(snapshot, claim, window)
     # The end of each cause that applies now. None is an unknown end.
     ends = [snapshot.freeze.until] if snapshot.freeze is not None else []
-    if wait is not None and snapshot.claim_found_machine_running:
+    if wait is not None and found_machine_running(snapshot):
         ends.append(wait.reboot_until)
     elif wait is not None and (cordon_end := cordon_pause_end(snapshot)) is not None:
         ends.append(min(cordon_end, wait.reboot_until or cordon_end))
@@ -172,7 +179,7 @@ def updated_claim_pause(snapshot: SlotSnapshot, claim: NodeClaim, settings: Sett
     pause = pause or recorded
     if pause is None:
         return None
-    if wait is not None and snapshot.claim_found_machine_running and pause.remaining is not None:
+    if wait is not None and found_machine_running(snapshot) and pause.remaining is not None:
         pause = replace(pause, remaining=window)  # If the machine does not come back, a whole startup follows.
     pause = replace(pause, node_wait=wait)
     return pause if pause != recorded else None
@@ -199,8 +206,8 @@ def _current_wait(snapshot: SlotSnapshot, claim: NodeClaim, window: timedelta) -
     now, recorded = snapshot.now.replace(microsecond=0), _recorded_wait(claim)
     if snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN) or snapshot.settle_until() is not None:
         return None  # The Node is about to go down, and the claim then needs a startup at once.
-    if snapshot.claim_found_machine_running:
-        is_unusable = snapshot.power is PowerState.ON and bool(snapshot.unusable_node_wait)
+    if found_machine_running(snapshot):
+        is_unusable = snapshot.power is PowerState.ON and bool(unusable_node_wait(snapshot))
         is_waiting = bool(recorded) or is_unusable or _is_rebooting(snapshot, claim) or is_past_deadline(claim, now)
         is_up = snapshot.is_kubelet_running
     else:
@@ -248,9 +255,11 @@ def _may_have_been_powered_on(snapshot: SlotSnapshot, claim: NodeClaim) -> bool:
     The pending shutdown that the claim records for itself when it is committed does not count, and neither does one
     that it took over in a handover.
     """
-    if claim.is_successor and claim.status.power_requested_at is None:
+    if claim.status.power_requested_at is not None:
+        return True
+    if claim.is_successor or (snapshot.power_on_record is not None and snapshot.power_on_record.is_manual):
         return False
-    if claim.status.power_requested_at is not None or claim.status.inherited_debt:
+    if claim.status.inherited_debt:
         return True
     record = PendingShutdown.read(snapshot.slot)
     if record is not None and record.is_pending and (record.claim_uid != claim.uid or record.carried_over):

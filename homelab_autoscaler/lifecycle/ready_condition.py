@@ -10,7 +10,9 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.conditions import Severity, new_condition
 from homelab_api.v2alpha1 import PowerState, SlotCondition
-from homelab_autoscaler.phase import ClaimKind
+from homelab_autoscaler.claim.manual_request import find_claim_to_renew
+from homelab_autoscaler.lifecycle.pause import unusable_node_wait
+from homelab_autoscaler.phase import ClaimKind, RuleName, matching_rule
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -18,6 +20,9 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
+_SETTLED_RULES: Final = frozenset(
+    {RuleName.READY, RuleName.READY_UNUSABLE, RuleName.UNCLAIMED_OFF, RuleName.RELEASED_OFF, RuleName.ENDED_OFF}
+)
 _STATE_UNCERTAIN: Final = frozenset(
     {
         SlotCondition.UNKNOWN_GROUP,
@@ -34,16 +39,31 @@ the Helm upgrade that fixes its cause.
 """
 
 
+def is_in_intended_state(snapshot: SlotSnapshot) -> bool:
+    """Return whether the machine is on or off as requested, or must be left as it is. Only status reports use this.
+
+    A machine that is on as requested may still be unable to accept pods, for example because of a cordon.
+    """
+    if snapshot.is_reclaimed or snapshot.freeze is not None:
+        return True
+    if snapshot.power is PowerState.ON and unusable_node_wait(snapshot):
+        return True
+    if snapshot.power is PowerState.OFF and find_claim_to_renew(snapshot.slot, snapshot.claims):
+        return False
+    return matching_rule(snapshot.decision_input()).name in _SETTLED_RULES
+
+
 def ready_condition(snapshot: SlotSnapshot, conditions: Iterable[Condition]) -> Condition:
     """Return the slot's Ready condition, given its other conditions."""
+    is_as_intended = is_in_intended_state(snapshot)
     problems = [entry for entry in conditions if SlotCondition.severity(entry) is Severity.PROBLEM]
     # A missing reclaim agent never explains why a machine is not in its intended state.
     problems = [entry for entry in problems if entry.type != SlotCondition.AGENT_NOT_READY]
-    if snapshot.in_intended_state:
+    if is_as_intended:
         problems = [entry for entry in problems if entry.type in _STATE_UNCERTAIN]
     if problems:
         return new_condition(SlotCondition.READY, False, problems[0].type, problems[0].message)
-    if snapshot.in_intended_state:
+    if is_as_intended:
         return new_condition(SlotCondition.READY, True, "InIntendedState", _describe_intended_state(snapshot))
     claim_kind = snapshot.decision_input().claim_kind
     if claim_kind is ClaimKind.READY:

@@ -16,14 +16,12 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from functools import cached_property
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, Group, Node, NodeClaim, NodeReclaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
-from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.transitions import end_reason
-from homelab_autoscaler.lifecycle import pause
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import IdentityCheck
@@ -33,10 +31,8 @@ from homelab_autoscaler.phase import (
     ClaimInput,
     Input,
     Operation,
-    RuleName,
     find_owning_claim,
     has_duplicate_claims,
-    matching_rule,
     observed_power,
     superseded_claims,
     unusable_reason,
@@ -57,10 +53,6 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode, Job, NodeCondition
     from homelab_api.fivespot.v1alpha1 import ScheduledMachine
     from homelab_autoscaler.slot.reclaim_request import ReclaimRequest
-
-_SETTLED_RULES: Final = frozenset(
-    {RuleName.READY, RuleName.READY_UNUSABLE, RuleName.UNCLAIMED_OFF, RuleName.RELEASED_OFF, RuleName.ENDED_OFF}
-)
 
 
 @dataclass(frozen=True)
@@ -153,10 +145,6 @@ class SlotSnapshot:
         """Return whether a freeze forbids the claim's shutdown. The reason to release it may be gone afterwards."""
         return self.freeze is not None and claim.wants_machine and claim.committed
 
-    def timeout_start(self, since: datetime) -> datetime:
-        """Return the effective start of a timeout that began at `since`. It cannot expire during a pause."""
-        return pause.timeout_start(self, since)
-
     # The Node and its kubelet
 
     @property
@@ -184,18 +172,6 @@ class SlotSnapshot:
         """Return why `node` cannot accept pods, ignoring the cordon and taints that the readiness gate removes."""
         taints = self.group.spec.node_readiness_taints if self.group else ()
         return unusable_reason(node, taints, ignore_own_cordon=True, ignored_taints=self.slot.spec.taints_to_remove)
-
-    @cached_property
-    def claim_found_machine_running(self) -> bool:
-        """Whether the owning claim is pending for a running machine that the operator did not power on."""
-        return pause.found_machine_running(self)
-
-    @property
-    def unusable_node_wait(self) -> str | None:
-        """Why a claim that found its machine running has to wait for the Node, or None if it does not."""
-        if not self.claim_found_machine_running:
-            return None
-        return self.gate_blocker(self.node) if self.node is not None else self.unusable_reason
 
     @property
     def namespace_conflict(self) -> str:
@@ -517,18 +493,6 @@ class SlotSnapshot:
         return lock is not None and lock.kind == kind
 
     # The input of the decision table
-
-    @property
-    def in_intended_state(self) -> bool:
-        """Whether the machine is on or off as requested, or must be left as it is. Only status reports use this.
-
-        A machine that is on as requested may still be unable to accept pods, for example because of a cordon.
-        """
-        if self.is_reclaimed or self.freeze is not None or self.unusable_node_wait:
-            return True
-        if self.power is PowerState.OFF and find_claim_to_renew(self.slot, self.claims):
-            return False
-        return matching_rule(self.decision_input()).name in _SETTLED_RULES
 
     def decision_input(self, *, ignore_job_uid: str = "") -> Input:
         """Build the input of the decision table.

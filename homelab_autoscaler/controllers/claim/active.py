@@ -35,7 +35,7 @@ from homelab_autoscaler.controllers.claim.heartbeat import check_heartbeat
 from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.next_claim import hand_over, record_manual_request
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
-from homelab_autoscaler.lifecycle.pause import ClaimPause, updated_claim_pause
+from homelab_autoscaler.lifecycle.pause import ClaimPause, found_machine_running, updated_claim_pause
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import MergePatch
@@ -219,9 +219,7 @@ def _find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot
         config_error = conditions.find_config_error(snapshot, slots_with_same_node, deps.options.pod_policy)
         if config_error is not None and config_error.type == SlotCondition.INVALID_SLOT:
             # A failed claim would get a running machine powered off as soon as the slot is corrected.
-            keeps_machine_on = (
-                snapshot.claim_found_machine_running and config_error.reason != conditions.NODE_NAME_TAKEN
-            )
+            keeps_machine_on = found_machine_running(snapshot) and config_error.reason != conditions.NODE_NAME_TAKEN
             return None if keeps_machine_on else _Failure(Reason.INVALID_SLOT, config_error.message)
     return None
 
@@ -244,7 +242,7 @@ def _find_exceeded_startup_limit(
     deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim
 ) -> _Failure | None:
     """Return a failure if the claim exceeded the attempt limit or its deadline, or None."""
-    if snapshot.claim_found_machine_running:
+    if found_machine_running(snapshot):
         return None
     if claim.phase is ClaimPhase.PENDING and claim.status.attempt > deps.settings.max_attempts:
         message = (

@@ -31,6 +31,7 @@ from homelab_api.v2alpha1 import (
 )
 from homelab_autoscaler.claim.deadlines import boot_window
 from homelab_autoscaler.claim.status import is_condition_true
+from homelab_autoscaler.lifecycle.pause import timeout_start
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import (
     delayed_until,
@@ -67,7 +68,7 @@ def check_heartbeat(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     if lost_at is None:
         return None if is_node_ready else next_poll
     # This is `lost_at`, unless the claim's timers were paused. The timer restarts after a pause.
-    timer_started_at = snapshot.timeout_start(lost_at)
+    timer_started_at = timeout_start(snapshot, lost_at)
     deadline = timer_started_at + boot_window(claim, snapshot.slot, deps.settings)
     if snapshot.now < deadline:
         return min(deadline, next_poll)

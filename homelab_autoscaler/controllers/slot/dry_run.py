@@ -15,6 +15,7 @@ from homelab_autoscaler.controllers.slot.status import check_config, copy_waits_
 from homelab_autoscaler.lifecycle import conditions, events
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
 from homelab_autoscaler.lifecycle.guards import ADOPTING, POWERED_ON_BY_OWNER
+from homelab_autoscaler.lifecycle.pause import unusable_node_wait
 from homelab_autoscaler.lifecycle.transition import TransitionContext
 from homelab_autoscaler.phase import Operation, RuleName, matching_rule, next_event
 from homelab_autoscaler.slot.freeze import FreezeCause
@@ -59,7 +60,7 @@ def _describe_action(deps: ControllerDependencies, snapshot: SlotSnapshot) -> tu
     if operation is not None:
         blocked = TransitionContext(deps, snapshot).blocked  # Runs the guards. None if they all pass.
         return _describe_operation(snapshot, operation, blocked), blocked.until if blocked else None
-    if problem := snapshot.unusable_node_wait:
+    if problem := unusable_node_wait(snapshot):
         return f"keep machine {name} on and wait until it can accept pods: {problem}", None
     if claim is not None and matching_rule(inputs).name in {RuleName.PENDING_ON, RuleName.BOOTING}:
         return f"check that machine {name} can accept pods for claim {claim.name}", None

@@ -17,7 +17,7 @@ from homelab_autoscaler.controllers.slot.status import publish_if_changed
 from homelab_autoscaler.lifecycle import conditions, events
 from homelab_autoscaler.lifecycle.fsm import end_operation
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
-from homelab_autoscaler.lifecycle.pause import cordon_pause_end
+from homelab_autoscaler.lifecycle.pause import cordon_pause_end, timeout_start, unusable_node_wait
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.startup import already_on, takeover
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd
@@ -42,7 +42,7 @@ def follow_operation(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
     if (predecessor_job := takeover.running_predecessor_job(snapshot)) is not None:
         result |= StepResult(conditions=(conditions.predecessor_starting(predecessor_job.name),))
     result |= _report_already_on_wait(deps, snapshot)
-    if snapshot.node is not None and (problem := snapshot.unusable_node_wait):
+    if snapshot.node is not None and (problem := unusable_node_wait(snapshot)):
         result |= StepResult(conditions=(conditions.node_unusable(snapshot.node, problem),))
     if (pause_end := cordon_pause_end(snapshot)) is not None:
         result |= StepResult(pause_end, (conditions.startup_paused(snapshot.node_name),))
@@ -75,7 +75,7 @@ def _fail_stuck_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) ->
     if claim is None or claim.phase is not ClaimPhase.BOOTING or claim.status.started_at is None or claim.deleting:
         return CONTINUE
     # The timeout cannot expire during a pause, and it restarts when the pause ends.
-    stuck_at = snapshot.timeout_start(claim.status.started_at) + stuck_timeout(claim, snapshot.slot, deps.settings)
+    stuck_at = timeout_start(snapshot, claim.status.started_at) + stuck_timeout(claim, snapshot.slot, deps.settings)
     if snapshot.now < stuck_at:
         return StepResult(requeue_at=stuck_at)
     if phase.state(snapshot.decision_input()) is MachineState.STARTINGUP:

@@ -23,6 +23,7 @@ from homelab_autoscaler.lifecycle.jobs.client import is_awaiting_unsuspend, job_
 from homelab_autoscaler.lifecycle.jobs.pods import DriverExit, RunStatus
 from homelab_autoscaler.lifecycle.jobs.spec import startup_job_name
 from homelab_autoscaler.lifecycle.lock import LockKind
+from homelab_autoscaler.lifecycle.pause import timeout_start
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot, job_ended_at
 from homelab_autoscaler.lifecycle.startup import already_on, launch, readiness, takeover
 from homelab_autoscaler.lifecycle.startup.readiness import GateStart
@@ -160,7 +161,7 @@ def _wait_for_predecessor(deps: Dependencies, snapshot: SlotSnapshot, job: Job) 
     """
     deps.locks.renew(snapshot.slot, LockKind.SCALE_UP)
     timeout = deps.settings.effective_job_timeout(snapshot.slot.spec.startup_timeout)
-    started_at = snapshot.timeout_start(job_timeout_start(job, snapshot.now))
+    started_at = timeout_start(snapshot, job_timeout_start(job, snapshot.now))
     deadline = started_at + timedelta(seconds=timeout + deps.settings.monitor_poll)
     if snapshot.now >= deadline:
         deps.jobs.delete(job)
@@ -198,7 +199,7 @@ def _enforce_job_timeout(
     deps: Dependencies, snapshot: SlotSnapshot, claim: NodeClaim, job: Job
 ) -> OperationEnd | datetime:
     """Delete the Job and end the startup if the Job is overdue. Otherwise return when to check again."""
-    started_at = snapshot.timeout_start(job_timeout_start(job, snapshot.now))  # A pause restarts the timeout.
+    started_at = timeout_start(snapshot, job_timeout_start(job, snapshot.now))  # A pause restarts the timeout.
     timeout = timedelta(seconds=deps.settings.effective_job_timeout(snapshot.slot.spec.startup_timeout))
     # The Job controller normally enforces the deadline. Give it one more poll interval to do so.
     deadline = started_at + timeout + timedelta(seconds=deps.settings.monitor_poll)

@@ -37,7 +37,7 @@ from homelab_autoscaler.lifecycle.node.patches import (
     ready_patch,
     undrain_patch,
 )
-from homelab_autoscaler.lifecycle.pause import cordon_pause_end
+from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running, timeout_start
 from homelab_autoscaler.lifecycle.transition import EndEvent, OperationEnd, TransitionContext
 from homelab_autoscaler.phase import unusable_reason
 from homelab_autoscaler.power.request import ALREADY_ON_MARKER
@@ -97,7 +97,7 @@ def check(
     registered_at = max(start.at, node.metadata.creation_timestamp or start.at)
     timeout = timedelta(seconds=deps.settings.gate_timeout + extra_seconds)
     deadline = max(registered_at, _reused_node_due_at(deps, snapshot, claim, start, extra_seconds)) + timeout
-    if snapshot.claim_found_machine_running:
+    if found_machine_running(snapshot):
         deadline = snapshot.now + timedelta(seconds=deps.settings.monitor_poll)  # Only the time of the next check.
     can_retry = snapshot.now < deadline
 
@@ -126,7 +126,7 @@ def check(
         return _timeout(
             claim, f"the node still cannot accept pods {format_duration(timeout)} after it registered: {problem}"
         )
-    is_node_wait = snapshot.claim_found_machine_running or cordon_pause_end(snapshot) is not None
+    is_node_wait = found_machine_running(snapshot) or cordon_pause_end(snapshot) is not None
     if is_node_wait and deps.locks.holds(snapshot.slot, LockKind.SCALE_UP):
         deps.locks.clear_stale(snapshot.slot)  # The wait may last for days, and no power command is involved.
     if patch_error:  # No watch event reports the end of a denial, so poll.
@@ -297,8 +297,8 @@ def fail_claim(ctx: TransitionContext) -> None:
 
 def _exclude_pauses(snapshot: SlotSnapshot, start: GateStart) -> GateStart:
     """Move the gate's start times forward so that a pause does not count towards its timeouts."""
-    requested_at = snapshot.timeout_start(start.power_requested_at) if start.power_requested_at is not None else None
-    return replace(start, at=snapshot.timeout_start(start.at), power_requested_at=requested_at)
+    requested_at = timeout_start(snapshot, start.power_requested_at) if start.power_requested_at is not None else None
+    return replace(start, at=timeout_start(snapshot, start.at), power_requested_at=requested_at)
 
 
 def _registration_hints(slot: Node, driver_exit: DriverExit | None) -> str:

@@ -29,6 +29,7 @@ from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKin
 from homelab_autoscaler.claim.create import ClaimFactory, SlotUnavailableError
 from homelab_autoscaler.claim.sources import SCHEDULE
 from homelab_autoscaler.lifecycle.node.patches import scale_down_patch, should_disable_scale_down
+from homelab_autoscaler.lifecycle.ready_condition import is_in_intended_state
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME, INDEX_SCHEDULED_SLOT, effective_schedule
 from homelab_autoscaler.reclaim.auto_return import (
     return_delayed_condition,
@@ -120,7 +121,7 @@ class SlotBackend:
             exists=True,
             terminating=not requested,
             may_run_pods=requested and owning_claim.phase is ClaimPhase.READY,
-            in_intended_state=requested and snapshot.in_intended_state,
+            in_intended_state=requested and is_in_intended_state(snapshot),
             reclaimed=snapshot.is_reclaimed,
             returning=snapshot.is_returning,
             requested_at=owning_claim.spec.requested_at if was_created_for(owning_claim, scheduled_machine) else None,

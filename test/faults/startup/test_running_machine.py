@@ -290,6 +290,17 @@ def test_claim_for_running_machine_outlasts_obstacle(cluster, obstacle):
     assert cluster.commands() == []
 
 
+@pytest.mark.requirement("PAUSE-8")
+@pytest.mark.slow
+def test_claim_keeps_waiting_when_pending_shutdown_is_damaged(cluster):
+    start_machine_without_slot(cluster)
+    claim = create_slot_and_claim(cluster)
+    cluster.run(30)
+    cluster.annotate(cluster.slot(), {names.ANNOTATION_PENDING_SHUTDOWN: "nonsense"})
+    cluster.run(30)
+    assert_waits(cluster, claim)
+
+
 def test_claim_deleted_just_after_slot_was_locked_leaves_no_lock_or_pending_shutdown(cluster):
     start_machine_without_slot(cluster, cordoned=False)
     set_pause(cluster, "freeze", paused=True)

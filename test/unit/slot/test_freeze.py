@@ -7,6 +7,7 @@ import pytest
 from homelab_api import names
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.lifecycle import pause
 from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards import first_blocker
 from homelab_autoscaler.lifecycle.pause import ClaimPause, updated_claim_pause
@@ -32,8 +33,8 @@ def make_frozen_pool(make_pool, make):
     return lambda since, until: make_pool(FreezeAnnotation(make.at(until), make.at(since), "router").serialize())
 
 
-def pending_claim(make, deadline=600, pause=None, **fields):
-    annotations = {names.ANNOTATION_PAUSED_TIMERS: pause.serialize()} if pause else {}
+def pending_claim(make, deadline=600, paused=None, **fields):
+    annotations = {names.ANNOTATION_PAUSED_TIMERS: paused.serialize()} if paused else {}
     at = format_time(make.at(deadline)) if deadline is not None else None
     return make.claim(spec={"deadlineAt": at}, annotations=annotations, **fields)
 
@@ -101,7 +102,7 @@ def deadline_pause(make, claim, group, at):
 
 
 def timeout_start(make, since, claim, group, at):
-    return make.snapshot(*filter(None, [claim]), group=group, at=at).timeout_start(make.at(since))
+    return pause.timeout_start(make.snapshot(*filter(None, [claim]), group=group, at=at), make.at(since))
 
 
 @pytest.mark.requirement("FREEZE-4")
