@@ -16,7 +16,7 @@ test/faults/slots/test_guards.py. A guard must not write to the API server. See 
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
@@ -45,13 +45,19 @@ Guard = Callable[[GuardInput], Blocked | None]
 ADOPTING: Final = "Adopting"
 DEVICE_COOLDOWN: Final = "DeviceCooldown"
 KEPT_ON: Final = "PoweredOnManually"
+NOT_REQUESTED: Final = "NotRequested"
 POWERED_ON_BY_OWNER: Final = "PoweredOnByOwner"
 
 
 def first_blocker(inputs: GuardInput) -> Blocked | None:
     """Return the result of the first guard that blocks the operation, or None if it may proceed."""
+    return next(all_blockers(inputs), None)
+
+
+def all_blockers(inputs: GuardInput) -> Iterator[Blocked]:
+    """Yield the result of each guard that blocks the operation, in order."""
     guards = STARTUP_GUARDS if inputs.operation is Operation.START_NODE else SHUTDOWN_GUARDS
-    return next((blocked for guard in guards if (blocked := guard(inputs))), None)
+    return (blocked for guard in guards if (blocked := guard(inputs)))
 
 
 def reclaimed(inputs: GuardInput) -> Blocked | None:
@@ -84,7 +90,7 @@ def no_longer_requested(inputs: GuardInput) -> Blocked | None:
         message = "the operation is no longer needed"
     else:
         return None
-    return Blocked.without_condition("NotRequested", message, Effect.CANCEL)
+    return Blocked.without_condition(NOT_REQUESTED, message, Effect.CANCEL)
 
 
 def frozen(inputs: GuardInput) -> Blocked | None:

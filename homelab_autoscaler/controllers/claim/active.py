@@ -17,6 +17,7 @@ from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import (
     ClaimCondition,
     ClaimPhase,
+    Node,
     NodeClaim,
     Reason,
     SlotCondition,
@@ -72,7 +73,7 @@ _DEADLINE_NOT_NEEDED: Final = new_condition(
 )
 
 
-class _Failure(NamedTuple):
+class Failure(NamedTuple):
     """Why a claim must fail."""
 
     reason: Reason
@@ -198,29 +199,29 @@ def _restore_finalizer(deps: ControllerDependencies, claim: NodeClaim, now: date
     return now
 
 
-def _find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> _Failure | None:
+def _find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Failure | None:
     """Return the reason and message if the claim must fail now, or None.
 
     The causes are a newer claim, a reclaim, the slot's deletion and, before the startup begins, an invalid slot.
     """
     owning_claim = snapshot.owning_claim
     if owning_claim is not None and owning_claim.uid != claim.uid:
-        return _Failure(
+        return Failure(
             Reason.SUPERSEDED, f"the newer claim {owning_claim.name} replaced this claim on slot {claim.slot_name}"
         )
     # New claims are allowed as soon as the owner returns the machine, even while the NodeReclaim still exists.
     if snapshot.reclaim is not None and not snapshot.is_returning:
         reclaim_reason = snapshot.reclaim.spec.reason or "no reason given"
-        return _Failure(Reason.EMERGENCY_RECLAIM, f"the owner reclaimed the machine: {reclaim_reason}")
+        return Failure(Reason.EMERGENCY_RECLAIM, f"the owner reclaimed the machine: {reclaim_reason}")
     if snapshot.slot.deleting and not claim.deleting:
-        return _Failure(Reason.SLOT_DELETED, f"slot {claim.slot_name} is being deleted")
+        return Failure(Reason.SLOT_DELETED, f"slot {claim.slot_name} is being deleted")
     if claim.phase is ClaimPhase.PENDING and not claim.committed:
         slots_with_same_node = deps.slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
         config_error = conditions.find_config_error(snapshot, slots_with_same_node, deps.options.pod_policy)
         if config_error is not None and config_error.type == SlotCondition.INVALID_SLOT:
             # A failed claim would get a running machine powered off as soon as the slot is corrected.
             keeps_machine_on = found_machine_running(snapshot) and config_error.reason != conditions.NODE_NAME_TAKEN
-            return None if keeps_machine_on else _Failure(Reason.INVALID_SLOT, config_error.message)
+            return None if keeps_machine_on else Failure(Reason.INVALID_SLOT, config_error.message)
     return None
 
 
@@ -232,15 +233,25 @@ def _assign_attempt(deps: ControllerDependencies, snapshot: SlotSnapshot, claim:
     slot = snapshot.slot
     for finished in sorted(claims_to_summarize(snapshot), key=lambda entry: entry.status.finished_at or snapshot.now):
         slot = record_summary(deps, slot, finished)
-    attempt = next_attempt(
-        slot.status.last_claim, claim.spec.call, snapshot.now, deps.settings, is_successor=claim.is_successor
-    )
-    return deps.claim_status.set_attempt(claim, attempt)
+    return deps.claim_status.set_attempt(claim, attempt_number(deps, slot, claim, snapshot.now))
+
+
+def attempt_number(deps: ControllerDependencies, slot: Node, claim: NodeClaim, now: datetime) -> int:
+    """Return the attempt number that a new claim gets."""
+    return next_attempt(slot.status.last_claim, claim.spec.call, now, deps.settings, is_successor=claim.is_successor)
+
+
+def find_failure(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Failure | None:
+    """Return why `reconcile_active` would fail the claim now, apart from its heartbeat. This writes nothing."""
+    failure = _find_immediate_failure(deps, snapshot, claim)
+    if failure is None and claim.is_starting_up and not is_expired(claim, snapshot.now):
+        return _find_exceeded_startup_limit(deps, snapshot, claim)
+    return failure
 
 
 def _find_exceeded_startup_limit(
     deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim
-) -> _Failure | None:
+) -> Failure | None:
     """Return a failure if the claim exceeded the attempt limit or its deadline, or None."""
     if found_machine_running(snapshot):
         return None
@@ -249,20 +260,20 @@ def _find_exceeded_startup_limit(
             f"{deps.settings.max_attempts} boots of machine {claim.slot_name} failed in a row. Fix the cause, then run "
             f"`homelab-autoscaler claim {claim.slot_name}` to try again"
         )
-        return _Failure(Reason.ATTEMPT_LIMIT_EXCEEDED, message)
+        return Failure(Reason.ATTEMPT_LIMIT_EXCEEDED, message)
     if is_past_deadline(claim, snapshot.now) and ClaimPause.read_active(claim, snapshot.now) is None:
         return _describe_missed_deadline(deps, snapshot, claim)
     return None
 
 
-def _describe_missed_deadline(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> _Failure:
+def _describe_missed_deadline(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> Failure:
     """Return the failure for a missed deadline, with every known cause in its message."""
     requested_at = claim.spec.requested_at or claim.metadata.creation_timestamp or snapshot.now
     denial_message = deps.denials.summary(DenialKey(*snapshot.key))
     message = f"the machine was not ready {format_duration(snapshot.now - requested_at)} after it was requested"
     lock_message = _describe_delaying_lock(deps, snapshot, claim)
     if lock_message:
-        return _Failure(Reason.SLOT_LOCKED, f"{message}: {lock_message}")
+        return Failure(Reason.SLOT_LOCKED, f"{message}: {lock_message}")
     if denial_message:
         message += f": {denial_message}"
     if is_condition_true(claim, ClaimCondition.JOB_LOST):
@@ -270,7 +281,7 @@ def _describe_missed_deadline(deps: ControllerDependencies, snapshot: SlotSnapsh
     deletion_message = describe_deletion(snapshot.node) if snapshot.node is not None else None
     if deletion_message:
         message += f": {deletion_message}"
-    return _Failure(Reason.DEADLINE_EXCEEDED, message)
+    return Failure(Reason.DEADLINE_EXCEEDED, message)
 
 
 def _describe_delaying_lock(deps: ControllerDependencies, snapshot: SlotSnapshot, claim: NodeClaim) -> str:

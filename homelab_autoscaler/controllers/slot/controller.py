@@ -96,13 +96,12 @@ class SlotReconciler:
         snapshot = deps.snapshots.read(request.namespace, request.name)
         if snapshot is None:
             return Result() if deps.options.dry_run else finalizer.delete_orphaned_reclaim(deps, request)
+        snapshot = _with_fallback_group(snapshot) if snapshot.slot.deleting else snapshot
         if snapshot.dry_run:
             result = report_dry_run(deps, snapshot)
             return self._requeue(snapshot, result | status.write(deps, snapshot, result))
-        if snapshot.slot.deleting:
-            snapshot = _with_fallback_group(snapshot)
-            if finalizer.finalize(deps, snapshot):
-                return Result()  # The slot is about to disappear.
+        if snapshot.slot.deleting and finalizer.finalize(deps, snapshot):
+            return Result()  # The slot is about to disappear.
         result = CONTINUE
         for step in REPAIR_STEPS:
             result |= step(deps, snapshot)

@@ -1,95 +1,281 @@
-"""Reports what the operator would do with a machine if it were not in dry run mode.
+"""Reports what the operator would do with a machine if it were not in dry-run mode.
 
-The prediction uses the same decision table and the same guards as a real run.
+A real run often creates or ends a claim first, and then acts on the result. The prediction applies those changes to a
+copy of the snapshot. Every decision is made by the function that makes it in a real run.
 """
 
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final, TypeVar
 
+from homelab_api import names
 from homelab_api.conditions import new_condition
-from homelab_api.v2alpha1 import SlotCondition
-from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
+from homelab_api.meta import KubeObject, format_time
+from homelab_api.v2alpha1 import ClaimPhase, Reason, SlotCondition
+from homelab_autoscaler.claim.deadlines import is_expired
+from homelab_autoscaler.controllers.claim.active import attempt_number, find_failure
+from homelab_autoscaler.controllers.slot.next_claim import due_request
+from homelab_autoscaler.controllers.slot.result import StepResult
 from homelab_autoscaler.controllers.slot.status import check_config, copy_waits_to_claim, publish_if_changed
-from homelab_autoscaler.lifecycle import conditions, events
-from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
-from homelab_autoscaler.lifecycle.guards import ADOPTING, POWERED_ON_BY_OWNER
-from homelab_autoscaler.lifecycle.pause import unusable_node_wait
-from homelab_autoscaler.lifecycle.transition import TransitionContext
-from homelab_autoscaler.phase import Operation, RuleName, matching_rule, next_event
+from homelab_autoscaler.lifecycle import conditions, events, guards
+from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
+from homelab_autoscaler.lifecycle.node.memory import restore_patch
+from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
+from homelab_autoscaler.lifecycle.pause import cordon_pause_end, unusable_node_wait
+from homelab_autoscaler.lifecycle.shutdown import rollback
+from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
+from homelab_autoscaler.lifecycle.startup.launch import is_stale_node
+from homelab_autoscaler.phase import Operation, RuleName, can_finalize_claim, matching_rule, next_event
+from homelab_autoscaler.schedule.backend.slot import find_claim_blocker, plan_return
 from homelab_autoscaler.slot.freeze import FreezeCause
+from homelab_autoscaler.slot.job_identity import is_requested_by
 
 if TYPE_CHECKING:
     from datetime import datetime
 
+    from homelab_api.core import Job
+    from homelab_api.v2alpha1 import NodeClaim
+    from homelab_autoscaler.claim.create import ClaimRequest
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
+T = TypeVar("T", bound=KubeObject)
+
+_INSTEAD_OF_SHUTDOWN: Final = {
+    guards.ADOPTING: "adopt the running machine {name} into pool {pool} (adoptRunningMachines)",
+    guards.POWERED_ON_BY_OWNER: "drain node {node} and leave machine {name} on, because its owner powered it on",
+    guards.KEPT_ON: "keep machine {name} on for manualPowerOn.keepFor, because it was powered on manually",
+    conditions.STILL_REQUESTED: "keep machine {name} on: {message}",
+}
+"""By the reason of a guard's block, what a real run does instead of the shutdown."""
+
 
 def report_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Report a configuration error or the planned action, on the slot and on its claim."""
+    """Pause a drain, and report a configuration error or the planned actions on the slot and on its claim."""
+    rollback.pause_drain(deps, snapshot)
     result = check_config(deps, snapshot)
     if not result.stop:
-        result = _report_planned_action(deps, snapshot)
+        result = _report_prediction(deps, snapshot)
     return result | copy_waits_to_claim(deps, snapshot, result)
 
 
-def _report_planned_action(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Return a Waiting condition that describes the planned action, if there is one."""
+def _report_prediction(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     assert snapshot.freeze is not None  # A dry run counts as a freeze.
+    _, node_kept = deps.node_retention.assess(snapshot)
     # Predict without the dry run, or its freeze would block every operation.
-    action, recheck_at = _describe_action(deps, replace(snapshot, dry_run=False))
-    if not action:
-        return CONTINUE
-    planned = new_condition(
-        SlotCondition.WAITING, True, FreezeCause.DRY_RUN, f"would {action}; {snapshot.freeze.message}"
-    )
-    publish_if_changed(deps, snapshot, planned, events.DRY_RUN, "Normal")
-    return StepResult(requeue_at=recheck_at, conditions=(planned,))
+    prediction = _Prediction(deps, replace(snapshot, dry_run=False), keeps_node=node_kept.status == "True")
+    reported = [node_kept]
+    if text := prediction.describe():
+        message = f"would {text}; {snapshot.freeze.message}"
+        reported.append(new_condition(SlotCondition.WAITING, True, FreezeCause.DRY_RUN, message))
+        publish_if_changed(deps, snapshot, reported[-1], events.DRY_RUN, "Normal")
+    return StepResult(prediction.recheck_at, tuple(reported))
 
 
-def _describe_action(deps: ControllerDependencies, snapshot: SlotSnapshot) -> tuple[str, datetime | None]:
-    """Return the planned action as a phrase that follows "would" ("" if there is none), and when that may change."""
-    claim, name, inputs = snapshot.owning_claim, snapshot.slot.name, snapshot.decision_input()
-    if snapshot.is_reclaimed:
+class _Prediction:
+    """Follows a real run up to its next power operation, without writing anything.
+
+    Attributes:
+        recheck_at: When the passing of time may change the prediction, or None.
+    """
+
+    def __init__(self, deps: ControllerDependencies, snapshot: SlotSnapshot, *, keeps_node: bool) -> None:
+        self.recheck_at: datetime | None = None
+        self._deps = deps
+        self._snapshot = snapshot
+        self._keeps_node = keeps_node
+        self._actions: list[str] = []
+        self._delay = ""
+
+    def describe(self) -> str:
+        """Return the planned actions as a phrase that follows "would", or "" if there are none."""
+        if restore_patch(self._snapshot):
+            self._actions.append(f"restore the labels, taints and annotations of node {self._snapshot.node_name}")
+        if self._snapshot.is_reclaimed:
+            self._follow_reclaim()
+        if not self._snapshot.is_reclaimed:
+            for claim in self._snapshot.claims:
+                self._follow_claim(claim)
+            self._clean_up_powered_off()
+            self._add_due_claim()
+            self._follow_operation()
+        text = ", then ".join(self._actions)
+        return f"{text} (delayed: {self._delay})" if text and self._delay else text
+
+    def _follow_reclaim(self) -> None:
+        snapshot, name = self._snapshot, self._snapshot.slot.name
         # `reclaim` is None if the owner's request is on the node and has no NodeReclaim yet.
-        needs_ejection = snapshot.reclaim is None or snapshot.needs_ejection(snapshot.reclaim)
-        return (f"remove the pods from machine {name}, which its owner has reclaimed" if needs_ejection else ""), None
-    operation = next_event(inputs)
-    if operation is not None:
-        blocked = TransitionContext(deps, snapshot).blocked  # Runs the guards. None if they all pass.
-        return _describe_operation(snapshot, operation, blocked), blocked.until if blocked else None
-    if problem := unusable_node_wait(snapshot):
-        return f"keep machine {name} on and wait until it can accept pods: {problem}", None
-    if claim is not None and matching_rule(inputs).name in {RuleName.PENDING_ON, RuleName.BOOTING}:
-        return f"check that machine {name} can accept pods for claim {claim.name}", None
-    return "", None
+        if snapshot.reclaim is None or snapshot.needs_ejection(snapshot.reclaim):
+            protection = self._deps.reclaim_protection
+            if snapshot.node is not None and (reason := protection.protection_reason(snapshot.node, snapshot.slot)):
+                self._actions.append(f"remove no pods from the reclaimed machine {name}, because {reason}")
+            else:
+                self._actions.append(f"remove the pods from machine {name}, which its owner has reclaimed")
+            return
+        return_at = snapshot.now if snapshot.is_returning else None
+        if return_at is None and (schedule := effective_schedule(snapshot.schedules)) is not None:
+            is_requested = self._deps.schedules.due_request(snapshot) is not None
+            _, return_at = plan_return(schedule, snapshot, window_requests_machine=is_requested)
+        if return_at is None or snapshot.now < return_at:
+            self._recheck(return_at)
+            return
+        self._actions.append(f"end the reclaim of machine {name}")
+        returned = replace(snapshot, reclaim=None)
+        # Without a claim, the machine only stays on for its grace period.
+        if self._deps.schedules.due_request(returned) or any(claim.wants_machine for claim in returned.claims):
+            self._snapshot = returned
 
+    def _follow_claim(self, claim: NodeClaim) -> None:
+        """Fail or release the claim, as the claim controller or a schedule would."""
+        deps, snapshot = self._deps, self._snapshot
+        if not claim.active:
+            return
+        if not claim.status.attempt:
+            claim = _with_status(claim, attempt=attempt_number(deps, snapshot.slot, claim, snapshot.now))
+            self._put(claim)
+        if (failure := find_failure(deps, snapshot, claim)) is not None:
+            self._actions.append(f"fail claim {claim.name} ({failure.reason})")
+            self._put(_with_status(claim, phase=ClaimPhase.FAILED, reason=failure.reason, finished_at=snapshot.now))
+        elif is_expired(claim, snapshot.now):
+            self._release(claim, Reason.EXPIRED, "it has expired")
+        elif claim.wants_machine and (objection := deps.schedules.objection_to(snapshot, claim)):
+            schedule = effective_schedule(snapshot.schedules)
+            is_killed = schedule is not None and schedule.spec.kill_switch
+            self._release(claim, Reason.KILL_SWITCH if is_killed else Reason.SCHEDULE_ENDED, objection)
+            grace_end = schedule.status.next_cleanup if schedule is not None and not is_killed else None
+            if grace_end is not None and snapshot.now < grace_end:
+                self._note_delay(f"the schedule's grace period lasts until {format_time(grace_end)}", grace_end)
+        else:
+            self._recheck(claim.spec.expires_at)
 
-def _describe_operation(snapshot: SlotSnapshot, operation: Operation, blocked: Blocked | None) -> str:
-    """Describe the operation that is due, or what happens instead if a guard prevents it."""
-    claim, name = snapshot.owning_claim, snapshot.slot.name
-    if blocked is not None and blocked.reason == ADOPTING:
-        return f"adopt the running machine {name} into pool {snapshot.slot.group} (adoptRunningMachines)"
-    if blocked is not None and blocked.reason == POWERED_ON_BY_OWNER:
-        return f"leave machine {name} on, because its owner powered it on"
-    if blocked is not None and blocked.reason == conditions.STILL_REQUESTED:
-        return f"keep machine {name} on: {blocked.message}"
-    if blocked is not None and blocked.effect is Effect.CANCEL:
-        return f"leave machine {name} unchanged: {blocked.message}"
-    if claim is not None and operation is Operation.START_NODE:
-        action = f"power on machine {name} for claim {claim.name}"
-    else:
+    def _release(self, claim: NodeClaim, reason: Reason, cause: str) -> None:
+        snapshot = self._snapshot
+        self._actions.append(f"release claim {claim.name} ({cause})")
+        if snapshot.freeze is not None and snapshot.must_postpone_release(claim):
+            self._note_delay(snapshot.freeze.message, snapshot.freeze.until)
+        if claim.committed:
+            self._put(_with_metadata(claim, {names.ANNOTATION_END_REASON: reason}, deletion_timestamp=snapshot.now))
+        else:
+            self._put(_with_status(claim, phase=ClaimPhase.COMPLETED, reason=reason, finished_at=snapshot.now))
+
+    def _clean_up_powered_off(self) -> None:
+        """Finish the claim of a machine that is confirmed off, and delete its Node."""
+        snapshot, claim, node = self._snapshot, self._snapshot.owning_claim, self._snapshot.node
+        inputs = snapshot.decision_input()
+        if snapshot.unfinished_jobs() or not inputs.off_confirmed:
+            return
+        if claim is not None and can_finalize_claim(inputs):
+            self._actions.append(f"finish claim {claim.name}, whose machine is off")
+            finished = _with_status(claim, phase=ClaimPhase.COMPLETED) if claim.active else claim
+            self._put(_with_metadata(finished, {}, finalizers=[]))
+        elif matching_rule(inputs).name is not RuleName.UNCLAIMED_OFF:
+            return
+        if node is not None and not node.deleting and snapshot.shutdown_succeeded_since_boot and not self._keeps_node:
+            self._actions.append(f"delete the Node object {node.name}")
+            self._snapshot = replace(self._snapshot, node=None)
+
+    def _add_due_claim(self) -> None:
+        """Add the claim with which a schedule or a manual request would follow the last one."""
+        deps, snapshot = self._deps, self._snapshot
+        request = self._schedule_request() or due_request(deps, snapshot)
+        if request is None:
+            return
+        claim = deps.claim_factory.build(snapshot.slot, request)
+        # The boot throttle orders claims by their creation time, which must be the same in every reconcile.
+        created_at = snapshot.slot.metadata.creation_timestamp
+        claim = _with_metadata(claim, {}, uid=f"planned-{snapshot.slot.uid}", creation_timestamp=created_at)
+        for predecessor in snapshot.claims:
+            if predecessor.active:
+                self._put(_with_status(predecessor, phase=ClaimPhase.FAILED, reason=Reason.SUPERSEDED))
+        self._put(_with_status(claim, attempt=1))
+        self._actions.append(f"create claim {claim.name} for {request.source.description}")
+
+    def _schedule_request(self) -> ClaimRequest | None:
+        deps, snapshot = self._deps, self._snapshot
+        request, schedule = deps.schedules.due_request(snapshot), effective_schedule(snapshot.schedules)
+        if request is None or schedule is None or deps.schedule_states.get(schedule, snapshot.now).blocking_error:
+            return None
+        blocker = find_claim_blocker(deps, snapshot)
+        self._recheck(blocker.requeue_at if blocker else None)
+        return None if blocker else request
+
+    def _follow_operation(self) -> None:
+        snapshot, claim, name = self._snapshot, self._snapshot.owning_claim, self._snapshot.slot.name
+        requester_uid = (claim or snapshot.slot).uid
+        job = next((j for j in snapshot.unfinished_jobs() if j.suspended and is_requested_by(j, requester_uid)), None)
+        inputs = snapshot.decision_input(ignore_job_uid=job.uid if job else "")
+        rule = matching_rule(inputs)
+        if rule.operation is not Operation.START_NODE:
+            self._deps.startup_throttle.dequeue(snapshot)
+        if rule.operation is Operation.SHUTDOWN_NODE and inputs.shutdown_in_flight:
+            self._actions.append(f"wait for the result of the shutdown of machine {name}")
+            self._recheck(snapshot.settle_until())
+        elif rule.operation is not None:
+            if next_event(inputs) is None:
+                self._note_delay("an earlier operation has to end first", snapshot.settle_until())
+            self._follow_guards(rule.operation, job)
+        elif unusable_node_wait(snapshot) or cordon_pause_end(snapshot) is not None:
+            self._actions.append(
+                f"keep machine {name} on and wait until it can accept pods: {snapshot.unusable_reason}"
+            )
+        elif claim is not None and rule.name in {RuleName.PENDING_ON, RuleName.BOOTING}:
+            self._actions.append(f"check that machine {name} can accept pods for claim {claim.name}")
+
+    def _follow_guards(self, operation: Operation, job: Job | None) -> None:
+        """Describe the operation, or what happens instead. A guard that only delays must not hide a later one."""
+        deps, snapshot, claim = self._deps, self._snapshot, self._snapshot.owning_claim
+        name, claim_uid = snapshot.slot.name, claim.uid if claim else ""
+        inputs = GuardInput(operation, snapshot, deps.settings, RunningOperatorState(deps), claim_uid, job)
+        for blocked in guards.all_blockers(inputs):
+            if blocked.reason == guards.NOT_REQUESTED:
+                continue  # The decision table has been evaluated above.
+            self._recheck(blocked.until)
+            if (template := _alternative(operation, blocked)) is not None:
+                values = {"name": name, "node": snapshot.node_name, "pool": snapshot.slot.group}
+                self._actions.append(template.format(message=blocked.message, **values))
+                return
+            self._note_delay(blocked.message, blocked.until)
+        if claim is not None and operation is Operation.START_NODE:
+            if job is None and snapshot.node is not None and is_stale_node(deps, snapshot, snapshot.node):
+                self._actions.append(f"delete the Node object {snapshot.node_name} of an earlier boot")
+            self._actions.append(f"power on machine {name} for claim {claim.name}")
+            return
         drain = f"drain node {snapshot.node_name} and " if snapshot.needs_drain else ""
-        action = f"{drain}power off machine {name} because {_shutdown_reason(snapshot)}"
-    # A block without a `condition_type` is brief or reported elsewhere, so it is not mentioned.
-    return f"{action} (delayed: {blocked.message})" if blocked and blocked.condition_type else action
+        self._actions.append(f"{drain}power off machine {name} because {_shutdown_reason(claim)}")
+        if snapshot.node is not None and not self._keeps_node:
+            self._actions.append(f"delete the Node object {snapshot.node_name}")
+
+    def _put(self, claim: NodeClaim) -> None:
+        others = (other for other in self._snapshot.claims if other.uid != claim.uid)
+        self._snapshot = replace(self._snapshot, claims=(*others, claim))
+
+    def _note_delay(self, message: str, until: datetime | None) -> None:
+        self._delay = self._delay or message
+        self._recheck(until)
+
+    def _recheck(self, at: datetime | None) -> None:
+        if at is not None and at > self._snapshot.now:
+            self.recheck_at = min(at, self.recheck_at or at)
 
 
-def _shutdown_reason(snapshot: SlotSnapshot) -> str:
-    if snapshot.owning_claim is None:
+def _alternative(operation: Operation, blocked: Blocked) -> str | None:
+    """Return a template for what a real run does instead of the operation, or None if the guard only delays it."""
+    if operation is Operation.SHUTDOWN_NODE and blocked.reason in _INSTEAD_OF_SHUTDOWN:
+        return _INSTEAD_OF_SHUTDOWN[blocked.reason]
+    return "leave machine {name} unchanged: {message}" if blocked.effect is Effect.CANCEL else None
+
+
+def _shutdown_reason(claim: NodeClaim | None) -> str:
+    if claim is None:
         return "it has no claim"
-    return (
-        f"claim {snapshot.owning_claim.name} {'is being deleted' if snapshot.owning_claim.active else 'has finished'}"
-    )
+    return f"claim {claim.name} {'is being deleted' if claim.active else 'has finished'}"
+
+
+def _with_status(claim: NodeClaim, **fields: object) -> NodeClaim:
+    return claim.model_copy(update={"status": claim.status.model_copy(update=fields)})
+
+
+def _with_metadata(obj: T, annotations: dict[str, str], **fields: object) -> T:
+    update = {"annotations": obj.metadata.annotations | annotations, **fields}
+    return obj.model_copy(update={"metadata": obj.metadata.model_copy(update=update)})

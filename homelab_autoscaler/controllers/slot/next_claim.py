@@ -59,8 +59,8 @@ def renew_manual_request(deps: ControllerDependencies, snapshot: SlotSnapshot) -
 
 def hand_over(deps: ControllerDependencies, cached: SlotSnapshot) -> bool:
     """Create the successor of the owning claim if it is due. Return whether it was created."""
-    snapshot = deps.uncached_snapshots.read(*cached.key) if _due_request(deps, cached) else None
-    request = _due_request(deps, snapshot) if snapshot else None
+    snapshot = deps.uncached_snapshots.read(*cached.key) if due_request(deps, cached) else None
+    request = due_request(deps, snapshot) if snapshot else None
     if snapshot is None or request is None:
         return False
     try:
@@ -71,7 +71,8 @@ def hand_over(deps: ControllerDependencies, cached: SlotSnapshot) -> bool:
     return True
 
 
-def _due_request(deps: ControllerDependencies, snapshot: SlotSnapshot) -> ClaimRequest | None:
+def due_request(deps: ControllerDependencies, snapshot: SlotSnapshot) -> ClaimRequest | None:
+    """Return the successor that is to be created now, or None. This writes nothing."""
     claim = snapshot.owning_claim
     if claim is not None and claim.wants_machine and not is_expired(claim, snapshot.now):
         return None  # The claim was extended, or it is the successor.

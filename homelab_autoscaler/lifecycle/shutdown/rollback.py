@@ -93,6 +93,8 @@ def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> None:
     """
     if snapshot.freeze is None or not snapshot.shutdown_record.in_progress or current_drain_start(snapshot) is None:
         return
+    if snapshot.unrecorded_shutdown_job is not None or snapshot.missing_shutdown_job:
+        return  # The drain is over.
     annotations = {names.ANNOTATION_SHUTDOWN_RECORD: snapshot.shutdown_record.with_drain_paused().serialize()}
     patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotations})
 

@@ -82,7 +82,7 @@ def wait_for_node_deletion(ctx: TransitionContext) -> None:
         message = f"waiting to power on machine {snapshot.slot.name}, because {describe_deletion(node)}"
         deps.recorder.event(snapshot.slot, "Normal", events.SCALE_UP_DEFERRED, message)
         raise RequeueError(None, conditions.node_deletion_pending(message))  # Wait for a watch event.
-    if node.metadata.finalizers and _is_stale_node(deps, snapshot, node) and _try_delete_node(deps, snapshot, node):
+    if node.metadata.finalizers and is_stale_node(deps, snapshot, node) and _try_delete_node(deps, snapshot, node):
         message = f"node {node.name} from an earlier boot is being deleted: {describe_finalizers(node)}"
         deps.recorder.event(snapshot.slot, "Normal", events.NODE_BEING_DELETED, message)
         raise RequeueError(deps.after_requeue_delay(snapshot.now))
@@ -130,7 +130,7 @@ def add_claim_finalizer(ctx: TransitionContext) -> None:
 def delete_stale_node(ctx: TransitionContext) -> None:
     """Delete the previous boot's Node, unless it has to be kept."""
     deps, snapshot, node = ctx.deps, ctx.snapshot, ctx.snapshot.node
-    if node is not None and _is_stale_node(deps, snapshot, node) and _try_delete_node(deps, snapshot, node):
+    if node is not None and is_stale_node(deps, snapshot, node) and _try_delete_node(deps, snapshot, node):
         message = f"deleted node {node.name}, which was left over from an earlier boot"
         deps.recorder.event(snapshot.slot, "Normal", events.STALE_NODE_DELETED, message)
 
@@ -235,7 +235,7 @@ def power_requested_message(job_name: str, slot_name: str) -> str:
     return f"started Job {job_name} to power on machine {slot_name}"
 
 
-def _is_stale_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:
+def is_stale_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:
     """Return whether the Node is left over from an earlier boot and the operator may delete it.
 
     The heartbeat must have stopped, because a running kubelet does not register again.

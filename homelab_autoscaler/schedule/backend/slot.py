@@ -20,6 +20,7 @@ from homelab_api.fivespot.v1alpha1 import (
     MachineReason,
     Mode,
     ObjectRef,
+    ReclaimStatus,
     ScheduledMachine,
 )
 from homelab_api.meta import format_time
@@ -108,13 +109,13 @@ class SlotBackend:
         if owning_claim is not None and owning_claim.active and ignores_schedule(owning_claim):
             owning_claim = None  # The schedule does not manage this claim, so it observes no machine.
         if conflict is not None or owning_claim is None:
+            text = "a dry run creates no claims" if snapshot.dry_run else "the machine has no active claim"
             return ObservedMachine(
+                in_intended_state=snapshot.dry_run,
                 reclaimed=snapshot.is_reclaimed,
                 returning=snapshot.is_returning,
                 released_at=None if conflict else released_at(scheduled_machine, snapshot, now),
-                conditions=(
-                    conflict or _machine_ready(False, MachineReason.NO_MACHINE, "the machine has no active claim"),
-                ),
+                conditions=(conflict or _machine_ready(False, MachineReason.NO_MACHINE, text),),
             )
         requested = owning_claim.wants_machine
         return ObservedMachine(
@@ -137,7 +138,7 @@ class SlotBackend:
         snapshot = self._read_slot(scheduled_machine)
         if snapshot is None:
             return BackendResult(done=False)
-        blocked = self._check_claimable(scheduled_machine, snapshot, now)
+        blocked = self._check_claimable(scheduled_machine, snapshot)
         if blocked is not None:
             return blocked
         start_at = self._stagger.reserve(scheduled_machine.uid, now)
@@ -184,18 +185,8 @@ class SlotBackend:
         if snapshot is None:
             return BackendResult()
         reclaim = snapshot.reclaim
-        handled_request = last_handled_request(snapshot.slot)
-        is_complete = reclaim is not None and not snapshot.needs_ejection(reclaim) and not reclaim.deleting
-        if reclaim is None or handled_request is None or not is_complete:
-            return BackendResult()  # There is no reclaim, or it is still in progress or already being returned.
-        status = slot_reclaim_status(scheduled_machine, reclaim, handled_request, now)
-        status = with_disabled_generation(scheduled_machine, status, reclaim.uid)
-        return_at = None
-        if self._slot_conflict(scheduled_machine) is None:
-            return_at = slot_return_time(
-                scheduled_machine, reclaim, status, window_requests_machine=window_requests_machine
-            )
-        if return_at is None:
+        status, return_at = plan_return(scheduled_machine, snapshot, window_requests_machine=window_requests_machine)
+        if reclaim is None or status is None or return_at is None or self._slot_conflict(scheduled_machine):
             return BackendResult(reclaim=status)
         if now < return_at:
             return BackendResult(
@@ -273,9 +264,7 @@ class SlotBackend:
         with suppress(ConflictError, NotFoundError):
             self._deps.node_writer.try_apply(snapshot.node, scale_down_patch(snapshot.node, disable=protect))
 
-    def _check_claimable(
-        self, scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, now: datetime
-    ) -> BackendResult | None:
+    def _check_claimable(self, scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot) -> BackendResult | None:
         """Return a result that explains why the slot cannot be claimed now, or None if it can."""
         conflict = self._slot_conflict(scheduled_machine)
         if conflict is not None:
@@ -283,26 +272,46 @@ class SlotBackend:
         invalid = self._validate_slot(snapshot)
         if invalid is not None:
             return _waiting(MachineReason.INVALID_SLOT, f"slot {snapshot.slot.name} is invalid: {invalid.message}")
-        same_node = self._deps.slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
-        other_slots = [slot.name for slot in same_node if slot.uid != snapshot.slot.uid]
-        state = AvailabilityInput(
-            slot=snapshot.slot,
-            claims=snapshot.claims,
-            jobs=snapshot.jobs,
-            node=snapshot.node,
-            reclaimed=snapshot.is_reclaimed and not snapshot.is_returning,
-            conflicting_slots=other_slots,
-            group=snapshot.group,
-        )
-        powered_on = snapshot.power is PowerState.ON
-        for obstacle in find_obstacles(state, now, self._deps.settings):
-            if powered_on and obstacle.kind in _IGNORED_WHILE_ON:
-                continue
-            last = snapshot.slot.status.last_claim
-            requeue_at = exhausted_until(last, self._deps.settings) if obstacle.kind is ObstacleKind.EXHAUSTED else None
-            reason = _OBSTACLE_REASONS.get(obstacle.kind, MachineReason.SLOT_BUSY)
-            return _waiting(reason, f"slot {snapshot.slot.name} is not available: {obstacle.message}", requeue_at)
-        return _failure_backoff(snapshot.slot, now)
+        return find_claim_blocker(self._deps, snapshot)
+
+
+def find_claim_blocker(deps: Dependencies, snapshot: SlotSnapshot) -> BackendResult | None:
+    """Return a result that explains why a schedule cannot claim this valid slot now, or None if it can."""
+    same_node = deps.slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
+    other_slots = [slot.name for slot in same_node if slot.uid != snapshot.slot.uid]
+    state = AvailabilityInput(
+        slot=snapshot.slot,
+        claims=snapshot.claims,
+        jobs=snapshot.jobs,
+        node=snapshot.node,
+        reclaimed=snapshot.is_reclaimed and not snapshot.is_returning,
+        conflicting_slots=other_slots,
+        group=snapshot.group,
+    )
+    powered_on = snapshot.power is PowerState.ON
+    for obstacle in find_obstacles(state, snapshot.now, deps.settings):
+        if powered_on and obstacle.kind in _IGNORED_WHILE_ON:
+            continue
+        last = snapshot.slot.status.last_claim
+        requeue_at = exhausted_until(last, deps.settings) if obstacle.kind is ObstacleKind.EXHAUSTED else None
+        reason = _OBSTACLE_REASONS.get(obstacle.kind, MachineReason.SLOT_BUSY)
+        return _waiting(reason, f"slot {snapshot.slot.name} is not available: {obstacle.message}", requeue_at)
+    return _failure_backoff(snapshot.slot, snapshot.now)
+
+
+def plan_return(
+    scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot, *, window_requests_machine: bool
+) -> tuple[ReclaimStatus | None, datetime | None]:
+    """Return the schedule's `status.reclaim`, and the time of the automatic return or None if there is none.
+
+    Both are None if there is no reclaim, or if it is still in progress or already being returned.
+    """
+    reclaim, handled_request = snapshot.reclaim, last_handled_request(snapshot.slot)
+    if reclaim is None or handled_request is None or snapshot.needs_ejection(reclaim) or reclaim.deleting:
+        return None, None
+    status = slot_reclaim_status(scheduled_machine, reclaim, handled_request, snapshot.now)
+    status = with_disabled_generation(scheduled_machine, status, reclaim.uid)
+    return status, slot_return_time(scheduled_machine, reclaim, status, window_requests_machine=window_requests_machine)
 
 
 def _should_delete(claim: NodeClaim, scheduled_machine: ScheduledMachine, cause: RemovalCause) -> bool:

@@ -4,23 +4,39 @@ Runs on virtual time.
 """
 
 from dataclasses import replace
+from datetime import timedelta
 
 import pytest
 from virtual.cluster import VirtualCluster
-from virtual.queries import job_commands
+from virtual.queries import is_off_and_idle, job_commands
+from virtual.request_hooks import RequestHook, is_job_creation
 
 from homelab_api import names
+from homelab_api.core import CoreNode
+from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Call, Group, GroupCondition, NodeReclaim
+from homelab_autoscaler.controllers import setup
+from homelab_autoscaler.lifecycle.dry_run import enforce_dry_run
+from homelab_autoscaler.provider.errors import CallError
+from homelab_autoscaler.provider.scale import Scaler
 from homelab_autoscaler.provider.state.pool import PoolState
-from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 
 pytestmark = pytest.mark.faults
 FORBIDDEN_PATHS = ("/nodes/node-", "/jobs", "/pods", "/eviction", "/configmaps")
 
 
 @pytest.fixture
-def cluster():
-    """A cluster with the operator in dry-run mode."""
+def cluster(monkeypatch):
+    """A cluster with the operator in dry-run mode. The test fails if a controller even tries a forbidden write."""
+
+    def fail_on_forbidden_write(request, body):
+        try:
+            enforce_dry_run(request, body)
+        except ForbiddenError as error:
+            raise AssertionError(error.message) from error
+
+    monkeypatch.setattr(setup, "enforce_dry_run", fail_on_forbidden_write)
     with VirtualCluster() as running:
         restart_in_dry_run(running)
         yield running
@@ -102,8 +118,9 @@ def test_deleted_claim_keeps_machine_on_until_dry_run_ends(cluster):
     restart_in_dry_run(cluster)
     cluster.delete_claim(claim)
     cluster.run(900)
-    assert dry_run_message(cluster, cluster.slot()).endswith(
-        f"power off machine m because claim {claim.name} is being deleted; the operator is in dry-run mode"
+    assert dry_run_message(cluster, cluster.slot()) == (
+        f"would drain node node-m and power off machine m because claim {claim.name} is being deleted, then delete "
+        "the Node object node-m; the operator is in dry-run mode"
     )
     assert cluster.power() == "up"
     assert forbidden_writes(cluster) == []
@@ -139,21 +156,24 @@ def test_dry_run_reports_reclaim_without_evicting(cluster):
 
 
 @pytest.mark.requirement("FREEZE-18")
-def test_dry_run_allows_scale_up_and_cancel_but_prevents_scale_down(cluster):
+def test_dry_run_rejects_autoscaler_requests_and_names_the_machines(cluster):
     restart_in_normal_mode(cluster)
     cluster.apply_group(minSize=0)
-    for name in ("m", "n"):
-        cluster.add_machine(name)
+    for name in ("m", "n", "o"):
+        cluster.add_machine(name, boot_seconds=2)
     cluster.claim_and_wait_until_ready("m")
     restart_in_dry_run(cluster)
-    assert cluster.increase_size(1)
+    cluster.create_claim("n")
     cluster.run(1)
-    pool, scaler = cluster.provider()
-    view = PoolState(pool.index, cluster.operator.clock, cluster.settings, "lab", dry_run=True).view("pool")
-    assert (view.min_size, view.target, view.max_size) == (1, 2, 2), "the minimum is the one running machine"
-    scaler.decrease("pool", -1)
-    cluster.run(1)
-    assert [claim.slot_name for claim in cluster.claims()] == ["m"]
+    operator = cluster.operator
+    pool = PoolState(cluster.provider()[0].index, operator.clock, cluster.settings, "lab", dry_run=True)
+    scaler, view = Scaler(operator.client, pool, operator.clock, cluster.settings), pool.view("pool")
+    assert (view.min_size, view.target, view.max_size) == (2, 2, 3)
+    with pytest.raises(CallError, match="would claim and power on o; the operator is in dry-run mode"):
+        scaler.increase("pool", 1)
+    with pytest.raises(CallError, match="would release n; the operator is in dry-run mode"):
+        scaler.decrease("pool", -1)
+    assert sorted(claim.slot_name for claim in cluster.claims() if claim.wants_machine) == ["m", "n"]
 
 
 def test_freeze_does_not_change_dry_run_message(cluster):
@@ -173,3 +193,201 @@ def test_dry_run_predicts_adoption_of_running_workstation(cluster):
     restart_in_normal_mode(cluster)
     cluster.run(10)
     assert [claim.spec.call for claim in cluster.claims()] == [Call.ADOPT]
+
+
+@pytest.mark.requirement("PAUSE-10")
+def test_drain_gets_its_full_timeout_after_dry_run(cluster):
+    restart_in_normal_mode(cluster)
+    cluster.apply_group(drain={"timeout": "60s", "onTimeout": "Force"})
+    claim = start_claim(cluster)
+    cluster.create_pod("app")
+    cluster.create_pdb("app", {"app": "app"})
+    cluster.delete_claim(claim)
+    cluster.run(30)
+    restart_in_dry_run(cluster)
+    cluster.run(100)
+    restart_in_normal_mode(cluster)
+    cluster.run(55)
+    assert (cluster.power(), [pod.deleting for pod in cluster.pods() if pod.name == "app"]) == ("up", [False])
+    cluster.until("off", lambda: cluster.power() == "off", within=120)
+
+
+# Each situation is prepared with a real operator. It returns a phrase of the prediction, and a check of the real run.
+
+FAST = {"boot_seconds": 2, "stop_seconds": 1}
+WORKSTATION = {"killIfCommands": ["game"]}
+OPEN_WINDOW = {"windows": [{"from": "08:00", "to": "11:00"}]}
+
+
+def start_claim(cluster, slot=None, **request):
+    cluster.add_machine(slot=slot, **FAST)
+    return cluster.claim_and_wait_until_ready(**request)
+
+
+def start_expiring_claim(cluster):
+    return start_claim(cluster, call=Call.MANUAL, expires_at=cluster.time.now() + timedelta(seconds=30))
+
+
+def ready_calls(cluster):
+    return [claim.spec.call for claim in cluster.claims() if claim.phase == "ready"]
+
+
+def press_button_while_operator_is_down(cluster, slot=None):
+    cluster.add_machine(slot=slot, **FAST)
+    cluster.run(5)
+    cluster.kill_operator()
+    cluster.call_in_loop(cluster.simulated_machine("m").press_button)
+
+
+def window_opens(cluster):
+    cluster.add_machine(**FAST)
+    cluster.kill_operator()
+    cluster.apply_schedule(schedule=OPEN_WINDOW)
+    return "for a schedule, then power on machine m", lambda: ready_calls(cluster) == [Call.SCHEDULE]
+
+
+def schedule_is_disabled(cluster):
+    cluster.add_machine(**FAST)
+    cluster.apply_schedule(schedule=OPEN_WINDOW, gracefulShutdownTimeout="10s")
+    cluster.until("ready", lambda: ready_calls(cluster))
+    cluster.kill_operator()
+    cluster.apply_schedule(schedule={"enabled": False})
+    return "is disabled), then drain node node-m and power off machine m", lambda: is_off_and_idle(cluster)
+
+
+def schedule_is_deleted(cluster):
+    cluster.add_machine(**FAST)
+    cluster.apply_schedule(schedule=OPEN_WINDOW)
+    cluster.until("ready", lambda: ready_calls(cluster))
+    cluster.kill_operator()
+    cluster.client.delete(type(cluster.scheduled_machine()), "hours", "lab")
+    return "is being deleted), then drain node node-m and power off", lambda: is_off_and_idle(cluster)
+
+
+def claim_expires(cluster):
+    start_expiring_claim(cluster)
+    return "(it has expired), then drain node node-m and power off machine m", lambda: is_off_and_idle(cluster)
+
+
+def claim_expires_in_window(cluster):
+    start_expiring_claim(cluster)
+    cluster.apply_schedule(schedule=OPEN_WINDOW)
+    return (
+        "for a schedule, then check that machine m can accept pods",
+        lambda: ready_calls(cluster) == [Call.SCHEDULE] and job_commands(cluster) == ["on"],
+    )
+
+
+def claim_is_superseded(cluster):
+    first = start_claim(cluster)
+    cluster.kill_operator()
+    cluster.create_manual_claim("newer")
+    return f"fail claim {first.name} (Superseded)", lambda: cluster.reason(first) == "Superseded"
+
+
+def slot_is_deleted(cluster):
+    start_claim(cluster)
+    cluster.kill_operator()
+    cluster.client.delete(type(cluster.slot()), "m", "lab")
+    return "(SlotDeleted), then drain node node-m and power off machine m", lambda: cluster.power() == "off"
+
+
+def startup_job_is_suspended(cluster):
+    cluster.add_machine(**FAST)
+    RequestHook(cluster, is_job_creation, kills_operator=True)
+    cluster.create_claim()
+    cluster.run(1)
+    return "would power on machine m", lambda: ready_calls(cluster)
+
+
+def owner_powers_on(cluster):
+    press_button_while_operator_is_down(cluster, WORKSTATION)
+    return "leave machine m on", lambda: cluster.get(NodeReclaim, "m") and job_commands(cluster) == []
+
+
+def user_powers_on(cluster):
+    cluster.apply_group(manualPowerOn={"keepFor": "2h"})
+    press_button_while_operator_is_down(cluster)
+    return "keep machine m on for manualPowerOn.keepFor", lambda: any(c.spec.expires_at for c in cluster.claims())
+
+
+def frozen_pool_adopts(cluster):
+    cluster.kill_operator()
+    cluster.apply_group(adoptRunningMachines=True)
+    end = format_time(cluster.time.now() + timedelta(seconds=90))
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: end})
+    cluster.add_machine(on=True, slot=WORKSTATION, **FAST)
+    return "(adoptRunningMachines) (delayed: pool pool is frozen", lambda: ready_calls(cluster) == [Call.ADOPT]
+
+
+def owner_returns_machine(cluster):
+    start_claim(cluster, WORKSTATION)
+    body = {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}, "reason": "game"}}
+    cluster.client.create_json(NodeReclaim, body, "lab")
+    cluster.run(20)
+    cluster.kill_operator()
+    cluster.client.delete(NodeReclaim, "m", "lab")
+    return "would end the reclaim of machine m;", lambda: cluster.get(NodeReclaim, "m") is None
+
+
+def machine_is_off(cluster):
+    cluster.delete_claim(start_claim(cluster))
+    cluster.until("off", lambda: cluster.power() == "off")
+    cluster.run(3)
+    return "whose machine is off, then delete the Node object node-m", lambda: is_off_and_idle(cluster)
+
+
+def node_is_kept(cluster):
+    cluster.apply_group(nodeObjects="Keep")
+    claim = start_claim(cluster)
+    cluster.kill_operator()
+    cluster.delete_claim(claim)
+    return "is being deleted; the operator", lambda: cluster.phase(claim) == "gone" and cluster.node()
+
+
+def node_has_lost_its_labels(cluster):
+    claim = start_claim(cluster)
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch({"metadata": {"labels": {"gpu": "yes"}}}))
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: is_off_and_idle(cluster))
+    cluster.create_claim()
+    cluster.run(0.5)
+    return "would restore the labels", lambda: "gpu" in cluster.node().metadata.labels
+
+
+@pytest.mark.requirement("PAUSE-9", "PAUSE-11")
+@pytest.mark.matrix(short=3)
+@pytest.mark.parametrize(
+    "prepare",
+    [
+        window_opens,
+        claim_expires_in_window,
+        claim_expires,
+        schedule_is_disabled,
+        schedule_is_deleted,
+        claim_is_superseded,
+        slot_is_deleted,
+        startup_job_is_suspended,
+        owner_powers_on,
+        user_powers_on,
+        frozen_pool_adopts,
+        owner_returns_machine,
+        machine_is_off,
+        node_is_kept,
+        node_has_lost_its_labels,
+    ],
+)
+def test_dry_run_changes_no_claim_and_predicts_the_real_run(cluster, prepare):
+    def claim_states():
+        return [(claim.uid, claim.phase, claim.deleting, claim.committed) for claim in cluster.claims()]
+
+    restart_in_normal_mode(cluster)
+    phrase, has_happened = prepare(cluster)
+    restart_in_dry_run(cluster)
+    before = claim_states()
+    cluster.run(80)
+    assert phrase in dry_run_message(cluster, cluster.slot())
+    assert claim_states() == before
+    assert not has_happened()
+    restart_in_normal_mode(cluster)
+    cluster.until("the predicted action", has_happened, within=300)

@@ -1,9 +1,10 @@
-"""In dry-run mode, the API client blocks every write that could affect a machine."""
+"""In dry-run mode, the API client blocks every write that is not on its allowlist."""
 
 import json
 
 import pytest
 
+from homelab_api import names
 from homelab_api.core import ConfigMap, CoreNode, Job, Pod, Secret
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.lifecycle.dry_run import enforce_dry_run
@@ -47,6 +48,10 @@ def client(transport):
     return dry_run_client
 
 
+def patch(kind, body, subresource=None):
+    return lambda client: client.patch(kind, "x", "lab", MergePatch(body), subresource=subresource)
+
+
 POD = Pod.from_json({"metadata": {"name": "x", "namespace": "lab", "uid": "u"}})
 BLOCKED_REQUESTS = {
     "a Job is created": lambda client: client.create_json(Job, {"metadata": {"name": "x"}}, "lab"),
@@ -57,14 +62,24 @@ BLOCKED_REQUESTS = {
     "a Node is deleted": lambda client: client.delete(CoreNode, "x"),
     "a pod is evicted": lambda client: client.evict(POD),
     "a pod is deleted": lambda client: client.delete(Pod, "x", "lab"),
+    "a claim is created": lambda client: client.create_json(NodeClaim, {"metadata": {"name": "x"}}, "lab"),
+    "a claim is deleted": lambda client: client.delete(NodeClaim, "x", "lab"),
+    "a claim changes phase": patch(NodeClaim, {"status": {"phase": "failed", "conditions": []}}, "status"),
+    "a claim's status is removed": patch(NodeClaim, {"status": None}, "status"),
+    "a finalizer is removed": patch(NodeClaim, {"metadata": {"finalizers": None}}),
+    "a slot is locked": patch(Node, {"metadata": {"annotations": {names.ANNOTATION_LOCK: "scale-up"}}}),
+    "a slot gets a JSON patch": lambda client: client.patch(Node, "x", "lab", JsonPatch([])),
+    "a pod's image is changed": patch(Pod, {"spec": {"containers": []}}),
+    "a pod gets another label": patch(Pod, {"metadata": {"labels": {names.LABEL_LEADER: "true", "app": None}}}),
+    "a Secret is deleted": lambda client: client.delete(Secret, "x", "lab"),
     "agent config is created": lambda client: client.create(ConfigMap.from_json({"metadata": {"name": "x"}})),
 }
 ALLOWED_REQUESTS = {
     "slot status is patched": lambda client: client.patch(Node, "x", "lab", MergePatch({}), subresource="status"),
-    "a claim is made": lambda client: client.create_json(NodeClaim, {"metadata": {"name": "x"}}, "lab"),
+    "a deadline is paused": patch(NodeClaim, {"metadata": {"resourceVersion": "1"}, "spec": {"deadlineAt": None}}),
     "pool status is patched": lambda client: client.patch(Group, "x", "lab", MergePatch({}), subresource="status"),
     "the certificate Secret is patched": lambda client: client.patch(Secret, "x", "lab", MergePatch({})),
-    "its pod is labelled": lambda client: client.patch(Pod, "x", "lab", MergePatch({})),
+    "its pod is labelled": patch(Pod, {"metadata": {"labels": {names.LABEL_LEADER: "true"}}}),
     "nodes are read": lambda client: client.list(CoreNode),
 }
 
