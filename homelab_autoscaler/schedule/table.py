@@ -179,7 +179,7 @@ SCHEDULE_RULES: Final[tuple[ScheduleRule, ...]] = (
         ScheduleAction.CONTINUE_REMOVAL,
         (MachinePhase.SHUTTING_DOWN,),
         "The machine is being removed.",
-        "finish the removal, then request the machine again if a window is open",
+        "in an open window, take over a slot's machine that is still draining; otherwise finish the removal first",
     ),
     ScheduleRule(
         "9",

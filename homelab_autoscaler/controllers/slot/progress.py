@@ -60,6 +60,8 @@ def _report_already_on_wait(deps: ControllerDependencies, snapshot: SlotSnapshot
     # A committed claim has the operator's finalizer, so it is already past both waits.
     if claim is None or claim.phase is not ClaimPhase.PENDING or claim.committed or snapshot.power is PowerState.OFF:
         return CONTINUE
+    if claim.is_successor and snapshot.shutdown_record.in_progress:
+        return CONTINUE  # The predecessor's drain is only now being aborted.
     until = already_on.shutdown_possible_until(deps, snapshot, claim)
     if until is not None:
         if snapshot.unfinished_jobs():

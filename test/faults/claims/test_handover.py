@@ -95,6 +95,20 @@ def test_claim_is_kept_when_its_reason_to_end_passes_during_a_pause(cluster, pau
     assert job_commands(cluster) == ["on"]
 
 
+@pytest.mark.requirement("HANDOVER-2")
+@pytest.mark.parametrize("pause", ["freeze", "dry run"])
+@pytest.mark.matrix
+def test_paused_drain_is_aborted_when_a_window_has_opened(cluster, pause):
+    cluster.add_machine(**FAST)
+    claim = cluster.claim_and_wait_until_ready()
+    start_blocked_drain(cluster, claim)
+    freeze_until(cluster, 1) if pause == "freeze" else restart(cluster, dry_run=True)
+    cluster.apply_schedule(schedule=windows((0, 60)))
+    cluster.advance_to("09:01")
+    restart(cluster, dry_run=False)
+    expect_handover(cluster, claim, Call.SCHEDULE)
+
+
 @pytest.mark.requirement("HANDOVER-1")
 @pytest.mark.parametrize("ends_early", [False, True])
 @pytest.mark.parametrize("cause", ["window", "expiry"])
