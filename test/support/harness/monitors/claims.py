@@ -17,7 +17,8 @@ from harness.monitors.base import (
     reclaims,
     requests_machine,
 )
-from harness.monitors.power import is_abandoned
+from harness.monitors.ground_truth import node_ready
+from harness.monitors.power import MANUAL_SENDER, is_abandoned
 from harness.record import ObjectChange, PowerChange, PowerCommand
 
 if TYPE_CHECKING:
@@ -45,7 +46,7 @@ class CompletedWhenOff(Monitor):
 
     An ended claim may instead hand its machine over to an active claim. If the Node is missing or the kubelet has not
     started, the only available evidence is an acknowledged power-off. That is accepted if the machine powers off within
-    seconds.
+    seconds. The operator cannot see that a person has powered the machine on again until its node is Ready.
     """
 
     guarantee = "S3"
@@ -53,9 +54,14 @@ class CompletedWhenOff(Monitor):
     def __init__(self) -> None:
         self._pending_on: set[str] = set()
         self._acknowledged: dict[str, datetime] = {}
+        self._restarted_manually: set[str] = set()
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
         if isinstance(entry, PowerCommand):
+            if entry.command == "on" and entry.sender != MANUAL_SENDER:
+                self._restarted_manually.discard(entry.machine)
+            elif entry.command == "on" and not state.is_on(entry.machine) and entry.machine not in self._pending_on:
+                self._restarted_manually.add(entry.machine)
             if entry.command == "on" and entry.result == "accepted":
                 self._pending_on.add(entry.machine)
                 self._acknowledged.pop(entry.machine, None)
@@ -83,6 +89,8 @@ class CompletedWhenOff(Monitor):
         slot_body = state.objects.get(("slot", slot))
         power_unknown = slot_body is not None and conditions(slot_body).get("PowerUnknown") == "True"
         if handed_over or ended_by_reclaim(claim) or power_unknown or is_abandoned(slot_body, claim):
+            return
+        if slot in self._restarted_manually and node_ready(slot, state) != "True":
             return
         node_missing = slot_body is not None and ("node", slot_body["spec"]["kubernetesNodeName"]) not in state.objects
         down = state.power.get(slot) != "up"

@@ -8,6 +8,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from harness.monitors.base import Monitor, job_slot, job_type, unsuspended_job
+from harness.monitors.ground_truth import node_of
 from harness.record import ObjectChange
 from homelab_api import names
 
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
 
     from harness.monitors.base import Prediction, ReplayState
     from harness.record import RecordEntry
+    from homelab_api.meta import JsonObject
 
 _PHRASES: Final = {
     "power on": r"power on machine",
@@ -25,6 +27,8 @@ _PHRASES: Final = {
     "leave on": r"leave machine \S+ on",
 }
 """The phrase with which a dry run announces each action."""
+_AFTER_DRAIN: Final = frozenset({"power off", "leave on"})
+"""These actions begin with a drain, which can take any time."""
 _IMMEDIATELY: Final = timedelta(seconds=0.2)
 """An action that begins this soon after the start follows from the state that the dry run saw."""
 _SOON: Final = timedelta(seconds=5)
@@ -38,21 +42,29 @@ class DryRunPredictsRealRun(Monitor):
 
     def __init__(self) -> None:
         self._actions: dict[str, list[tuple[datetime, str]]] = defaultdict(list)
+        self._draining: set[Prediction] = set()
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
-        if state.history.predictions and isinstance(entry, ObjectChange) and state.author(entry):
-            for slot, action in _actions(entry, state):
-                self._actions[slot].append((entry.at, action))
+        if not state.history.predictions or not isinstance(entry, ObjectChange) or not state.author(entry):
+            return iter(())
+        for slot, action in _actions(entry, state):
+            self._actions[slot].append((entry.at, action))
+        recent = (item for item in state.history.predictions if timedelta() <= entry.at - item.at <= _SOON)
+        self._draining.update(item for item in recent if _is_draining(node_of(item.slot, state)))
         return iter(())
 
     def end(self, state: ReplayState) -> Iterator[str]:
         for prediction in state.history.predictions:
             announced = {action for action, phrase in _PHRASES.items() if re.search(phrase, prediction.text)}
             said = f'at {prediction.at:%H:%M:%S}, a dry run reported "{prediction.text}" for {prediction.slot}'
-            for action in sorted(self._done_within(_IMMEDIATELY, prediction) - announced):
+            begun = self._done_within(_IMMEDIATELY, prediction)
+            if announced & _AFTER_DRAIN:
+                begun.discard("drain")
+            for action in sorted(begun - announced):
                 yield f"{said}, but the real run began to {action}"
+            done = self._done_within(_SOON, prediction) | (_AFTER_DRAIN if prediction in self._draining else set())
             if "(delayed" not in prediction.text:
-                for action in sorted(announced - self._done_within(_SOON, prediction)):
+                for action in sorted(announced - done):
                     yield f"{said}, but the real run did not {action}"
 
     def _done_within(self, limit: timedelta, prediction: Prediction) -> set[str]:
@@ -67,7 +79,14 @@ def _actions(entry: ObjectChange, state: ReplayState) -> Iterator[tuple[str, str
             yield job_slot(job), "power on"
         elif job_type(job) == names.JOB_TYPE_SHUTDOWN:
             yield job_slot(job), "power off"
+    elif entry.kind == "node" and _is_draining(entry.after) and not _is_draining(entry.before):
+        slots = (slot for slot in state.all("slot") if slot["spec"]["kubernetesNodeName"] == entry.name)
+        yield from ((slot["metadata"]["name"], "drain") for slot in slots)
     elif entry.kind == "claim" and entry.created and body["spec"].get("call") == "Adopt":
         yield body["spec"]["slotRef"]["name"], "adopt"
     elif entry.kind == "reclaim" and entry.created and body["spec"].get("source") == "PowerButton":
         yield entry.name, "leave on"
+
+
+def _is_draining(node: JsonObject | None) -> bool:
+    return any(taint["key"] == names.TAINT_DRAINING for taint in (node or {}).get("spec", {}).get("taints") or [])

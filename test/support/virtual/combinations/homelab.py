@@ -34,6 +34,8 @@ if TYPE_CHECKING:
     from virtual.runner import FaultyCluster
 
 BOOT_SECONDS: Final = (3, 3, 10, 20, 60, 150, 300)
+UNDISTURBED_SECONDS: Final = 6
+"""How long nothing may interfere after the operator starts, so that its actions can be compared with a prediction."""
 _COMMANDS: Final = {"killIfCommands": ["steam"]}
 _MIN_OFF_SECONDS: Final = 10
 """A machine that wakes sooner may not have missed a heartbeat, so nothing in the cluster shows that it was asleep."""
@@ -227,10 +229,15 @@ class Homelab:
             if not remaining:
                 self.cluster.injectors[-1].dead = True
                 self.note("the operator crashes")
+                self._forget_interrupted_predictions()
                 raise OperatorKilled
 
         self.cluster.observe = on_write
         return f"the operator will crash after {count} more writes"
+
+    def _forget_interrupted_predictions(self) -> None:
+        since = self.cluster.time.now() - timedelta(seconds=UNDISTURBED_SECONDS)
+        self.cluster.predictions[:] = [prediction for prediction in self.cluster.predictions if prediction.at < since]
 
     def start_operator(self) -> None:
         """Start the operator. Before a real run, record what a dry run predicts."""

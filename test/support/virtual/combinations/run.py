@@ -14,7 +14,7 @@ import structlog
 from harness import monitors
 
 from homelab_api import names
-from virtual.combinations.homelab import FEATURES, Homelab
+from virtual.combinations.homelab import FEATURES, UNDISTURBED_SECONDS, Homelab
 from virtual.combinations.timeline import format_timeline
 from virtual.operator import OperatorKilled
 from virtual.runner import FaultyCluster
@@ -27,10 +27,8 @@ if TYPE_CHECKING:
 _ACTION_COUNT: Final = 12
 _FEATURE_SHARE: Final = 0.55
 """Each seed uses only some features. Otherwise a freeze, a dry run or a reclaim would block most of every run."""
-_PAUSES: Final = (0.5, 2, 12, 30, 30, 70, 70, 150, 150, 400, 800)
+_PAUSES: Final = (0, 2, 12, 30, 30, 70, 70, 150, 150, 400, 800)
 """Seconds between two actions."""
-_UNDISTURBED_SECONDS: Final = 6
-"""No action follows a start of the operator this soon, so that the run can be compared with the prediction."""
 _LIVENESS_SECONDS: Final = 3600
 _REMOVE_OBSTACLES: Final = (Homelab.create_slot, Homelab.unfreeze, Homelab.uncordon, Homelab.delete_pdb)
 _REMOVE_REQUESTS: Final = (Homelab.delete_schedule, Homelab.unclaim, Homelab.leave)
@@ -128,12 +126,14 @@ class _Scenario:
         if description:
             self.homelab.note(f"{machine.name}: {description}")
         if len(self._cluster.predictions) > predictions:
-            self._run(_UNDISTURBED_SECONDS)
+            self._run(UNDISTURBED_SECONDS)
         return bool(description)
 
     def _pause(self) -> None:
         """Wait for a random time. Sometimes continue just after a machine's power changes, when races are likely."""
+        # The fraction keeps an action from coinciding with a timer, which would make their order ambiguous.
         cluster, seconds = self._cluster, self._rng.choice(_PAUSES)
+        self._run(self._rng.uniform(0.3, 0.9))
         if self._rng.random() < 0.6:
             self._run(seconds)
             return
@@ -152,7 +152,7 @@ class _Scenario:
     def _start_operator(self) -> None:
         self.homelab.note("the operator starts")
         self.homelab.start_operator()
-        self._cluster.run(_UNDISTURBED_SECONDS)
+        self._run(UNDISTURBED_SECONDS)
 
     def wind_down(self) -> None:
         """Check liveness: without obstacles, every machine reaches its requested state. Without requests, it is off."""
