@@ -11,4 +11,4 @@ pytestmark = pytest.mark.faults
 @pytest.mark.matrix(short=3)
 def test_combined_features_keep_every_guarantee(seed):
     result = run_seed(seed)
-    assert not result.violations, "\n".join((result.timeline, *result.violations))
+    assert not result.violations, result.timeline

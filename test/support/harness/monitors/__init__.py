@@ -39,7 +39,8 @@ from harness.monitors.system import BecomesIdle, ConvergesAfterFaults, NoSecretL
 from harness.monitors.writes import ForeignMetadataPreserved, NoStaleLocksOrCordons, WritesHavePreconditions
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
+    from datetime import datetime
 
 MONITORS: Final[tuple[type[Monitor], ...]] = (
     NoPowerOffWhileClaimed,
@@ -77,17 +78,20 @@ NOT_YET_IN_FAULT_PLANS: Final = (NoPowerCycleWhileRequested, NoCommandWithoutRea
 
 def check(history: RunHistory, monitor_types: Sequence[type[Monitor]] = MONITORS) -> list[str]:
     """Replay a run and return one line per violation, prefixed with the ID of the guarantee."""
+    return [line for _, line in replay(history, monitor_types)]
+
+
+def replay(history: RunHistory, monitor_types: Sequence[type[Monitor]]) -> Iterator[tuple[datetime, str]]:
+    """Like `check`, but yield each line with the time at which the violation was found."""
     active_monitors = [monitor_type() for monitor_type in monitor_types]
     state = ReplayState(history)
-    violations = []
     for entry in history.entries:
         state.apply(entry)
-        violations += [
-            f"{monitor.guarantee}: {line}" for monitor in active_monitors for line in monitor.observe(entry, state)
-        ]
+        for monitor in active_monitors:
+            yield from ((entry.at, f"{monitor.guarantee}: {line}") for line in monitor.observe(entry, state))
     if history.ended_at is not None:
-        violations += [f"{monitor.guarantee}: {line}" for monitor in active_monitors for line in monitor.end(state)]
-    return violations
+        for monitor in active_monitors:
+            yield from ((history.ended_at, f"{monitor.guarantee}: {line}") for line in monitor.end(state))
 
 
-__all__ = ["MONITORS", "Monitor", "RunHistory", "TargetRead", "check"]
+__all__ = ["MONITORS", "Monitor", "RunHistory", "TargetRead", "check", "replay"]

@@ -20,7 +20,7 @@ def main() -> int:
     for seed in range(arguments.first, arguments.first + arguments.count):
         result = run_seed(seed)
         if arguments.count == 1:
-            print(result.timeline, *result.violations, sep="\n")
+            print(result.timeline)
         elif result.violations:
             print(*(f"seed {seed}: {line.splitlines()[0]}" for line in result.violations), sep="\n", flush=True)
         for guarantee in result.guarantees:

@@ -44,7 +44,7 @@ class SeedResult:
 
     Attributes:
         violations: One line per violation, starting with the ID of the guarantee.
-        timeline: What the users, the operator and the machines did.
+        timeline: What the users, the operator and the machines did, with the violations.
     """
 
     violations: list[str]
@@ -67,15 +67,15 @@ def run_seed(seed: int) -> SeedResult:
             scenario.play()
             scenario.wind_down()
         except AssertionError as error:
-            failures.append(f"stuck: {error}")
+            failures.append((cluster.time.now(), f"stuck: {error}"))
             if cluster.operator is not None:
                 cluster.operator.bugs.clear()
         history = cluster.history(ended_at=None if failures else cluster.time.now())
-    violations = monitors.check(
-        history,
-        [monitor for monitor in (*monitors.MONITORS, *monitors.NOT_YET_IN_FAULT_PLANS) if monitor not in _TIME_LIMITS],
-    )
-    return SeedResult(violations + failures, format_timeline(history, scenario.homelab.log))
+    checked = [
+        monitor for monitor in (*monitors.MONITORS, *monitors.NOT_YET_IN_FAULT_PLANS) if monitor not in _TIME_LIMITS
+    ]
+    violations = [*monitors.replay(history, checked), *failures]
+    return SeedResult([line for _, line in violations], format_timeline(history, scenario.homelab.log, violations))
 
 
 @contextlib.contextmanager
@@ -133,7 +133,7 @@ class _Scenario:
         """Wait for a random time. Sometimes continue just after a machine's power changes, when races are likely."""
         # The fraction keeps an action from coinciding with a timer, which would make their order ambiguous.
         cluster, seconds = self._cluster, self._rng.choice(_PAUSES)
-        self._run(self._rng.uniform(0.3, 0.9))
+        self._run(self._rng.randrange(301, 900) / 1000)
         if self._rng.random() < 0.6:
             self._run(seconds)
             return

@@ -19,9 +19,12 @@ if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 
-def format_timeline(history: RunHistory, actions: Sequence[tuple[datetime, str]]) -> str:
-    """Return the actions, each followed by its indented effects."""
-    lines = [*actions, *((entry.at, f"    {text}") for entry in history.entries if (text := _describe(entry)))]
+def format_timeline(
+    history: RunHistory, actions: Sequence[tuple[datetime, str]], violations: Sequence[tuple[datetime, str]]
+) -> str:
+    """Return the actions, each followed by its indented effects and any violations."""
+    effects = ((entry.at, f"    {text}") for entry in history.entries if (text := _describe(entry)))
+    lines = [*actions, *effects, *((at, f"VIOLATION {text}") for at, text in violations)]
     return "\n".join(f"{at:%H:%M:%S} {text}" for at, text in sorted(lines, key=lambda line: line[0]))
 
 
