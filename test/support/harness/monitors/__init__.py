@@ -56,6 +56,8 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     NoSecretLeaks,
     NoPowerOffForFailedClaim,
     NoPowerOffUnderOwner,
+    NoPowerCycleWhileRequested,
+    NoCommandWithoutReason,
     NoPodPoweredOffUnevicted,
     BecomesIdle,
     ReadyOrEndedInTime,
@@ -73,7 +75,7 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     ReclaimRequestsProcessed,
     NoReclaimWithoutPowerButton,
 )
-NOT_YET_IN_FAULT_PLANS: Final = (NoPowerCycleWhileRequested, NoCommandWithoutReason, DryRunPredictsRealRun)
+NOT_YET_IN_FAULT_PLANS: Final = (DryRunPredictsRealRun,)
 
 
 def check(history: RunHistory, monitor_types: Sequence[type[Monitor]] = MONITORS) -> list[str]:

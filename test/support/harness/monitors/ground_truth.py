@@ -10,7 +10,7 @@ import json
 from collections import defaultdict
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from harness.monitors.base import (
     Monitor,
@@ -37,6 +37,9 @@ if TYPE_CHECKING:
     from harness.record import RecordEntry
     from homelab_api.meta import JsonObject
 
+_AUTOSCALER_REASONS: Final = frozenset({"NodeDeleted", "CancelledByDecreaseTargetSize"})
+"""Tests act as Cluster Autoscaler by giving one of its reasons when they delete a claim."""
+
 
 @dataclass
 class MachineFacts:
@@ -53,7 +56,7 @@ class MachineFacts:
         failed_startup: The last claim failed before it was ready.
         failed_while_running: The last claim failed although its node was Ready.
         open_ended_claim_lost: The last claim was a manual one without an end, and it lost its machine.
-        skipped_until: The end of the window in which a user deleted the claim, if no manual claim has followed.
+        skipped_until: The end of a window that the schedule skips because another client deleted the claim.
     """
 
     powered_on_by_operator: bool = False
@@ -123,10 +126,11 @@ class GroundTruthMonitor(Monitor):
                 facts.skipped_until = None
         elif not requests_machine(entry.before):
             return
-        elif _starts_deletion(entry) and _is_deleted_by_user(entry, state):
-            facts.power_off_ordered = True
+        elif _starts_deletion(entry) and not _is_by_operator(entry, state):
+            by_user = annotations(claim).get(names.ANNOTATION_END_REASON) not in _AUTOSCALER_REASONS
+            facts.power_off_ordered |= by_user
             window = self._windows.for_slot(slot, entry.at, state)
-            if window is not None and window.open:
+            if window is not None and window.open and (by_user or claim["spec"].get("call") == "Schedule"):
                 facts.skipped_until = window.until or entry.at + timedelta(days=1)
         elif phase(claim) == "failed" and claim["status"].get("reason") not in {"Superseded", "EmergencyReclaim"}:
             facts.failed_startup = phase(entry.before) != "ready"
@@ -234,9 +238,3 @@ def _starts_deletion(entry: ObjectChange) -> bool:
 
 def _is_by_operator(deletion: ObjectChange, state: ReplayState) -> bool:
     return bool(state.author(deletion)) or (deletion.deleted and deleted_by_operator(deletion.uid, state))
-
-
-def _is_deleted_by_user(deletion: ObjectChange, state: ReplayState) -> bool:
-    """Return whether a user deleted a claim. Tests that act as Cluster Autoscaler give its reason."""
-    reason = annotations(deletion.before).get(names.ANNOTATION_END_REASON, "DeletedByHand")
-    return reason not in {"NodeDeleted", "CancelledByDecreaseTargetSize"} and not _is_by_operator(deletion, state)

@@ -13,7 +13,6 @@ from homelab_api.core import CoreNode, Namespace
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Group, Node, NodeReclaim, Reason
-from homelab_api.v2alpha1.group import Drain, GroupSpec
 from homelab_autoscaler.claim.create import ClaimFactory, ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.sources import MANUAL
 from homelab_autoscaler.cli.lookup import find_closed_schedule
@@ -86,7 +85,7 @@ class Homelab:
             "drain": {"timeout": "2m", "onTimeout": rng.choice(("Wait", "Force"))},
             **({"manualPowerOn": {"keepFor": "5m"}} if rng.random() < 0.4 else {}),
         }
-        cluster.apply_group(**_for_current_api(group))
+        cluster.apply_group(**group)
         cluster.client.create(Namespace.from_json({"metadata": {"name": names.AGENT_NAMESPACE}}))
         self.note(f"pool: {group}")
         for name in "abc"[: rng.choice((1, 1, 1, 2, 2, 3))]:
@@ -356,18 +355,6 @@ class Homelab:
 
     def _is_paused(self) -> bool:
         return self.cluster.assembly.dry_run or self._is_frozen()
-
-
-def _for_current_api(group: dict[str, Any]) -> dict[str, Any]:
-    """Leave out the fields that the Group does not have yet."""
-    group = {**group, "drain": dict(group["drain"])}
-    if "node_objects" not in GroupSpec.model_fields:
-        group["deleteNodeObjects"] = group.pop("nodeObjects") != "Keep"
-    if "on_timeout" not in Drain.model_fields:
-        del group["drain"]["onTimeout"]
-    if "manual_power_on" not in GroupSpec.model_fields:
-        group.pop("manualPowerOn", None)
-    return group
 
 
 FEATURES: Final[dict[str, tuple[Callable[[Homelab, Machine], str], ...]]] = {
