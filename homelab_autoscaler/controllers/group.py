@@ -211,10 +211,11 @@ class GroupReconciler:
         """Return whether the slot's machine may be on, has an operation in progress, or was left drained."""
         node = self._deps.nodes.get(slot.spec.kubernetes_node_name)
         pending = PendingShutdown.read(slot)
-        if (is_suspended(node) or has_powered_off_taint(node)) and not (pending and pending.is_pending):
-            return False  # A kept node stays drained, and its slot keeps the finalizer, while the machine is off.
-        has_finalizer_or_lock = names.FINALIZER_SLOT in slot.metadata.finalizers or read_lock(slot) is not None
         is_node_ready = observed_power(node) is PowerState.ON
+        if (is_suspended(node) or has_powered_off_taint(node)) and not is_node_ready:
+            # A kept node stays drained, and its slot keeps the finalizer, while the machine is off.
+            return pending is not None and pending.is_pending
+        has_finalizer_or_lock = names.FINALIZER_SLOT in slot.metadata.finalizers or read_lock(slot) is not None
         return has_finalizer_or_lock or is_node_ready or has_drain_changes(node)
 
     def _patch_finalizers(self, group: Group, finalizers: list[str]) -> None:

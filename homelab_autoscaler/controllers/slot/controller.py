@@ -122,6 +122,7 @@ class SlotReconciler:
         """Run the power steps. A request that the API server keeps denying must not prevent the status update."""
         deps = self._deps
         if snapshot.is_reclaimed:
+            update_kept_node(deps, snapshot)  # The owner may have powered the machine on.
             return cleanup.unlock_after_reclaim(deps, snapshot)
         if snapshot.extra_claims:
             return CONTINUE  # Do nothing until the claim controller has reduced the active claims to one.

@@ -88,6 +88,17 @@ def test_running_machine_is_power_cycled_and_measured_watts_are_suggested(adopte
     assert "spec.watts.standby of the slot to 3" in output
 
 
+@pytest.mark.matrix
+@pytest.mark.requirement("STORAGE-10")
+@pytest.mark.parametrize(("finalizers", "outcome"), [([], "deleted"), (["topolvm.io/node"], "kept")])
+def test_output_tells_before_drain_whether_node_object_is_deleted(adopted_cluster, capsys, finalizers, outcome):
+    patch_metadata(adopted_cluster, CoreNode, "node-m", None, finalizers=finalizers)
+    uid = adopted_cluster.node().uid
+    run_power_test(adopted_cluster)
+    assert f"The Node object is {outcome}" in capsys.readouterr().out.partition("Draining")[0]
+    assert (adopted_cluster.node().uid == uid) is (outcome == "kept")
+
+
 def test_adopted_machine_requires_yes_flag(adopted_cluster):
     with pytest.raises(CommandError, match="--yes"):
         run_power_test(adopted_cluster, confirmed=False)

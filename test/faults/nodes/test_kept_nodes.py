@@ -5,7 +5,7 @@ from virtual.autoscaler import VirtualAutoscaler
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
-from homelab_api.v2alpha1 import Group, Node
+from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.runtime import MergePatch
 from homelab_simulation.autoscaler.options import AutoscalerDurations, AutoscalerOptions, Generation
@@ -106,6 +106,16 @@ def test_node_that_user_cordons_again_while_off_is_not_offered(cluster, is_scale
     change_spec(cluster, "m", unschedulable=None)
     change_spec(cluster, "m", unschedulable=True)
     assert not cluster.increase_size()
+
+
+@pytest.mark.requirement("STORAGE-11")
+def test_reclaimed_machine_that_owner_powers_on_is_not_marked_as_powered_off(cluster):
+    power_off(cluster, boot(cluster))
+    spec = {"slotRef": {"name": "m"}, "source": "Manual", "reason": "mine"}
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": spec}, "lab")
+    cluster.press_power_button()
+    cluster.until("the marks are gone", lambda: not is_suspended(cluster.node()), within=60)
+    assert names.TAINT_TO_BE_DELETED not in {taint.key for taint in cluster.node().spec.taints}
 
 
 @pytest.mark.requirement("STORAGE-8")
