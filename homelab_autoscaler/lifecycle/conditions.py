@@ -117,9 +117,10 @@ def node_not_ready(node_name: str) -> Condition:
 
 def startup_paused(node_name: str) -> Condition:
     """Return the condition for a startup whose timers are paused by a cordon that the operator did not set."""
+    hours = MAX_CORDON_PAUSE.total_seconds() / 3600
     message = (
         f"A user or another controller has cordoned node {node_name}, for example to upgrade it. The machine stays on "
-        f"for up to {format_duration(MAX_CORDON_PAUSE)}. When the work is done, run `kubectl uncordon {node_name}`."
+        f"for up to {hours:.0f} hours. When the work is done, run `kubectl uncordon {node_name}`."
     )
     return new_condition(SlotCondition.STARTUP_PAUSED, True, "NodeCordoned", message)
 

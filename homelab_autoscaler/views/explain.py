@@ -32,6 +32,7 @@ from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.display_status import display_status
 from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards import protected_node
+from homelab_autoscaler.lifecycle.pause import cordon_pause_end
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     claim_drain_timeout,
@@ -247,6 +248,8 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
     claim, freeze = snapshot.owning_claim, snapshot.freeze
     if freeze is not None and freeze.until:
         yield Deadline(freeze.until, "The freeze ends.")
+    if snapshot.power is PowerState.ON and (pause_end := cordon_pause_end(snapshot)) is not None:
+        yield Deadline(pause_end, "If the node is still cordoned, the claim times out and the machine is powered off.")
     # A claim that found its machine running waits for the node without a deadline.
     is_booting = status is DisplayStatus.BOOTING or (
         status is DisplayStatus.PENDING and snapshot.power is PowerState.OFF

@@ -34,6 +34,7 @@ from homelab_autoscaler.controllers.slot.result import CONTINUE, MIN_REQUEUE_SEC
 from homelab_autoscaler.lifecycle.api_denials import DenialKey, is_persistent_error
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.powered_off import update_kept_node
+from homelab_autoscaler.lifecycle.shutdown.rollback import pause_drain
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, Request, Result
 
 if TYPE_CHECKING:
@@ -97,6 +98,8 @@ class SlotReconciler:
         if snapshot is None:
             return Result() if deps.options.dry_run else finalizer.delete_orphaned_reclaim(deps, request)
         snapshot = _with_fallback_group(snapshot) if snapshot.slot.deleting else snapshot
+        if pause_drain(deps, snapshot):
+            return Result(requeue_after=deps.settings.requeue_delay)
         if snapshot.dry_run:
             result = report_dry_run(deps, snapshot)
             return self._requeue(snapshot, result | status.write(deps, snapshot, result))

@@ -23,7 +23,6 @@ from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.node.memory import restore_patch
 from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, unusable_node_wait
-from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.lifecycle.startup.launch import is_stale_node
 from homelab_autoscaler.phase import Operation, RuleName, can_finalize_claim, matching_rule, next_event
@@ -52,8 +51,7 @@ _INSTEAD_OF_SHUTDOWN: Final = {
 
 
 def report_dry_run(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Pause a drain, and report a configuration error or the planned actions on the slot and on its claim."""
-    rollback.pause_drain(deps, snapshot)
+    """Report a configuration error or the planned actions, on the slot and on its claim."""
     result = check_config(deps, snapshot)
     if not result.stop:
         result = _report_prediction(deps, snapshot)

@@ -166,7 +166,8 @@ def _handle_blocked(
         return result | _report_deferred(deps, snapshot, blocked.message)  # Only the lock's holder may undo work.
 
     if ctx.job is None and operation is Operation.SHUTDOWN_NODE:
-        _interrupt_drain(deps, snapshot, blocked)
+        if blocked.effect is Effect.CANCEL and has_drain_changes(snapshot.node):
+            rollback.abort(deps, snapshot, blocked.message)
     elif ctx.job is not None and blocked.effect is not Effect.PAUSE:
         # An earlier reconcile has left a suspended Job.
         if not _may_discard(deps, snapshot, ctx.job):
@@ -179,14 +180,6 @@ def _handle_blocked(
         result |= _act_instead_of_shutdown(deps, ctx, blocked)
     _report_block(deps, ctx, blocked)
     return result
-
-
-def _interrupt_drain(deps: ControllerDependencies, snapshot: SlotSnapshot, blocked: Blocked) -> None:
-    """Pause or abort the drain, if one has begun. `Effect.DELAY` changes nothing, so the Node stays cordoned."""
-    if blocked.effect is Effect.PAUSE:
-        rollback.pause_drain(deps, snapshot)
-    elif blocked.effect is Effect.CANCEL and has_drain_changes(snapshot.node):
-        rollback.abort(deps, snapshot, blocked.message)
 
 
 def _act_instead_of_shutdown(deps: ControllerDependencies, ctx: TransitionContext, blocked: Blocked) -> StepResult:

@@ -85,18 +85,19 @@ def abort(deps: Dependencies, snapshot: SlotSnapshot, reason: str = "") -> None:
         deps.recorder.event(snapshot.slot, "Warning", events.UNCORDON_DENIED, message)
 
 
-def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> None:
-    """Pause a drain in progress during a freeze or dry run. The cordon and taint stay.
+def pause_drain(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
+    """Pause a drain in progress during a freeze or dry run. Return whether the slot was patched.
 
     The drain timeout restarts afterwards. To record that now, the drain's start is moved far into the future.
     `current_drain_start` ignores such a start, so neither a crash nor the length of the pause shortens the timeout.
     """
     if snapshot.freeze is None or not snapshot.shutdown_record.in_progress or current_drain_start(snapshot) is None:
-        return
+        return False
     if snapshot.unrecorded_shutdown_job is not None or snapshot.missing_shutdown_job:
-        return  # The drain is over.
+        return False  # The drain is over.
     annotations = {names.ANNOTATION_SHUTDOWN_RECORD: snapshot.shutdown_record.with_drain_paused().serialize()}
     patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotations})
+    return True
 
 
 def unlock_as_aborted(deps: Dependencies, snapshot: SlotSnapshot, job_name: str = "") -> None:

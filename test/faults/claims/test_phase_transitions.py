@@ -398,3 +398,14 @@ def test_claim_over_attempt_limit_fails_without_creating_job(cluster):
     assert not [write for write in operator_writes_to(cluster, Node, "m", since) if is_locked(write.after)]
     assert not cluster.refetch(fourth).committed
     assert cluster.slot().status.last_claim.attempt == 3, "the rejected claim does not count as an attempt"
+
+
+def test_startup_reset_raises_if_every_write_conflicts(cluster):
+    cluster.add_machine()
+    claim = cluster.create_claim()
+    cluster.until("booting", lambda: cluster.phase(claim) == "booting")
+    conflict = (409, b'{"kind":"Status","status":"Failure","reason":"Conflict","message":"changed","code":409}')
+    cluster.intercept_requests(lambda method, _: conflict if method == "PATCH" else None)
+    writer = ClaimStatusWriter(cluster.operator.client, cluster.operator.recorder, cluster.clock, lambda *_: None)
+    with pytest.raises(ConflictError):
+        writer.reset_startup(claim, "the Job was cancelled")

@@ -355,7 +355,7 @@ def node_has_lost_its_labels(cluster):
     return "would restore the labels", lambda: "gpu" in cluster.node().metadata.labels
 
 
-@pytest.mark.requirement("PAUSE-9", "PAUSE-11")
+@pytest.mark.requirement("PAUSE-9", "PAUSE-5")
 @pytest.mark.matrix(short=3)
 @pytest.mark.parametrize(
     "prepare",

@@ -169,6 +169,7 @@ def test_changing_end_of_freeze_preserves_remaining_time_of_claim(cluster):
 @pytest.mark.slow
 @pytest.mark.requirement("FREEZE-3")
 def test_freeze_pauses_drain_and_restarts_its_timeout(cluster):
+    cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     for number in range(3):
