@@ -216,7 +216,7 @@ def kept_on(inputs: GuardInput) -> Blocked | None:
     if until is None:
         return None
     message = f"the machine was powered on manually, so it stays on until {format_time(until)} (manualPowerOn.keepFor)"
-    return Blocked(KEPT_ON, message, until, Effect.CANCEL)
+    return Blocked(KEPT_ON, message, until)
 
 
 def adoptable(inputs: GuardInput) -> Blocked | None:

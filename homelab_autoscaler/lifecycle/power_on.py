@@ -17,7 +17,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import PowerState, Reason
 from homelab_autoscaler.claim.sources import MANUAL_POWER_ON, source_of
 from homelab_autoscaler.claim.transitions import POWER_OFF_REASONS, STARTUP_FAILURES, end_reason
-from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import has_emergency_measure, is_force_requested
 from homelab_autoscaler.phase import find_owning_claim
 from homelab_autoscaler.slot.job_identity import is_requested_by, job_type
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
@@ -188,13 +188,14 @@ def _now(snapshot: SlotSnapshot) -> datetime:
 
 def _is_power_off_requested(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
     """Return whether the claim has ended in a way that powers the machine off, regardless of who powered it on."""
-    if record.state is PowerOnState.BY_USER and _forbids_staying_on(snapshot):
+    if record.state is PowerOnState.BY_USER and has_emergency_measure(snapshot):
         return True
     claim = snapshot.owning_claim
     if snapshot.is_reclaimed or (claim is not None and claim.wants_machine):
         return False
     if claim is None:
-        return _was_force_deleted(snapshot, record.claim_uid)
+        is_forced = snapshot.shutdown_record.in_progress and is_force_requested(snapshot)
+        return is_forced or _was_force_deleted(snapshot, record.claim_uid)
     deleted_at = claim.metadata.deletion_timestamp
     is_deleted_since_power_on = deleted_at is not None and (record.since is None or deleted_at > record.since)
     if not snapshot.has_pending_shutdown and not is_deleted_since_power_on:
@@ -202,7 +203,7 @@ def _is_power_off_requested(snapshot: SlotSnapshot, record: PowerOnRecord) -> bo
     # A foreground deletion of the slot deletes its claims too. That is not a request to power off.
     reason = end_reason(claim) if claim.deleting and not snapshot.slot.deleting else None
     is_time_up = reason is Reason.EXPIRED and source_of(claim) is MANUAL_POWER_ON
-    return reason in POWER_OFF_REASONS or is_time_up or _forbids_staying_on(snapshot)
+    return reason in POWER_OFF_REASONS or is_time_up or has_emergency_measure(snapshot) or is_force_requested(snapshot)
 
 
 def _was_force_deleted(snapshot: SlotSnapshot, claim_uid: str) -> bool:
@@ -212,12 +213,6 @@ def _was_force_deleted(snapshot: SlotSnapshot, claim_uid: str) -> bool:
         return False
     # Annotations that are older than their slot were restored from a backup that did not include the claim.
     return pending.committed_at is not None and created is not None and pending.committed_at >= created
-
-
-def _forbids_staying_on(snapshot: SlotSnapshot) -> bool:
-    """Return whether an emergency measure applies to the slot. The kill switch is the only one."""
-    schedule = effective_schedule(snapshot.schedules)
-    return schedule is not None and schedule.spec.kill_switch
 
 
 def keep_for(snapshot: SlotSnapshot) -> timedelta | None:

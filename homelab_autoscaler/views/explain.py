@@ -31,7 +31,7 @@ from homelab_autoscaler.claim.transitions import can_hand_over
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.display_status import display_status
 from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
-from homelab_autoscaler.lifecycle.guards import protected_node
+from homelab_autoscaler.lifecycle.guards import powered_on_by_owner, protected_node
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
@@ -56,6 +56,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.settings import Settings
 
 _NO_HEARTBEAT_STATUSES: Final = frozenset({DisplayStatus.OFF, DisplayStatus.POWERING_OFF, DisplayStatus.UNKNOWN})
+_RELEASED_STATUSES: Final = frozenset({DisplayStatus.SCALING_DOWN, DisplayStatus.DRAINING, DisplayStatus.KEPT_ON})
 _CONFIG_ERRORS: Final = frozenset({SlotCondition.UNKNOWN_GROUP, SlotCondition.INVALID_SLOT})
 
 
@@ -112,7 +113,7 @@ def explain_slot(
         status=status,
         summary=summary,
         conditions=tuple(line for line in _condition_lines(_abnormal_conditions(snapshot)) if line.text not in summary),
-        next=_next_step(snapshot, status, closed_schedule),
+        next=_next_step_for_owner(snapshot, status) or _next_step(snapshot, status, closed_schedule),
         deadlines=tuple(_deadlines(snapshot, status, settings)),
         actions=tuple(_actions(snapshot, status, commands, closed_schedule)),
         details=detail_lines(snapshot, settings, schedule_text),
@@ -188,6 +189,13 @@ def _describe_boot(snapshot: SlotSnapshot) -> str:
     return _sentence(snapshot.unusable_reason or "") if snapshot.node else "Its node has not joined the cluster yet."
 
 
+def _next_step_for_owner(snapshot: SlotSnapshot, status: DisplayStatus) -> str:
+    """Return what happens instead of a shutdown to a machine that its owner powered on, or ""."""
+    if snapshot.freeze is not None or not snapshot.is_recorded_as_owners or status not in _RELEASED_STATUSES:
+        return ""
+    return "Its owner powered it on, so the operator drains it, reclaims it for its owner and leaves it on."
+
+
 def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: ClosedSchedule | None) -> str:
     """Return what happens if the user does nothing."""
     claim, freeze = snapshot.owning_claim, snapshot.freeze
@@ -260,12 +268,12 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
         expires_at = claim.spec.expires_at
         is_frozen_then = freeze is not None and (freeze.until is None or freeze.until > expires_at)
         inputs = GuardInput(Operation.SHUTDOWN_NODE, snapshot, settings, OperatorState(), claim.uid)
-        if is_frozen_then or protected_node(inputs):
+        if is_frozen_then or protected_node(inputs) or powered_on_by_owner(inputs):
             yield Deadline(expires_at, "The claim expires. The machine stays on while its shutdown is blocked.")
         else:
             yield Deadline(expires_at, "The claim expires, and the machine is drained and powered off.")
     drain_spec, drain_start = effective_drain_spec(snapshot), current_drain_start(snapshot)
-    if status is DisplayStatus.DRAINING and drain_start:
+    if status is DisplayStatus.DRAINING and drain_start and not snapshot.is_recorded_as_owners:
         field = "drain.timeout of the pool" if claim_drain_timeout(snapshot) is None else "drainTimeout of the claim"
         limit = f"{field}, {format_duration(drain_spec.timeout)}"
         if (until := drain_start + drain_spec.timeout) > snapshot.now:

@@ -25,7 +25,7 @@ from homelab_autoscaler.lifecycle.guards import KEPT_ON, POWERED_ON_BY_OWNER
 from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver
 from homelab_autoscaler.lifecycle.jobs.unsuspend import check_guards
 from homelab_autoscaler.lifecycle.shutdown import launch as shutdown
-from homelab_autoscaler.lifecycle.shutdown.drain import current_drain_start
+from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_start
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.lifecycle.transition import RequeueError
 from homelab_autoscaler.phase import Operation
@@ -120,7 +120,6 @@ def leave_to_owner(deps: ControllerDependencies, ctx: TransitionContext) -> Step
     try:
         shutdown.lock_slot(ctx)
         shutdown.cordon_and_drain_node(ctx)
-        shutdown.wait_for_volumes(ctx)
     except RequeueError as wait:
         return StepResult(wait.requeue_at, wait.conditions)
     if _is_blocked_uncached(ctx, POWERED_ON_BY_OWNER):

@@ -162,8 +162,9 @@ class ShutdownDrainer:
         if snapshot.now < deadline:
             requeue_at = min(requeue_at, deadline)
             forces = effective_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE
+            ending = "leaves the machine to its owner" if snapshot.is_recorded_as_owners else "powers off the machine"
             action = (
-                "the operator tries to delete the remaining pods and powers off the machine"
+                f"the operator tries to delete the remaining pods and {ending}"
                 if forces
                 else "the machine stays on while pods remain"
             )

@@ -62,7 +62,7 @@ def claim_drain_timeout(snapshot: SlotSnapshot) -> timedelta | None:
 
 def effective_drain_spec(snapshot: SlotSnapshot) -> Drain:
     """Return the pool's drain settings, changed by the claim's timeout and by the cases that always force."""
-    if _is_emergency(snapshot) or _is_force_requested(snapshot):
+    if _is_emergency(snapshot) or is_force_requested(snapshot):
         return Drain(timeout=timedelta(), on_timeout=OnDrainTimeout.FORCE)
     pool = _pool_drain_spec(snapshot)
     timeout = claim_drain_timeout(snapshot)
@@ -93,7 +93,7 @@ def pods_to_wait_for(snapshot: SlotSnapshot, pods: Sequence[Pod]) -> list[Pod]:
 
 def forces_on_timeout(snapshot: SlotSnapshot, pods: Sequence[Pod] | None) -> bool:
     """Return whether the drain is forced at its timeout. `pods` are the remaining pods, or None if they are unknown."""
-    if _is_emergency(snapshot) or _is_force_requested(snapshot):
+    if _is_emergency(snapshot) or is_force_requested(snapshot):
         return True
     if _pool_drain_spec(snapshot).on_timeout is OnDrainTimeout.FORCE:
         return True
@@ -119,12 +119,16 @@ def _is_emergency(snapshot: SlotSnapshot) -> bool:
     claim = snapshot.owning_claim
     if claim is not None and claim.deleting and end_reason(claim) is Reason.KILL_SWITCH:
         return True
-    # The kill switch also ends a drain that began for another reason. A slot follows only its oldest schedule.
+    return has_emergency_measure(snapshot)  # It also ends a drain that began for another reason.
+
+
+def has_emergency_measure(snapshot: SlotSnapshot) -> bool:
+    """Return whether an emergency measure keeps the machine off. The kill switch is the only one."""
     schedule = effective_schedule(snapshot.schedules)
     return schedule is not None and schedule.spec.kill_switch
 
 
-def _is_force_requested(snapshot: SlotSnapshot) -> bool:
+def is_force_requested(snapshot: SlotSnapshot) -> bool:
     """Return whether a user has run `unclaim --force` for this shutdown."""
     claim, job_name = snapshot.owning_claim, snapshot.shutdown_record.job_name
     if claim is not None:

@@ -38,6 +38,7 @@ from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.power.request import Action
 from homelab_autoscaler.runtime import ApiError, ForbiddenError
 from homelab_autoscaler.slot import pending_shutdown
+from homelab_autoscaler.slot.power_on_record import PowerOnState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -112,7 +113,8 @@ def lock_slot(ctx: TransitionContext) -> None:
     if annotations or record != snapshot.shutdown_record:
         annotations[names.ANNOTATION_SHUTDOWN_RECORD] = record.serialize()
     power_on_record = power_on.current_record(snapshot, ctx.deps.settings)
-    annotations |= power_on.with_current_boot(power_on_record, snapshot.node).changes_to(ctx.slot)
+    if power_on_record.state is not PowerOnState.BY_OWNER:  # No power command follows the drain for an owner.
+        annotations |= power_on.with_current_boot(power_on_record, snapshot.node).changes_to(ctx.slot)
     _acquire_lock(ctx, annotations)
 
 

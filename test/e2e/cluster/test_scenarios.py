@@ -91,6 +91,28 @@ def test_cordoned_node_survives_adoption(pool, installation, cluster, workload, 
     installation.doctor()
 
 
+def test_workstation_stays_on_when_its_owner_powers_it_on_directly_after_a_shutdown(pool, cluster, machines):
+    machine = machines[0]
+    pool.define(machine, driver=True, killIfCommands=["comm:e2e-game"])
+    pool.create_claim(machine)
+    pool.until_ready(machine)
+    pool.delete_claim(machine)
+    shutdown_jobs = f"{JOBS}?labelSelector={names.LABEL_JOB_TYPE}={names.JOB_TYPE_SHUTDOWN}"
+    cluster.until(
+        "the Job has succeeded", lambda: any(condition_is(job, "Complete") for job in cluster.items(shutdown_jobs))
+    )
+    cluster.until("the machine is off", lambda: not machine.is_on())
+
+    machine.power.switch(machine.name, "on")
+
+    cluster.until("the machine is reclaimed", lambda: pool.phase(machine) == "reclaimed")
+    assert [reclaim["spec"]["source"] for reclaim in cluster.items(RECLAIMS)] == ["PowerButton"]
+    assert machine.node()["spec"]["unschedulable"]
+    assert (machine.is_on(), pool.commands(machine)) == (True, ["on", "off"])
+    set_power_manually(machine, on=False)
+    cluster.until("the reclaim has ended", lambda: not cluster.items(RECLAIMS))
+
+
 def test_new_slots_stay_off_and_duplicate_slot_is_rejected(pool, installation, cluster, machines):
     for machine in machines:
         pool.define(machine)

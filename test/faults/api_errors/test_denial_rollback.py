@@ -179,6 +179,7 @@ def test_denial_condition_is_cleared_when_operation_is_obsolete(cluster, deny_re
         "condition is set", lambda: cluster.condition(cluster.slot(), SlotCondition.REQUEST_DENIED), within=120
     )
     (claim,) = cluster.claims()
+    cluster.apply_group(adoptRunningMachines=False)  # A claim that never got its finalizer leaves the slot unused.
     cluster.delete_claim(claim)
     cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), within=1200)
     cluster.run(2 * cluster.settings.idle_resync)

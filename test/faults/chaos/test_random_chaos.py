@@ -19,7 +19,7 @@ from harness.scenarios.result import CANARY_PASSWORD
 from virtual.chaos import ChaosMonkey
 from virtual.cluster import NAMESPACE
 from virtual.queries import OPERATOR_USER
-from virtual.runner import FaultyCluster
+from virtual.runner import BOOT_SECONDS, FaultyCluster
 
 from homelab_api import names
 from homelab_api.core import Secret
@@ -87,6 +87,7 @@ def cluster():
 def test_random_chaos_leaves_no_machine_stuck_or_wrongly_powered(cluster, seed):
     rng = random.Random(seed)
     chaos = ChaosMonkey(cluster, rng, list(MACHINES))
+    cluster.set_behaviour("a", boot_seconds=BOOT_SECONDS[seed % len(BOOT_SECONDS)])
     cluster.run(5)
     for _ in range(ACTION_COUNT):
         change_random_claim(cluster, rng)

@@ -13,6 +13,8 @@ from homelab_api.v2alpha1 import Group, Node, NodeReclaim
 from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
 from homelab_autoscaler.runtime import MergePatch, NotFoundError
+from homelab_autoscaler.views.slot_summary import summarize_slots
+from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
 pytestmark = pytest.mark.faults
 
@@ -82,6 +84,8 @@ def test_running_machine_is_power_cycled_and_measured_watts_are_suggested(adopte
     run_power_test(adopted_cluster, on_sleep)
     assert job_commands(adopted_cluster) == ["off", "on"]
     assert ready_claim_calls(adopted_cluster) == ["Adopt"]
+    (summary,) = summarize_slots(read_pool_snapshot(adopted_cluster.client, "lab", adopted_cluster.clock))
+    assert summary.reason.startswith("powered on after a power test")
     assert not is_under_test(adopted_cluster)
     output = capsys.readouterr().out
     assert "spec.watts.idle of the slot to 61" in output

@@ -162,17 +162,29 @@ def kill_switch(cluster, _claim):
     cluster.apply_schedule(killSwitch=True)
 
 
-def kill_switch_during_drain(cluster, claim):
+def start_blocked_drain(cluster, claim):
     cluster.create_pod("work")
     cluster.create_pdb("never", {"app": "work"})
     close_window(cluster, claim)
     cluster.until("released", lambda: cluster.refetch(claim).deleting)
+
+
+def kill_switch_during_drain(cluster, claim):
+    start_blocked_drain(cluster, claim)
     kill_switch(cluster, claim)
+
+
+def force_during_drain(cluster, claim):
+    cluster.apply_schedule(nodeDrainTimeout="5s")
+    start_blocked_drain(cluster, claim)
+    cluster.annotate(claim, {names.ANNOTATION_FORCE_DRAIN: "true"})
 
 
 @pytest.mark.matrix
 @pytest.mark.requirement("OWNER-3")
-@pytest.mark.parametrize("end_claim", [unclaim, force_delete, kill_switch, kill_switch_during_drain])
+@pytest.mark.parametrize(
+    "end_claim", [unclaim, force_delete, kill_switch, kill_switch_during_drain, force_during_drain]
+)
 def test_explicit_request_powers_off_owners_machine_only_once(cluster, end_claim):
     end_claim(cluster, open_window_on_owners_machine(cluster))
     cluster.until("off", lambda: cluster.power() == "off", within=120)

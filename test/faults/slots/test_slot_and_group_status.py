@@ -364,6 +364,8 @@ def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(clus
         names.ANNOTATION_SHUTDOWN_SEQ,
         names.ANNOTATION_SHUTDOWN_RECORD,
         names.ANNOTATION_PENDING_SHUTDOWN,
+        names.ANNOTATION_POWERED_ON,
+        names.ANNOTATION_REMEMBERED_NODE,
     }
     cluster.delete_claim(claim)
     cluster.until("off", lambda: is_off_and_idle(cluster))
@@ -384,6 +386,9 @@ def test_operator_modifies_only_expected_fields_and_leaves_no_state_on_slot(clus
     assert changed == WRITABLE_FIELDS.keys()
     kept = cluster.slot().metadata.annotations
     assert json.loads(kept[names.ANNOTATION_SHUTDOWN_RECORD]).keys() <= {"releases", "jobName", "asker", "endedAt"}
-    assert set(kept) == before | {names.ANNOTATION_SHUTDOWN_SEQ, names.ANNOTATION_SHUTDOWN_RECORD}, (
-        "only the shutdown history remains"
-    )
+    assert set(kept) == before | {
+        names.ANNOTATION_SHUTDOWN_SEQ,
+        names.ANNOTATION_SHUTDOWN_RECORD,
+        names.ANNOTATION_POWERED_ON,
+        names.ANNOTATION_REMEMBERED_NODE,
+    }, "only the history remains"

@@ -7,7 +7,9 @@ exchange, a fault plan takes a fraction of a second.
 from __future__ import annotations
 
 import logging
+import os
 import time
+import zlib
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
@@ -42,6 +44,8 @@ if TYPE_CHECKING:
     Choice = Callable[[WritePoint], Fault | None] | None
 
 MACHINE = "lab-m"
+BOOT_SECONDS = (3, 20, 60, 300)
+"""Boot times for scenarios that set none. A Node stays Ready for about 45 seconds after its machine goes off."""
 IDLE_SECONDS = 330.0
 """Seconds without a write after which a clean run is finished. Longer than the idle resync."""
 IDLE_SECONDS_AFTER_FAULT = 130.0
@@ -176,6 +180,12 @@ class VirtualPool(PoolClient):
 
         self._cluster.observe = on_write
 
+    def pass_time(self, seconds: int) -> None:
+        """Advance time by this many seconds."""
+        for _ in range(seconds):
+            self._restart_if_killed()
+            self._cluster.run(1)
+
     def send_manual_command(self, command: str) -> None:
         """Send a manual power command to the machine."""
         self._cluster.call_in_loop(lambda: self._cluster.simulated_machine(MACHINE).command(command, "hand"))
@@ -229,7 +239,9 @@ class VirtualRunner:
             cluster.start()
             first_injector = cluster.injectors[0]
             first_injector.choose = choose
-            cluster.add_machine(MACHINE, slot=_slot_spec(scenario), **{"boot_seconds": 10.0, **scenario.machine})
+            cluster.add_machine(
+                MACHINE, slot=_slot_spec(scenario), **{"boot_seconds": boot_seconds_for(scenario), **scenario.machine}
+            )
             if scenario.slot.get("startup") == "fails":
                 cluster.set_power_script("on", MACHINE, commands_sent=0, code=1)
             if scenario.before is not None:
@@ -260,6 +272,12 @@ class VirtualRunner:
             triggered=first_injector.triggered.is_set(),
             seconds=time.process_time() - started,
         )
+
+
+def boot_seconds_for(scenario: Scenario) -> float:
+    """Return one of `BOOT_SECONDS`. FAULTS_SEED changes the choice, and FAULTS_BOOT_SECONDS overrides it."""
+    index = zlib.crc32(scenario.name.encode()) + int(os.environ.get("FAULTS_SEED", "0"))
+    return float(os.environ.get("FAULTS_BOOT_SECONDS", BOOT_SECONDS[index % len(BOOT_SECONDS)]))
 
 
 def _slot_spec(scenario: Scenario) -> dict[str, object]:

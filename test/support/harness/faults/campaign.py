@@ -37,6 +37,7 @@ from harness.faults.plans import (
     run_plans,
 )
 from harness.scenarios.lifecycle import LIFECYCLE_SCENARIOS
+from harness.scenarios.manual_power_on import MANUAL_POWER_ON_SCENARIOS
 from harness.scenarios.power_drivers import DRIVER_SCENARIOS, SLEEP_SCENARIOS
 from harness.scenarios.reclaims import RECLAIM_SCENARIOS
 from harness.scenarios.schedules import SCHEDULE_SCENARIOS
@@ -54,6 +55,7 @@ ALL_SCENARIOS = (
     *SLEEP_SCENARIOS,
     *SCHEDULE_SCENARIOS,
     *RECLAIM_SCENARIOS,
+    *MANUAL_POWER_ON_SCENARIOS,
     *CAPI_SCENARIOS,
 )
 _runner: ScenarioRunner | None = None

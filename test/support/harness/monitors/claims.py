@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from harness.monitors.base import (
     ACTIVE_PHASES,
     Monitor,
+    annotations,
     conditions,
     ended_by_reclaim,
     is_committed,
@@ -20,6 +21,8 @@ from harness.monitors.base import (
 from harness.monitors.ground_truth import node_ready
 from harness.monitors.power import MANUAL_SENDER, is_abandoned
 from harness.record import ObjectChange, PowerChange, PowerCommand
+from homelab_api import names
+from homelab_autoscaler.slot.power_on_record import PowerOnState
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -47,6 +50,7 @@ class CompletedWhenOff(Monitor):
     An ended claim may instead hand its machine over to an active claim. If the Node is missing or the kubelet has not
     started, the only available evidence is an acknowledged power-off. That is accepted if the machine powers off within
     seconds. The operator cannot see that a person has powered the machine on again until its node is Ready.
+    A claim may also end while the machine stays on for that person.
     """
 
     guarantee = "S3"
@@ -88,7 +92,8 @@ class CompletedWhenOff(Monitor):
         handed_over = bool(successors) and phase(claim) in {"failed", "completed"} and not completes
         slot_body = state.objects.get(("slot", slot))
         power_unknown = slot_body is not None and conditions(slot_body).get("PowerUnknown") == "True"
-        if handed_over or ended_by_reclaim(claim) or power_unknown or is_abandoned(slot_body, claim):
+        is_exempt = handed_over or ended_by_reclaim(claim) or power_unknown or is_abandoned(slot_body, claim)
+        if is_exempt or _stays_on_for_person(slot, state):
             return
         if slot in self._restarted_manually and node_ready(slot, state) != "True":
             return
@@ -103,6 +108,14 @@ class CompletedWhenOff(Monitor):
         if state.is_on(slot) or slot in self._pending_on:
             change = "completed" if completes else "lost its finalizer"
             yield f"claim {entry.name} {change} while machine {slot} is {state.power.get(slot, 'being powered on')}"
+
+
+def _stays_on_for_person(slot: str, state: ReplayState) -> bool:
+    """Return whether a person has powered the machine on, and the operator has recorded that."""
+    accepted = [entry for entry in state.commands if (entry.machine, entry.result) == (slot, "accepted")]
+    is_manual = not accepted or (accepted[-1].command, accepted[-1].sender) == ("on", MANUAL_SENDER)
+    record = annotations(state.objects.get(("slot", slot))).get(names.ANNOTATION_POWERED_ON, "")
+    return is_manual and (PowerOnState.BY_OWNER in record or PowerOnState.BY_USER in record)
 
 
 class ValidPhaseTransitions(Monitor):

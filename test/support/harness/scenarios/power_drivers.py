@@ -32,9 +32,9 @@ def unexpected_sleep(pool: VirtualPool, machine: str) -> None:
 
 def manual_wake(pool: VirtualPool, machine: str) -> None:
     """A user wakes a machine that has no claim, and the operator puts it back to sleep."""
-    before = len(pool.jobs())
+    before = {job.uid for job in pool.jobs()}
     pool.send_manual_command("on")
-    pool.until(f"{machine} has a new shutdown Job", lambda: len(pool.jobs()) > before)
+    pool.until(f"{machine} has a new shutdown Job", lambda: any(job.uid not in before for job in pool.jobs()))
 
 
 def _sleep_scenarios(sleep_mode: str) -> tuple[Scenario, ...]:

@@ -62,7 +62,7 @@ def window_reopens_during_drain(pool: PoolClient, machine: str) -> None:
 
 def claim_expires_during_window(pool: PoolClient, machine: str) -> None:
     """A manual claim expires after a window has opened. The machine is handed over to the schedule and stays on."""
-    claim = pool.create_claim(machine, Call.MANUAL, expires_at=pool.now() + timedelta(minutes=4))
+    claim = pool.create_claim(machine, Call.MANUAL, expires_at=pool.now() + timedelta(minutes=8))
     pool.until("ready", lambda: pool.phase(claim) == "ready")
     ScheduleClient(pool).define(machine, ALWAYS_OPEN)
     pool.until("superseded", lambda: pool.phase(claim) != "ready")

@@ -1,0 +1,96 @@
+"""Scenarios in which a person powers the machine on, and it stays on for its owner or for `manualPowerOn.keepFor`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from harness.owner import RECLAIM_COMMANDS, MachineOwner
+from harness.scenarios.lifecycle import Scenario, boot
+from harness.scenarios.schedules import wait_until_active_and_ready
+from harness.schedule import ALWAYS_OPEN, ScheduleClient
+from homelab_api import names
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from virtual.runner import VirtualPool
+
+
+def window_borrows_owners_machine(pool: VirtualPool, machine: str) -> None:
+    """A window takes a machine that its owner powered on. Then the schedule is deleted, and the machine stays on."""
+    schedule = ScheduleClient(pool)
+    schedule.define(machine, ALWAYS_OPEN)
+    wait_until_active_and_ready(pool, machine)
+    pool.settle()
+    schedule.delete()
+    pool.until("the ScheduledMachine is gone", lambda: schedule.current is None)
+
+
+def owner_powers_on_after_shutdown(pool: VirtualPool, machine: str) -> None:
+    """The owner powers the machine on again before its Node stops being Ready."""
+    MachineOwner(pool, machine).set_reclaim_commands(*RECLAIM_COMMANDS)
+    _power_on_after_shutdown(pool)
+
+
+def kept_on_after_shutdown(pool: VirtualPool, machine: str) -> None:
+    """A user powers the machine on directly after its shutdown. It gets a claim, and is shut down when that expires."""
+    del machine
+    _power_on_after_shutdown(pool)
+    pool.until("it has an expiring claim", lambda: any(claim.spec.expires_at for claim in pool.claims()))
+
+
+def _power_on_after_shutdown(pool: VirtualPool) -> None:
+    (claim,) = pool.claims()
+    pool.delete_claim(claim)
+    pool.until("the shutdown Job has succeeded", lambda: sum(job.succeeded for job in pool.jobs()) == 2)
+    pool.pass_time(20)
+    pool.send_manual_command("on")
+
+
+def _owner_powers_on(pool: VirtualPool, machine: str) -> None:
+    MachineOwner(pool, machine).set_reclaim_commands(*RECLAIM_COMMANDS)
+    pool.pass_time(2)
+    pool.send_manual_command("on")
+    _wait_until_left_to_owner(pool, machine)
+
+
+def _wait_until_left_to_owner(pool: VirtualPool, machine: str) -> None:
+    pool.until("the reclaim is held", lambda: MachineOwner(pool, machine).phase == "Held")
+    pool.until("no claim is active", lambda: not any(claim.active for claim in pool.claims()))
+    pool.until("no lock", lambda: names.ANNOTATION_LOCK not in pool.slot(machine).metadata.annotations)
+
+
+def _scenario(run: Callable[..., None], **fields: Any) -> Scenario:
+    return Scenario(run, virtual_only=True, **fields)
+
+
+MANUAL_POWER_ON_SCENARIOS: Final = (
+    _scenario(
+        window_borrows_owners_machine,
+        before=_owner_powers_on,
+        wait_for_end=_wait_until_left_to_owner,
+        benign=(r"claim .*status\.conditions\.Waiting.*",),  # The reclaim may end the claim before it reports the wait.
+    ),
+    _scenario(
+        owner_powers_on_after_shutdown,
+        before=boot,
+        machine={"boot_seconds": 3.0},
+        wait_for_end=_wait_until_left_to_owner,
+    ),
+    _scenario(
+        owner_powers_on_after_shutdown,
+        variant="asleep",
+        before=boot,
+        slot={"driver": "redfish", "power": {"sleep": "keepNode"}},
+        machine={"boot_seconds": 3.0, "suspends": True},
+        wait_for_end=_wait_until_left_to_owner,
+    ),
+    _scenario(
+        kept_on_after_shutdown,
+        before=boot,
+        machine={"boot_seconds": 3.0},
+        group={"manualPowerOn": {"keepFor": "3m"}},
+        # The boot is counted only if a reconcile saw the machine shutting down and its Node not Ready.
+        benign=(r"slot .*status\.(activations.*|recentActivations.*)",),
+    ),
+)
