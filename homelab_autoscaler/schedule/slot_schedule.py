@@ -139,8 +139,9 @@ class CachedScheduleLookup:
         schedule, now = effective_schedule(snapshot.schedules), snapshot.now
         if schedule is None or not self._slot_schedules.is_claim_due(snapshot.schedules, now):
             return None
+        state = self._states.get(schedule, now)
         released = released_at(schedule, snapshot, now)  # The skip may not be in the schedule's status yet.
-        if released is not None and skip_until(self._states.get(schedule, now), released, now) is not None:
+        if state.blocking_error or (released is not None and skip_until(state, released, now) is not None):
             return None
         return schedule_request(schedule, snapshot)
 

@@ -191,8 +191,8 @@ class _Prediction:
 
     def _schedule_request(self) -> ClaimRequest | None:
         deps, snapshot = self._deps, self._snapshot
-        request, schedule = deps.schedules.due_request(snapshot), effective_schedule(snapshot.schedules)
-        if request is None or schedule is None or deps.schedule_states.get(schedule, snapshot.now).blocking_error:
+        request = deps.schedules.due_request(snapshot)
+        if request is None:
             return None
         blocker = find_claim_blocker(deps, snapshot)
         self._recheck(blocker.requeue_at if blocker else None)
