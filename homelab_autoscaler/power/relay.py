@@ -14,6 +14,7 @@ See docs/design/power-drivers.md.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.power.driver import (
@@ -35,6 +36,10 @@ POWER_DRAW_TIMEOUT: Final = 60.0
 """Seconds to wait for a booting machine to draw power."""
 DEFAULT_OFF_WATTS: Final = 5.0
 """The draw in watts below which the meter confirms a power-off, if the slot has no `idleBelowWatts`."""
+
+
+class _MachineRunningError(CommandRejectedError):
+    """Power was not removed, because the meter shows that the machine is running."""
 
 
 class RelaySwitcher(PowerSwitcher):
@@ -64,7 +69,12 @@ class RelaySwitcher(PowerSwitcher):
             watts = self._watts_unless_idle(policy.idle_below_watts)
             if watts is not None:
                 return f"the machine is already on and draws {watts:.0f} W"
-            self._switch(self._driver.power_off, DeviceState.OFF)
+            try:
+                self._switch(
+                    self._driver.power_off, DeviceState.OFF, partial(self._require_idle, policy.idle_below_watts)
+                )
+            except _MachineRunningError:
+                return "the machine is already on"
             self._clock.wait(POWER_CYCLE_PAUSE)
         message = self._switch(self._driver.power_on, DeviceState.ON)
         if policy.idle_below_watts is None:
@@ -86,13 +96,19 @@ class RelaySwitcher(PowerSwitcher):
             if policy.idle_below_watts is None:
                 raise SettingError("set idleBelowWatts, so that power is removed only after the machine has shut down")
             self._wait_until_idle(policy.idle_below_watts)
-        message = self._switch(self._driver.power_off, DeviceState.OFF)
+        require_idle = partial(self._require_idle, None if policy.while_running else policy.idle_below_watts)
+        message = self._switch(self._driver.power_off, DeviceState.OFF, require_idle)
         threshold = policy.idle_below_watts or DEFAULT_OFF_WATTS
         time_left = self._deadline - self._clock.monotonic()
         watts, matched = self._wait_for_reading(lambda reading: reading < threshold, time_left)
         if matched or watts is None:  # Without a reading, trust the relay's own state.
             return message
         raise UnconfirmedError(f"the relay is off, but the meter still reads {watts:.0f} W. Check the plug")
+
+    def _require_idle(self, threshold: float | None) -> None:
+        """Raise an error unless the machine is idle. It can start while a command to the relay is being retried."""
+        if threshold is not None and (watts := self._watts_unless_idle(threshold)) is not None:
+            raise _MachineRunningError(f"the machine is on and draws {watts:.0f} W, so power was not removed")
 
     def _wait_until_idle(self, threshold: float) -> None:
         """Wait until the draw shows that the machine has shut down. Give up `IDLE_PERIOD` before the deadline."""

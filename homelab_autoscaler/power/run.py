@@ -123,9 +123,13 @@ def _change_power(request: PowerRequest, context: DriverContext, deadline: float
         steps_left = len(request.steps) - number
         is_last = not steps_left
         time_left = deadline - context.clock.monotonic()
-        reserve_per_step = min(_STEP_RESERVE, time_left / (steps_left + 1))
+        # A later step that forces power off must first wait for the graceful shutdown.
+        force_waits = sum(later.settings.get("hardAfterSeconds") or 0 for later in request.steps[number:])
+        reserve = min(
+            steps_left * _STEP_RESERVE + force_waits, time_left - min(_STEP_RESERVE, time_left / (steps_left + 1))
+        )
         try:
-            text = _run_step(request.action, step, context, deadline - steps_left * reserve_per_step)
+            text = _run_step(request.action, step, context, deadline - reserve)
         except (UnconfirmedError, UnreachableError):
             if is_last:  # Only the last step has to confirm the result.
                 raise

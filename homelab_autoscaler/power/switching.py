@@ -124,9 +124,11 @@ class PowerSwitcher:
             return _already_in_state_message(DeviceState.OFF)
         return self._wait_for_state(DeviceState.OFF, policy)
 
-    def _switch(self, command: Callable[[], None], target: DeviceState) -> str:
+    def _switch(
+        self, command: Callable[[], None], target: DeviceState, before_retry: Callable[[], None] = lambda: None
+    ) -> str:
         """Send a command and wait for the target state, without ever forcing power off. Return the user's message."""
-        sent = self._send_command(command, target)
+        sent = self._send_command(command, target, before_retry)
         if not sent:
             return _already_in_state_message(target)
         return self._wait_for_state(target, ForceOffPolicy())
@@ -152,8 +154,10 @@ class PowerSwitcher:
                     return state
             self._pause()
 
-    def _send_command(self, command: Callable[[], None], target: DeviceState) -> bool:
-        """Send a command, with retries.
+    def _send_command(
+        self, command: Callable[[], None], target: DeviceState, before_retry: Callable[[], None] = lambda: None
+    ) -> bool:
+        """Send a command, with retries. `before_retry` raises an error if the command is no longer safe.
 
         Returns:
             True if the command was accepted or may have arrived. False if it was rejected and the machine is already in
@@ -181,6 +185,7 @@ class PowerSwitcher:
             except UnconfirmedError:
                 break  # The command may have arrived without a response. Polling will show its effect.
             self._pause()
+            before_retry()
         return True
 
     def _wait_for_state(self, target: DeviceState, policy: ForceOffPolicy) -> str:

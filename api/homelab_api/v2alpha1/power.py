@@ -47,6 +47,9 @@ def _exactly_one(names: tuple[str, ...]) -> CelRule:
     return CelRule(f"{_count_present(names)} == 1", f"set exactly one of {', '.join(names)}")
 
 
+_TIMEOUT = f"(has(self.timeoutSeconds) ? self.timeoutSeconds : {DEFAULT_TIMEOUT})"
+
+
 def _has_hard_after_seconds(path: str) -> str:
     return f"has({path}) && has({path}.hardAfterSeconds)"
 
@@ -56,14 +59,27 @@ def _force_off_timeout_rule() -> CelRule:
 
     `hardAfterSeconds` is how long a driver waits for a graceful shutdown before it forces power off.
     """
-    timeout = f"(has(self.timeoutSeconds) ? self.timeoutSeconds : {DEFAULT_TIMEOUT})"
     paths = [f"self.{name}" for name in TWO_WAY_DRIVERS]
     too_late = " || ".join(
-        f"({_has_hard_after_seconds(path)} && {path}.hardAfterSeconds + 60 > {timeout})" for path in paths
+        f"({_has_hard_after_seconds(path)} && {path}.hardAfterSeconds + 60 > {_TIMEOUT})" for path in paths
     )
     return CelRule(
         f"!({too_late})",
         "the Job would time out before it forces power off: set timeoutSeconds to at least hardAfterSeconds + 60",
+        field_path=".timeoutSeconds",
+    )
+
+
+def _sequence_force_off_timeout_rule() -> CelRule:
+    """Require the Job's timeout to cover a step's `hardAfterSeconds`, and 60 seconds for each step."""
+    too_late = " || ".join(
+        f"({_has_hard_after_seconds(path)} && {path}.hardAfterSeconds + 60 * self.sequence.size() > {_TIMEOUT})"
+        for path in (f"one.{name}" for name in TWO_WAY_DRIVERS)
+    )
+    return CelRule(
+        f"!has(self.sequence) || !self.sequence.exists(one, {too_late})",
+        "the Job would time out before it forces power off: set timeoutSeconds to at least hardAfterSeconds + 60 for "
+        "each step of the sequence",
         field_path=".timeoutSeconds",
     )
 
@@ -177,6 +193,7 @@ class PowerOff(Placement):
     rules: ClassVar[tuple[CelRule, ...]] = (
         _exactly_one((*SHUTDOWN_DRIVERS, "sequence")),
         _force_off_timeout_rule(),
+        _sequence_force_off_timeout_rule(),
         *(_relay_alone_rule(name) for name in RELAY_DRIVERS),
     )
 
@@ -214,15 +231,21 @@ class Sleep(StrEnum):
 def _forces_off(path: str, relays: tuple[str, ...] = RELAY_DRIVERS) -> str:
     """Return a CEL expression that is true if the object at `path` can force power off.
 
-    That is the case if it has one of `relays`, or a driver with `hardAfterSeconds`.
+    That is the case if it has one of `relays`, or a driver with `hardAfterSeconds` or `hardIfNoSoft`.
     """
     checks = [f"has({path}.{name})" for name in relays]
     checks += [f"({_has_hard_after_seconds(f'{path}.{name}')})" for name in TWO_WAY_DRIVERS]
+    checks += [
+        f"(has({path}.{name}) && has({path}.{name}.hardIfNoSoft) && {path}.{name}.hardIfNoSoft)"
+        for name in TWO_WAY_DRIVERS
+    ]
     return " || ".join(checks)
 
 
 _SEQUENCE_FORCES_OFF = f"has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, {_forces_off('one')})"
 _SHUTDOWN_FORCES_OFF = f"has(self.shutdown) && ({_forces_off('self.shutdown')} || ({_SEQUENCE_FORCES_OFF}))"
+_STARTUP_HAS_RELAY = f"(has(self.startup) && ({' || '.join(f'has(self.startup.{name})' for name in RELAY_DRIVERS)}))"
+"""A relay starts a machine that draws little power by removing power first."""
 _DRIVER_FIELDS: Final = tuple(to_snake(name) for name in DRIVERS)
 
 
@@ -243,9 +266,10 @@ class SlotPower(KubeModel):
         _force_off_timeout_rule(),
         # `spec.power` itself has no relay fields, and CEL rejects a reference to a field that the schema lacks.
         CelRule(
-            f"!has(self.sleep) || !({_forces_off('self', relays=())} || ({_SHUTDOWN_FORCES_OFF}))",
-            "a sleeping machine loses its memory if power is removed: remove sleep, or remove hardAfterSeconds and "
-            "any plug or PDU",
+            f"!has(self.sleep) || !({_forces_off('self', relays=())} || ({_SHUTDOWN_FORCES_OFF}) "
+            f"|| {_STARTUP_HAS_RELAY})",
+            "a sleeping machine loses its memory if power is removed: remove sleep, or remove hardAfterSeconds, "
+            "hardIfNoSoft and any plug or PDU",
             field_path=".sleep",
         ),
     )

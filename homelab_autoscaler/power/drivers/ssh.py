@@ -246,7 +246,8 @@ class SshDriver(Driver):
 
     def _check_exit_status(self, result: asyncssh.SSHCompletedProcess) -> None:
         """Raise `CommandRejectedError` if the command had no effect, or `CommandFailedError` if it may have had one."""
-        status = result.exit_status
+        # asyncssh reports -1 if a signal killed the command, which is what a system that shuts down does.
+        status = None if result.exit_status == -1 else result.exit_status
         if status == 0:
             return
         if status is None and not self._settings.other_host:

@@ -379,13 +379,15 @@ def test_manual_suspend_and_resume_converge_to_requested_state(sleep_mode_cluste
     assert cluster.power() == "off"
 
 
-@pytest.mark.parametrize("place", ["both", "shutdown", "sequence"])
+@pytest.mark.parametrize("place", ["both", "no graceful shutdown", "startup", "shutdown", "sequence"])
 def test_sleep_mode_with_forced_power_off_is_rejected(cluster, place):
     device = redfish_slot_spec("m")["power"]
     forced_off = {"redfish": {**device["redfish"], "hardAfterSeconds": 60}}
     plug = {"plug": {"kind": "shelly", "address": "http://plug", "cutRunning": True}}
     power_specs = {
         "both": forced_off,
+        "no graceful shutdown": {"redfish": {**device["redfish"], "hardIfNoSoft": True}},
+        "startup": {"startup": plug, "shutdown": device},
         "shutdown": {"startup": device, "shutdown": plug},
         "sequence": {"startup": device, "shutdown": {"sequence": [device, plug]}},
     }

@@ -32,6 +32,11 @@ def power_spec(shutdown, startup=None):
         ),
         ({"redfish": {**BMC, "address": "10.0.0.21"}}, "redfish.address", "use https://HOST"),
         ({"redfish": {**BMC, "hardAfterSeconds": 280}}, "timeoutSeconds", "at least hardAfterSeconds + 60"),
+        (
+            power_spec({"sequence": [{"ssh": SSH}, {"redfish": {**BMC, "hardAfterSeconds": 200}}]}),
+            "timeoutSeconds",
+            "for each step of the sequence",
+        ),
         ({"ipmi": {**IPMI, "cipher": 0}}, "ipmi.cipher", "only cipher suites 17 and 3"),
         (
             {"ipmi": {**IPMI, "address": "https://10.0.0.22"}},

@@ -503,6 +503,15 @@ def test_invalid_ssh_settings_send_no_command(runner, tmp_path, closed_port):
         assert host.received_commands == []
 
 
+def test_default_ssh_command_that_is_killed_by_the_shutdown_counts_as_sent(runner, tmp_path):
+    class Killing(SshMachine):
+        async def _run(self, process):
+            process.exit_with_signal("TERM")
+
+    with Killing(tmp_path) as host:
+        assert runner.switch(host, Action.OFF) is ExitCode.UNCONFIRMED
+
+
 @pytest.mark.parametrize(
     ("status", "other_host", "code", "message"),
     [

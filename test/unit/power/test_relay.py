@@ -1,5 +1,7 @@
 """Powering a machine on and off through a relay with a meter."""
 
+from contextlib import nullcontext
+
 import pytest
 
 from homelab_autoscaler.power.driver import (
@@ -196,3 +198,12 @@ def test_plug_without_a_meter_cannot_confirm_that_the_machine_runs(plug):
     plug.power = DeviceState.OFF
     with pytest.raises(UnconfirmedError, match="the meter gives no reading"):
         power_on(plug, idle_below_watts=IDLE_WATTS)
+
+
+@pytest.mark.parametrize("action", [power_on, power_off])
+def test_retry_does_not_remove_power_from_a_machine_that_has_started(plug, action):
+    plug.errors["off"] = [ConnectError("no response")] * 8
+    plug.draws = lambda now: 2.0 if now < IDLE_PERIOD + 5 else 60.0
+    with pytest.raises(CommandRejectedError, match="draws 60 W") if action is power_off else nullcontext():
+        action(plug, idle_below_watts=IDLE_WATTS)
+    assert plug.command_log == []

@@ -2,6 +2,8 @@
 
 import pytest
 
+from homelab_api.drivers import GracefulShutdownSettings
+from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import (
     BusyError,
     CommandFailedError,
@@ -9,11 +11,13 @@ from homelab_autoscaler.power.driver import (
     ConnectError,
     CredentialsError,
     DeviceState,
+    ExitCode,
     NotSupportedError,
     StoppedError,
     UnconfirmedError,
     UnreachableError,
 )
+from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
 from homelab_autoscaler.power.switching import ForceOffPolicy, PowerSwitcher
 
 DEADLINE = 290.0
@@ -239,3 +243,18 @@ def test_result_is_confirmed_only_if_the_device_reports_it(device, power, confir
     switcher = PowerSwitcher(device, DEADLINE)
     switcher.power_on(ForceOffPolicy())
     assert switcher.confirmed is confirmed
+
+
+def test_hanging_step_leaves_the_next_step_enough_time_to_force_power_off(device, monkeypatch):
+    device.power = DeviceState.ON
+    device.delays["off"] = None
+
+    def driver_type(*_):
+        return device
+
+    driver_type.model = GracefulShutdownSettings
+    monkeypatch.setattr(run, "driver_class", lambda _: driver_type)
+    steps = (DriverStep("ssh", {}), DriverStep("redfish", {"hardAfterSeconds": 120}))
+    code, _ = run.execute_request(PowerRequest(Action.OFF, steps, timeout=300), device.context)
+    assert code is ExitCode.DONE
+    assert device.commands() == ["off", "off", "force_off"]
