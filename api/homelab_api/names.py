@@ -150,7 +150,7 @@ ANNOTATION_UNSUSPENDED_AT: Final = f"{GROUP}/released-at"
 
 # Annotations, taints and provider ID on core Nodes
 ANNOTATION_CORDONED_BY: Final = f"{GROUP}/cordoned-by"
-"""`drain` or `reclaim`: the operator cordoned the node. Only set if the node was schedulable before."""
+"""`drain`, `reclaim` or `schedule`: the operator cordoned the node. Only set if the node was schedulable before."""
 ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR: Final = f"{GROUP}/scale-down-disabled"
 """`true`: the operator added Cluster Autoscaler's `scale-down-disabled` annotation and removes both together."""
 ANNOTATION_RESTORED: Final = f"{GROUP}/metadata-restored"

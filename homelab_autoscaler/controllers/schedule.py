@@ -62,6 +62,8 @@ if TYPE_CHECKING:
 
 _CLOSING_NOTICE: Final = timedelta(minutes=10)
 """An event announces the closing of a window this long in advance."""
+_GRACE_POLL_INTERVAL: Final = timedelta(seconds=5)
+"""How often to check whether the node is empty, which ends the grace period. Pods are not watched."""
 _WARNING_DEDUPE_SECONDS: Final = 86400.0
 """The same warning event is published at most once a day."""
 _WARNING_PHASES: Final = frozenset({MachinePhase.ERROR, MachinePhase.TERMINATED})
@@ -222,7 +224,8 @@ def _dispatch_action(backend: ScheduleBackend, snapshot: ScheduleSnapshot) -> Ba
         case ScheduleAction.MAINTAIN:
             return backend.maintain(scheduled_machine, observed, now)
         case ScheduleAction.REMOVE_AFTER_GRACE_PERIOD if snapshot.in_grace_period:
-            return BackendResult(done=False, requeue_at=snapshot.timestamps.grace_ends_at)
+            backend.cordon(scheduled_machine, observed)
+            return BackendResult(done=False, requeue_at=min(snapshot.removal.drain_start, now + _GRACE_POLL_INTERVAL))
         case (
             ScheduleAction.REMOVE_AFTER_GRACE_PERIOD
             | ScheduleAction.CONTINUE_REMOVAL

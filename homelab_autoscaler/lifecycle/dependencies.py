@@ -16,6 +16,7 @@ from homelab_autoscaler.lifecycle.jobs.client import JobClient
 from homelab_autoscaler.lifecycle.jobs.command import INDEX_LAN
 from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
+from homelab_autoscaler.lifecycle.jobs.stopper import JobStopper
 from homelab_autoscaler.lifecycle.lock import SlotLocks
 from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
 from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
@@ -146,7 +147,8 @@ class Dependencies:
             settings=settings,
         )
         self.startup_throttle = StartupThrottle(cache, client, options.namespace, settings)
-        self.startup_canceller = StartupCanceller(self.jobs, self.locks, self.pods, self.unlaunched)
+        self.job_stopper = JobStopper(self.jobs, self.pods)
+        self.startup_canceller = StartupCanceller(self.job_stopper, self.locks, self.pods, self.unlaunched)
 
     def after_requeue_delay(self, now: datetime) -> datetime:
         """Return the requeue time for a change that is expected shortly. Its watch event normally comes first."""

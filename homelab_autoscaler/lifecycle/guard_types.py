@@ -129,7 +129,7 @@ class GuardInput:
         settings: The operator's settings.
         operator: What only the running operator knows.
         claim_uid: The UID of the claim that the operation is for, or "" for the shutdown of an unclaimed machine.
-        suspended_job: The operation's suspended Job, or None if it has none yet.
+        job: The operation's Job, or None if it has none yet. It has not begun its power command.
     """
 
     operation: Operation
@@ -137,7 +137,7 @@ class GuardInput:
     settings: Settings
     operator: OperatorState
     claim_uid: str
-    suspended_job: Job | None = None
+    job: Job | None = None
 
     @property
     def power_on_record(self) -> PowerOnRecord:

@@ -1,7 +1,7 @@
 """Guards: everything that can delay or forbid a startup or a shutdown.
 
 Each operation has one ordered list of guards, at the end of this file. The first guard that blocks decides. The slot
-controller, the uncached check before a Job is unsuspended, dry run, `explain` and the web UI all evaluate that list.
+controller, the checks before and after a Job is unsuspended, dry run, `explain` and the web UI all evaluate that list.
 
 `Blocked.without_condition` is a block that sets no condition on the slot. `explain` and dry run still show it.
 A block's effect decides what happens to an operation that has begun but has not sent its power command:
@@ -9,6 +9,8 @@ A block's effect decides what happens to an operation that has begun but has not
 - `Effect.DELAY` deletes the suspended Job, which is created again later. A drained Node stays cordoned.
 - `Effect.PAUSE` leaves everything as it is, including the suspended Job.
 - `Effect.CANCEL` deletes the suspended Job and uncordons the Node.
+
+Every effect deletes an unsuspended Job whose power command has not begun. See `jobs/watch.py`.
 
 To add a guard, write a function that returns `Blocked` or None, add it to a list, and add a case to
 test/faults/slots/test_guards.py. A guard must not write to the API server. See docs/design/state-machine.md.
@@ -57,6 +59,8 @@ def first_blocker(inputs: GuardInput) -> Blocked | None:
 def all_blockers(inputs: GuardInput) -> Iterator[Blocked]:
     """Yield the result of each guard that blocks the operation, in order."""
     guards = STARTUP_GUARDS if inputs.operation is Operation.START_NODE else SHUTDOWN_GUARDS
+    if inputs.job is not None and not inputs.job.suspended:
+        guards = tuple(guard for guard in guards if guard not in _TURN_GUARDS)
     return (blocked for guard in guards if (blocked := guard(inputs)))
 
 
@@ -77,12 +81,14 @@ def no_longer_requested(inputs: GuardInput) -> Blocked | None:
     """The decision table must still request this operation for the same claim."""
     snapshot = inputs.snapshot
     claim = snapshot.owning_claim
-    job = inputs.suspended_job
+    job = inputs.job
     # The decision table must ignore the operation's own Job, or it would see the operation as already under way.
     job_uid = job.uid if job else ""
     if (claim.uid if claim else "") != inputs.claim_uid:
         message = "the slot's claim has changed"
-    elif inputs.operation is Operation.START_NODE and job and claim and claim.status.power_requested_at:
+    elif (
+        inputs.operation is Operation.START_NODE and job and job.suspended and claim and claim.status.power_requested_at
+    ):
         message = "a power-on command was already sent for this claim"
     elif inputs.operation is Operation.START_NODE and snapshot.slot.deleting:
         message = "the slot is being deleted"
@@ -101,7 +107,7 @@ def frozen(inputs: GuardInput) -> Blocked | None:
 
 def api_denied(inputs: GuardInput) -> Blocked | None:
     """Back off before creating another Job after the API server denied one, or its pod."""
-    until = inputs.operator.denied_until(inputs.snapshot) if inputs.suspended_job is None else None
+    until = inputs.operator.denied_until(inputs.snapshot) if inputs.job is None else None
     if until is None:
         return None
     return Blocked.without_condition("Denied", "the API server denied the previous Job", Effect.DELAY, until)
@@ -115,7 +121,7 @@ def locked(inputs: GuardInput) -> Blocked | None:
 
 def device_cooling_down(inputs: GuardInput) -> Blocked | None:
     """Leave a pause between two Jobs that use the same power device."""
-    job = inputs.suspended_job
+    job = inputs.job
     until = inputs.operator.cooldown_until(job, inputs.snapshot.now) if job else None
     if until is None:
         return None
@@ -196,7 +202,7 @@ def startup_throttled(inputs: GuardInput) -> Blocked | None:
 
     This guard has a side effect. It can add the startup to the boot throttle's in-memory queue.
     """
-    wait = inputs.operator.request_startup(inputs.snapshot, inputs.suspended_job)
+    wait = inputs.operator.request_startup(inputs.snapshot, inputs.job)
     return replace(Blocked.from_condition(wait.condition, wait.until), is_throttled=True) if wait else None
 
 
@@ -237,7 +243,7 @@ def adoptable(inputs: GuardInput) -> Blocked | None:
 def never_used(inputs: GuardInput) -> Blocked | None:
     """Give users time to react before the first shutdown of a machine that was never claimed."""
     snapshot = inputs.snapshot
-    if not _is_new_slot(snapshot) or inputs.suspended_job is not None or snapshot.group is None:
+    if not _is_new_slot(snapshot) or inputs.job is not None or snapshot.group is None:
         return None
     record = inputs.power_on_record
     if record.state is PowerOnState.BY_OWNER and record.since is not None:
@@ -385,8 +391,11 @@ def _has_begun(inputs: GuardInput) -> bool:
 
     The flapping and attempt counts may already include such a shutdown, and it must not be blocked by its own count.
     """
-    return inputs.suspended_job is not None or can_reuse_sequence(inputs.snapshot)
+    return inputs.job is not None or can_reuse_sequence(inputs.snapshot)
 
+
+_TURN_GUARDS: Final = frozenset({claim_not_admitted, locked, startup_throttled, device_cooling_down})
+"""The guards that only make an operation wait for its turn. An unsuspended Job has had its turn."""
 
 STARTUP_GUARDS: Final[tuple[Guard, ...]] = (
     reclaimed,

@@ -29,7 +29,7 @@ KUBERNETES_TAINTS: Final = frozenset(
 The memory, disk and PID pressure taints are left out. A new node can have them briefly while it unpacks images.
 """
 
-_OWN_CORDON_VALUES: Final = frozenset({"drain", "reclaim"})
+_OWN_CORDON_VALUES: Final = frozenset({"drain", "reclaim", "schedule"})
 """The values of `ANNOTATION_CORDONED_BY` that the operator writes when it cordons a node."""
 _MAX_LISTED_FINALIZERS: Final = 3
 _MAX_QUOTED_LENGTH: Final = 128

@@ -1,6 +1,7 @@
 """Computes three time limits of a ScheduledMachine.
 
-- The *grace period* is how long pods may keep running after a window closes, before the node is drained.
+- The *grace period* is how long pods may keep running after a window closes, before the node is drained. It ends
+  early when the node is empty.
 - The *drain timeout* is how long that drain may take.
 - A *skip* is how long a schedule leaves its machine off after a user or the autoscaler ended the claim during a window.
 

@@ -14,17 +14,21 @@ from homelab_api.v2alpha1 import ClaimPhase, PowerState, ReclaimSource
 from homelab_autoscaler.controllers.slot import pending_shutdown
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import annotation_repair, conditions, events
+from homelab_autoscaler.lifecycle.guard_types import GuardInput
+from homelab_autoscaler.lifecycle.guards import protected_node
 from homelab_autoscaler.lifecycle.jobs import tampering
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import identity_annotations
-from homelab_autoscaler.lifecycle.node.patches import has_drain_changes
+from homelab_autoscaler.lifecycle.node.patches import grace_cordon_patch, has_drain_changes
 from homelab_autoscaler.lifecycle.node.retention import StorageFinding
+from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.power_status.probes import probe_power
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
-from homelab_autoscaler.phase import RuleName, matching_rule
+from homelab_autoscaler.phase import Operation, RuleName, matching_rule
+from homelab_autoscaler.runtime import ConflictError, NotFoundError
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
@@ -95,6 +99,26 @@ def unlock_after_reclaim(deps: ControllerDependencies, snapshot: SlotSnapshot) -
         patch_slot_metadata(deps.client, snapshot.slot, {"annotations": annotations})
         return stop_and_requeue(deps, snapshot)
     return stop_and_requeue(deps, snapshot) if deps.locks.clear_stale(snapshot.slot) else CONTINUE
+
+
+def sync_grace_cordon(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Keep new pods off the node while its schedule is in the grace period.
+
+    The slot controller does this, so that the cordon is also removed if the schedule disappears. Once the claim is
+    released, the cordon belongs to the drain.
+    """
+    claim, node = snapshot.owning_claim, snapshot.node
+    if claim is None or not claim.wants_machine or claim.phase is not ClaimPhase.READY or node is None:
+        return CONTINUE
+    if snapshot.freeze is not None or snapshot.identity.wrong_machine_message:
+        return CONTINUE
+    inputs = GuardInput(Operation.SHUTDOWN_NODE, snapshot, deps.settings, RunningOperatorState(deps), claim.uid)
+    in_grace_period = bool(deps.schedules.objection_to(snapshot, claim)) and protected_node(inputs) is None
+    try:
+        _, error = deps.node_writer.try_apply(node, grace_cordon_patch(node, in_grace_period=in_grace_period))
+    except (ConflictError, NotFoundError):
+        return CONTINUE  # The node's watch event triggers another reconcile.
+    return StepResult(deps.after_retry_interval(snapshot.now)) if error else CONTINUE
 
 
 def abort_obsolete_drain(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

@@ -51,6 +51,7 @@ REPAIR_STEPS: Final[tuple[Step, ...]] = (
     next_claim.record_manual_request,
     cleanup.finish_missed_return,
     cleanup.delete_tampered_jobs,
+    operations.watch_unsuspended_job,
     power_on.record_power_on,
 )
 """These run first, even for a misconfigured or reclaimed slot.
@@ -63,7 +64,9 @@ POWER_STEPS: Final[tuple[Step, ...]] = (
     cleanup.repair_annotations,
     cleanup.record_foreign_lock,
     cleanup.record_local_storage,
+    cleanup.sync_grace_cordon,
     # Finish what earlier operations have left behind.
+    operations.resolve_stopped_job,
     operations.resume_suspended_jobs,
     operations.cancel_unwanted_startup,
     operations.record_finished_job,

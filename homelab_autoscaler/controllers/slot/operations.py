@@ -19,9 +19,11 @@ from homelab_autoscaler.controllers.slot import power_on
 from homelab_autoscaler.controllers.slot.next_claim import hand_over
 from homelab_autoscaler.controllers.slot.result import CONTINUE, STOP, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import conditions, events
+from homelab_autoscaler.lifecycle.api_denials import is_persistent_error
 from homelab_autoscaler.lifecycle.fsm import NodeFSM
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
 from homelab_autoscaler.lifecycle.guards import ADOPTING, KEPT_ON, POWERED_ON_BY_OWNER
+from homelab_autoscaler.lifecycle.jobs import watch
 from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.lock import LockHeldError, LockKind, read_lock
 from homelab_autoscaler.lifecycle.monitor import end_if_finished, needs_monitor
@@ -32,6 +34,7 @@ from homelab_autoscaler.lifecycle.startup import launch as startup
 from homelab_autoscaler.lifecycle.startup import monitor as startup_monitor
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
 from homelab_autoscaler.phase import Operation, next_event
+from homelab_autoscaler.runtime import ApiError
 from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by, job_type
 
@@ -73,6 +76,21 @@ def resume_suspended_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) 
             _delete_obsolete_job(deps, snapshot, job)
             result |= stop_and_requeue(deps, snapshot)
     return result
+
+
+def watch_unsuspended_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Stop a Job that must no longer send its power command. A denied request does not hold up the other steps."""
+    try:
+        return StepResult(watch.watch_job(deps, snapshot))
+    except ApiError as error:
+        if not is_persistent_error(error):
+            raise
+        return StepResult(deps.after_retry_interval(snapshot.now))
+
+
+def resolve_stopped_job(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Wait until it is known whether a Job that the operator has stopped ever ran, and roll back if it did not."""
+    return stop_and_requeue(deps, snapshot) if watch.resolve_stopped_job(deps, snapshot) else CONTINUE
 
 
 def cancel_unwanted_startup(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

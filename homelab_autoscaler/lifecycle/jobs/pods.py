@@ -151,6 +151,16 @@ class JobPodInspector:
         """Return whether a container of the Job has started."""
         return any(pod.ever_ran for pod in self._list_pods(job))
 
+    def has_command_begun(self, job: Job) -> bool:
+        """Return whether the container that sends the power command has started, ignoring `before`."""
+        pods = self._list_pods(job)
+        if not runs_power_driver(job):
+            return any(pod.ever_ran for pod in pods)
+        statuses = (
+            entry for pod in pods for entry in (*pod.status.container_statuses, *pod.status.init_container_statuses)
+        )
+        return any(entry.name == CONTAINER and entry.ever_started for entry in statuses)
+
     def check_start_problem(self, job: Job, now: datetime) -> tuple[str, datetime | None]:
         """Return why an unfinished Job's pod is not running (or ""), and when to check again (or None).
 

@@ -7,8 +7,7 @@ A Job is unsuspended only if a read from the API server, made after the Job was 
 - For a shutdown, the drain is finished.
 - The Job matches the slot's current spec.
 
-The state is read once more afterwards, and the Job is deleted if it has just become obsolete. A command that the pod
-has already sent cannot be recalled. See docs/design/crash-safety.md.
+The state is read once more afterwards, and `watch.py` takes over from there. See docs/design/crash-safety.md.
 
 Startups and shutdowns also share two steps from here that come before a Job is created: `stop_orphaned_pods` and
 `job_name_conflict`.
@@ -16,6 +15,7 @@ Startups and shutdowns also share two steps from here that come before a Job is 
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 import structlog
@@ -26,11 +26,13 @@ from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.guards import DEVICE_COOLDOWN, first_blocker
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError, template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import build_power_command
+from homelab_autoscaler.lifecycle.jobs.watch import stop_job_if_obsolete
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.transition import RequeueError, TransitionContext
-from homelab_autoscaler.phase import Operation, has_duplicate_claims
+from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.runtime import ConflictError
 
 if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
@@ -67,13 +69,10 @@ def try_unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | Non
     """Run the uncached check, unsuspend `ctx.job` and check again.
 
     Returns:
-        None if the Job was unsuspended, by this call or earlier, and has been left in place. It may have finished.
+        None if the Job was unsuspended, by this call or earlier. It may have finished or been stopped since.
 
-        Otherwise a `Blocked`, whose `effect` the caller must carry out. One of these is then true:
-
-        - This call did not unsuspend the Job, because the check failed or the Job has changed or disappeared. If it
-          has disappeared, `ctx.job` is the last known copy.
-        - The Job was unsuspended but is obsolete, so this call has deleted it.
+        Otherwise a `Blocked`, whose `effect` the caller must carry out. The check has failed, or the Job has changed or
+        disappeared. If it has disappeared, `ctx.job` is the last known copy.
     """
     if not ctx.require_job().suspended:
         return None
@@ -97,9 +96,9 @@ def _unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | None:
     job = next((entry for entry in uncached.jobs if entry.uid == job_uid), None)
     ctx.job = job or ctx.job  # If the Job is gone, the caller still needs the last known copy.
     if job is not None and not job.suspended:
-        # A newer leader, or a request whose response was lost, has unsuspended it. A finished Job is never deleted
-        # here, because it is the evidence that stops the command from being sent again.
-        return None if job.finished else _delete_job_if_obsolete(ctx, operation, uncached)
+        # A newer leader, or a request whose response was lost, has unsuspended it.
+        stop_job_if_obsolete(deps, uncached)
+        return None
     blocked = _check_preconditions(ctx, operation, uncached)
     if blocked is not None:
         return blocked
@@ -110,7 +109,12 @@ def _unsuspend(ctx: TransitionContext, operation: Operation) -> Blocked | None:
         )
     log.info("unsuspended power Job", slot=ctx.slot.name, job=job.name, operation=operation, claim=ctx.claim_uid)
     ctx.job = job.model_copy(update={"spec": job.spec.model_copy(update={"suspend": False})})
-    return _delete_job_if_obsolete(ctx, operation, deps.uncached_snapshots.read(*ctx.snapshot.key))
+    if (uncached := deps.uncached_snapshots.read(*ctx.snapshot.key)) is not None:
+        with suppress(ConflictError):  # The Node has changed again, which triggers another reconcile.
+            stop_job_if_obsolete(deps, uncached)
+    elif operation is Operation.START_NODE:
+        deps.jobs.delete(job)  # Without its slot, nothing would power the machine off again.
+    return None
 
 
 def _check_preconditions(ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot) -> Blocked | None:
@@ -148,38 +152,7 @@ def _check_drain_and_job(ctx: TransitionContext, operation: Operation, uncached:
     return None
 
 
-def _delete_job_if_obsolete(
-    ctx: TransitionContext, operation: Operation, uncached: SlotSnapshot | None
-) -> Blocked | None:
-    """Delete the unsuspended Job if a reclaim or a claim change has just made it obsolete."""
-    reason = _obsolete_reason(uncached, operation, ctx.claim_uid)
-    if not reason:
-        return None
-    job = ctx.require_job()
-    ctx.deps.jobs.delete(job)
-    log.warning(
-        "operation became obsolete, deleted its unsuspended Job", slot=ctx.slot.name, job=job.name, reason=reason
-    )
-    return Blocked.without_condition("NotRequested", reason, Effect.CANCEL)
-
-
 def job_name_conflict(ctx: TransitionContext, error: JobNameConflictError) -> RequeueError:
     """Report that another Job has the name of the operation's Job. Return the error to raise."""
     ctx.deps.recorder.event(ctx.slot, "Warning", events.JOB_NAME_TAKEN, str(error))
     return RequeueError(ctx.deps.after_retry_interval(ctx.snapshot.now), conditions.job_name_taken(str(error)))
-
-
-def _obsolete_reason(snapshot: SlotSnapshot | None, operation: Operation, claim_uid: str) -> str:
-    """Return why a reclaim or a claim change has made an unsuspended Job obsolete, or ""."""
-    if snapshot is None:
-        return "" if operation is Operation.SHUTDOWN_NODE else "the slot was deleted"
-    if snapshot.is_reclaimed:
-        return "the machine is reclaimed by its owner"
-    if has_duplicate_claims(snapshot.claims):
-        return "the slot has more than one active claim"
-    requesting_uids = {claim.uid for claim in snapshot.claims if claim.wants_machine}
-    if operation is Operation.START_NODE and claim_uid not in requesting_uids:
-        return "its claim is no longer active"
-    if operation is Operation.SHUTDOWN_NODE and requesting_uids:
-        return "the machine has been claimed"
-    return ""

@@ -178,6 +178,15 @@ def undrain_patch(node: CoreNode) -> JsonObject:
     return _without_empty({**patch, "spec": spec})
 
 
+def grace_cordon_patch(node: CoreNode, *, in_grace_period: bool) -> JsonObject:
+    """Return a patch that cordons the Node during a schedule's grace period, or removes that cordon afterwards."""
+    if not in_grace_period:
+        return undrain_patch(node) if node.metadata.annotations.get(names.ANNOTATION_CORDONED_BY) == "schedule" else {}
+    if node.spec.unschedulable:
+        return {}
+    return {"metadata": {"annotations": {names.ANNOTATION_CORDONED_BY: "schedule"}}, "spec": {"unschedulable": True}}
+
+
 def reclaim_patch(node: CoreNode, effect: str) -> JsonObject:
     """Return a patch that cordons and taints the Node of a reclaimed machine.
 

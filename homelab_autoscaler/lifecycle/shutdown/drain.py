@@ -93,6 +93,12 @@ class ShutdownDrainer:
         pod_names = [f"{pod.namespace}/{pod.name}" for pod in pods_to_wait_for(snapshot, pods)]
         return f"node {snapshot.node_name} still has pods: {_summarize(pod_names)}" if pod_names else list_error
 
+    def is_disturbed(self, snapshot: SlotSnapshot) -> bool:
+        """Return whether a drained Node has been uncordoned or has a pod that is not terminating. Writes nothing."""
+        if snapshot.node is None or not snapshot.needs_drain:
+            return False
+        return not snapshot.node.spec.unschedulable or any(not pod.deleting for pod in self._list_pods(snapshot)[0])
+
     def is_force_due(self, snapshot: SlotSnapshot) -> bool:
         """Return whether the drain must be forced now. The caller records that in `ShutdownRecord.forced_at`."""
         if snapshot.shutdown_record.forced_at is not None or snapshot.now < drain_deadline(snapshot):

@@ -98,6 +98,13 @@ class PodEvictor:
         pods = self._client.list(Pod, field_selector=f"spec.nodeName={node_name}").items
         return sorted((pod for pod in pods if needs_eviction(pod)), key=lambda pod: (pod.namespace, pod.name))
 
+    def is_empty(self, node_name: str) -> bool:
+        """Return whether a drain has no pod to remove. False if the pods cannot be listed."""
+        try:
+            return not self.remaining_pods(node_name)
+        except ApiError:
+            return False
+
     def step(self, remaining: Sequence[Pod], started_at: datetime) -> EvictionProgress:
         """Evict as many pods as the time limit of one step allows.
 

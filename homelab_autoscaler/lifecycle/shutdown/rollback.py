@@ -25,8 +25,10 @@ from homelab_autoscaler.lifecycle.shutdown.monitor import latest_slot
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.runtime import ApiError, NotFoundError
+from homelab_autoscaler.slot.job_identity import is_requested_by
 
 if TYPE_CHECKING:
+    from homelab_api.core import Job
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.lifecycle.transition import TransitionContext
@@ -44,20 +46,24 @@ def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
     if blocked.effect is Effect.DELAY:
         delete_and_uncount_job(ctx)
     elif blocked.effect is Effect.CANCEL:
-        if job.suspended:  # Otherwise `try_unsuspend` has already deleted it.
-            ctx.deps.jobs.cancel(job)
+        ctx.deps.jobs.cancel(job)
         abort(ctx.deps, ctx.snapshot, blocked.message)
 
 
 def delete_and_uncount_job(ctx: TransitionContext) -> None:
     """Delete the suspended Job and take back its attempt. The lock stays, and the Job's name can be used again."""
-    deps, job = ctx.deps, ctx.require_job()
-    deps.jobs.delete(job)
-    if ctx.claim is not None:
-        deps.claim_status.revert_shutdown_attempt(ctx.claim, job.name)
+    ctx.deps.jobs.delete(ctx.require_job())
+    uncount_job(ctx.deps, ctx.snapshot, ctx.require_job())
+
+
+def uncount_job(deps: Dependencies, snapshot: SlotSnapshot, job: Job) -> None:
+    """Take back the attempt of a deleted Job that certainly never ran."""
+    claim = next((entry for entry in snapshot.claims if is_requested_by(job, entry.uid)), None)
+    if claim is not None:
+        deps.claim_status.revert_shutdown_attempt(claim, job.name)
         return
     # Without a claim, the attempt is in the shutdown record. `acquire` writes the record and keeps the lock.
-    slot = deps.locks.refresh_slot(ctx.slot)
+    slot = deps.locks.refresh_slot(snapshot.slot)
     record = ShutdownRecord.read(slot)
     if record.counted_job == job.name:
         annotations = {names.ANNOTATION_SHUTDOWN_RECORD: record.without_attempt().serialize()}

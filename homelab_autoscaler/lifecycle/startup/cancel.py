@@ -11,23 +11,22 @@ unless the Job's container fails to start. See docs/design/crash-safety.md.
 from __future__ import annotations
 
 import threading
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 import structlog
 
 from homelab_api import names
 from homelab_autoscaler.lifecycle.jobs.client import job_timeout_start
-from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.startup import takeover
 from homelab_autoscaler.slot import pending_shutdown
-from homelab_autoscaler.slot.job_identity import identify_job, is_requested_by
+from homelab_autoscaler.slot.job_identity import is_requested_by
 
 if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.core import Job
-    from homelab_autoscaler.lifecycle.jobs.client import JobClient
     from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
+    from homelab_autoscaler.lifecycle.jobs.stopper import JobStopper
     from homelab_autoscaler.lifecycle.lock import SlotLocks
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
@@ -37,32 +36,23 @@ _SlotKey = tuple[str, str]
 """A slot's (namespace, name)."""
 
 
-class _DeletedJob(NamedTuple):
-    """A startup Job that was deleted before it was known whether it ran."""
-
-    job: Job
-    deleted_at: datetime
-
-
 class StartupCanceller:
     """Deletes obsolete startup Jobs, which are those of claims that were deleted or have ended.
 
     Args:
-        jobs: Deletes Jobs and their pods.
+        stopper: Deletes Jobs and their pods.
         locks: Releases the slot lock in the patch that cancels the pending shutdown.
-        pods: Remembers what it has seen of a Job's pods, to determine whether a container ever ran.
+        pods: Shows whether a Job's container has started.
         unlaunched: The startups that have no Job yet.
     """
 
     def __init__(
-        self, jobs: JobClient, locks: SlotLocks, pods: JobPodInspector, unlaunched: UnlaunchedStartups
+        self, stopper: JobStopper, locks: SlotLocks, pods: JobPodInspector, unlaunched: UnlaunchedStartups
     ) -> None:
-        self._jobs = jobs
+        self._stopper = stopper
         self._slot_locks = locks
         self._pods = pods
         self._unlaunched = unlaunched
-        self._deleted_jobs: dict[_SlotKey, _DeletedJob] = {}
-        self._lock = threading.Lock()  # Protects `_deleted_jobs`.
 
     def step(self, snapshot: SlotSnapshot) -> bool:
         """Cancel the slot's obsolete startups. Return True if the slot must wait for another reconcile.
@@ -79,12 +69,10 @@ class StartupCanceller:
             for job in snapshot.unfinished_jobs(names.JOB_TYPE_STARTUP)
             if job is not job_to_keep and not is_requested_by(job, current_claim_uid)
         ]
-        if obsolete_jobs:
-            self._delete_jobs(snapshot, obsolete_jobs)
-            return True
-        if self._cancel_shutdown_if_job_never_ran(snapshot):
-            return True
-        return self._cancel_shutdown_if_job_never_created(snapshot, current_claim_uid)
+        for job in obsolete_jobs:
+            log.info("deleting startup Job of cancelled startup", slot=snapshot.slot.name, job=job.name)
+            self._stopper.stop(snapshot, job)
+        return bool(obsolete_jobs) or self._cancel_shutdown_if_job_never_created(snapshot, current_claim_uid)
 
     def next_check_at(self, snapshot: SlotSnapshot) -> datetime | None:
         """Return when to check whether a superseded claim's Job has started a container, or None."""
@@ -100,44 +88,6 @@ class StartupCanceller:
         if job is not None and self._pods.has_started_or_may_start(job, snapshot.now):
             return job
         return None
-
-    def _delete_jobs(self, snapshot: SlotSnapshot, jobs: list[Job]) -> None:
-        """Delete the Jobs and their pods, and collect the evidence of whether they ran."""
-        for job in jobs:
-            log.info("deleting startup Job of cancelled startup", slot=snapshot.slot.name, job=job.name)
-            self._pods.observe(job)
-            self._jobs.delete(job)
-            with self._lock:
-                self._deleted_jobs[snapshot.key] = _DeletedJob(job, snapshot.now)
-        self._jobs.stop_orphaned_pods(snapshot.slot)
-        # Inspect the pods again after deleting them, to catch a container that started just before.
-        for job in jobs:
-            self._pods.observe(job)
-
-    def _cancel_shutdown_if_job_never_ran(self, snapshot: SlotSnapshot) -> bool:
-        """Cancel the pending shutdown if the deleted Job never ran.
-
-        Returns:
-            True if the slot must wait, because the Job's pod is still terminating or the slot was just patched.
-        """
-        with self._lock:
-            deleted = self._deleted_jobs.get(snapshot.key)
-        if deleted is None:
-            return False
-        run_status = self._pods.run_status(deleted.job, deleted.deleted_at, snapshot.now)
-        if run_status is RunStatus.UNDETERMINED:
-            return True
-        with self._lock:
-            self._deleted_jobs.pop(snapshot.key, None)
-        job_identity = identify_job(deleted.job)
-        if run_status is not RunStatus.NEVER_RAN or job_identity is None:
-            return False
-        annotations = pending_shutdown.cancelled_annotation(snapshot.slot, job_identity.requester_uid)
-        if not annotations:
-            return False  # This claim has no pending shutdown that can be cancelled.
-        log.info("cancelled startup Job never ran, no shutdown needed", slot=snapshot.slot.name, job=deleted.job.name)
-        self._slot_locks.release_and_annotate(snapshot.slot, annotations)
-        return True
 
     def _cancel_shutdown_if_job_never_created(self, snapshot: SlotSnapshot, current_claim_uid: str) -> bool:
         """Cancel the pending shutdown of an obsolete startup whose Job was never created.

@@ -223,7 +223,7 @@ def discard_job(ctx: TransitionContext, blocked: Blocked) -> None:
     if is_delayed:
         # Update the claim first. A crash before the delete leaves a suspended Job, which is checked again.
         deps.claim_status.reset_startup(claim, f"Job {job.name} was cancelled: {blocked.message}")
-    never_ran = job.suspended and deps.jobs.cancel(job, keep_if_started=is_delayed)
+    never_ran = deps.jobs.cancel(job, keep_if_started=is_delayed)
     if never_ran:
         deps.locks.release(ctx.slot, pending_shutdown.cancelled_annotation(ctx.slot, claim.uid))
     elif not is_delayed:  # After a delay, the Job may still be running, so the slot stays locked.

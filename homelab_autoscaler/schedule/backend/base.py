@@ -78,6 +78,7 @@ class ObservedMachine:
         exists: The machine's claim or at least one of its Cluster API objects exists.
         terminating: The machine is being removed.
         may_run_pods: The machine has a node that may run pods. Otherwise it is removed without a grace period.
+            It becomes False during the grace period when the node is empty.
         in_intended_state: The slot is in its intended state, even if the machine is not ready. For example, its node is
             cordoned or its pool is frozen. Always False for Cluster API machines.
         reclaimed: The owner has reclaimed the machine.
@@ -164,6 +165,10 @@ class ScheduleBackend(Protocol):
 
         `window_requests_machine` is True if the schedule would request the machine now if it were not reclaimed.
         """
+        ...
+
+    def cordon(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine) -> None:
+        """Keep new pods off the machine's node. This is called repeatedly during the grace period."""
         ...
 
     def remove(

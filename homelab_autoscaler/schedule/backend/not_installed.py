@@ -65,6 +65,10 @@ class NotInstalledBackend:
         del scheduled_machine, observed, now, window_requests_machine
         return BackendResult()
 
+    def cordon(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine) -> None:
+        """Do nothing, because there is no node."""
+        del scheduled_machine, observed
+
     def remove(
         self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime
     ) -> BackendResult:

@@ -118,10 +118,13 @@ class SlotBackend:
                 conditions=(conflict or _machine_ready(False, MachineReason.NO_MACHINE, text),),
             )
         requested = owning_claim.wants_machine
+        is_ready = requested and owning_claim.phase is ClaimPhase.READY
+        # During a freeze, the node is not cordoned and the claim is not released.
+        is_closing = scheduled_machine.status.shutdown_started_at is not None and snapshot.freeze is None
         return ObservedMachine(
             exists=True,
             terminating=not requested,
-            may_run_pods=requested and owning_claim.phase is ClaimPhase.READY,
+            may_run_pods=is_ready and not (is_closing and self._deps.evictor.is_empty(snapshot.node_name)),
             in_intended_state=requested and is_in_intended_state(snapshot),
             reclaimed=snapshot.is_reclaimed,
             returning=snapshot.is_returning,
@@ -201,6 +204,10 @@ class SlotBackend:
             with suppress(NotFoundError, ConflictError):
                 self._deps.client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
         return BackendResult(reclaim=status)
+
+    def cordon(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine) -> None:
+        """Do nothing. The slot controller cordons the node."""
+        del scheduled_machine, observed
 
     def remove(
         self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime

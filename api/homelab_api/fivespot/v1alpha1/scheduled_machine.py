@@ -160,7 +160,7 @@ class ScheduledMachineSpec(Spec):
     priority: Annotated[int, Bounds(minimum=0, maximum=255)] = 50
     """Has no effect. Accepted for compatibility with 5-Spot manifests."""
     graceful_shutdown_timeout: UnboundedString = "5m"
-    """Grace period after the window closes, so that running work can finish before the drain starts."""
+    """Grace period after the window closes. The node is cordoned, and its pods can finish before the drain starts."""
     node_drain_timeout: UnboundedString = "5m"
     """Timeout of the drain that follows the grace period. A pod that cannot be evicted can keep the machine longer."""
     kill_switch: Annotated[bool, ExplicitDefault()] = False

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_RETURN_NOW
 from homelab_api.v2alpha1 import PowerState
+from homelab_autoscaler.lifecycle.node.patches import grace_cordon_patch
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.reclaim.auto_return import (
     capi_return_time,
@@ -37,6 +38,7 @@ from homelab_autoscaler.schedule.backend.capi.node import (
     applied_taints,
     no_node_conditions,
     schedule_cleanup_patch,
+    with_uid_annotation,
 )
 from homelab_autoscaler.schedule.backend.capi.reclaim import CapiReclaimer
 from homelab_autoscaler.schedule.backend.capi.status import machine_ready_condition, status_refs, stored_refs
@@ -98,6 +100,7 @@ class CapiBackend:
     ) -> None:
         self._client = client
         self._node_writer = node_writer
+        self._evictor = evictor
         self.discovery = KindDiscovery(client, clock)
         self._backoff = CreationBackoff()
         self._finder = CapiObjectFinder(self.discovery, get_node)
@@ -134,10 +137,13 @@ class CapiBackend:
                 exists=True, reclaim_request=request, refs=stored_refs(scheduled_machine), objects=objects
             )
         capi_machine = objects.machine
+        has_node = capi_machine is not None and not capi_machine.deleting and bool(objects.node_name)
+        is_closing = has_node and scheduled_machine.status.shutdown_started_at is not None
+        is_empty = is_closing and objects.node is not None and self._evictor.is_empty(objects.node.name)
         return ObservedCapiMachine(
             exists=bool(objects.owned),
             terminating=_is_terminating(scheduled_machine, objects),
-            may_run_pods=capi_machine is not None and not capi_machine.deleting and bool(objects.node_name),
+            may_run_pods=has_node and not is_empty,
             # A reclaim is manual if a user requested it, not the agent. Enabling the schedule does not end it.
             reclaimed=is_manually_reclaimed(scheduled_machine),
             reclaim_request=self._reclaimer.pending_request(scheduled_machine, objects.node),
@@ -235,6 +241,12 @@ class CapiBackend:
         """Do nothing. In this backend, `reclaim` records the reclaim and `create` handles the return."""
         del scheduled_machine, observed, now, window_requests_machine
         return BackendResult()
+
+    def cordon(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine) -> None:
+        """Cordon the node, unless it is in another cluster. `maintain` removes the cordon if a window opens again."""
+        if (node := _objects_of(observed).node) is not None and not node.spec.unschedulable:
+            patch = with_uid_annotation(node, scheduled_machine, grace_cordon_patch(node, in_grace_period=True))
+            self._node_writer.try_apply(node, patch)
 
     def remove(
         self, scheduled_machine: ScheduledMachine, observed: ObservedMachine, removal: RemovalRequest, now: datetime

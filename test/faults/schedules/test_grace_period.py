@@ -1,0 +1,92 @@
+"""The grace period after a window takes no new pods, and ends when the node is empty."""
+
+from datetime import timedelta
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.queries import job_commands
+
+from homelab_api import names
+from homelab_api.core import CoreNode, Pod
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import Group
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+
+@pytest.fixture(autouse=True)
+def _busy_machine(cluster):
+    """Run a pod on a machine whose window closes at 09:01."""
+    cluster.add_machine(boot_seconds=3, stop_seconds=1)
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "09:01"}]}, gracefulShutdownTimeout="1h")
+    cluster.until("ready", lambda: cluster.slot().status.phase == "ready")
+    cluster.create_pod("work")
+
+
+def close_window(cluster):
+    cluster.advance_to("09:01")
+    cluster.run(2)
+
+
+def patch_node(cluster, **body):
+    cluster.client.patch(CoreNode, "node-m", None, MergePatch(body))
+
+
+def reopen_window(cluster):
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "12:00"}]})
+
+
+def force_delete_schedule(cluster):
+    cluster.kill_operator()
+    cluster.client.patch(ScheduledMachine, "hours", NAMESPACE, MergePatch({"metadata": {"finalizers": None}}))
+    cluster.client.delete(ScheduledMachine, "hours", NAMESPACE)
+    cluster.start()
+
+
+def protect(cluster):
+    patch_node(cluster, metadata={"labels": {"node-role.kubernetes.io/control-plane": ""}})
+
+
+@pytest.mark.requirement("DRAIN-11")
+def test_node_is_cordoned_at_once_and_powered_off_when_its_last_pod_is_gone(cluster):
+    close_window(cluster)
+    assert cluster.node().spec.unschedulable
+    cluster.restart()
+    cluster.run(30)
+    assert not cluster.get(Pod, "work").deleting
+    assert job_commands(cluster) == ["on"]
+    cluster.client.delete(Pod, "work", NAMESPACE)
+    cluster.until("off", lambda: "off" in job_commands(cluster), within=30)
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("DRAIN-12")
+@pytest.mark.parametrize("change", [reopen_window, force_delete_schedule, protect])
+def test_cordon_is_removed_if_the_machine_stays_after_all(cluster, change):
+    close_window(cluster)
+    assert cluster.node().spec.unschedulable
+    change(cluster)
+    cluster.run(5)
+    assert not cluster.node().spec.unschedulable
+    assert names.ANNOTATION_CORDONED_BY not in cluster.node().metadata.annotations
+
+
+@pytest.mark.requirement("DRAIN-12")
+def test_cordon_of_a_user_outlasts_the_grace_period(cluster):
+    patch_node(cluster, spec={"unschedulable": True})
+    close_window(cluster)
+    reopen_window(cluster)
+    cluster.run(5)
+    assert cluster.node().spec.unschedulable
+
+
+@pytest.mark.requirement("DRAIN-12")
+def test_frozen_node_is_cordoned_only_after_the_freeze(cluster):
+    until = cluster.time.now() + timedelta(seconds=90)
+    cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: format_time(until)})
+    close_window(cluster)
+    assert not cluster.node().spec.unschedulable
+    cluster.run((until - cluster.time.now()).total_seconds() + 2)
+    assert cluster.node().spec.unschedulable
