@@ -207,8 +207,8 @@ spec:
                 maximum: 255
                 default: 50
               gracefulShutdownTimeout:
-                description: Grace period after the window closes, so that running work can finish before the drain
-                  starts.
+                description: Grace period after the window closes. The node is cordoned, and its pods can finish
+                  before the drain starts.
                 type: string
                 default: 5m
               nodeDrainTimeout:

@@ -2350,6 +2350,15 @@ spec:
                       message: 'the Job would time out before it forces power off: set timeoutSeconds to at least
                         hardAfterSeconds + 60'
                       fieldPath: .timeoutSeconds
+                    - rule: '!has(self.sequence) || !self.sequence.exists(one, (has(one.ipmi) && has(one.ipmi.hardAfterSeconds)
+                        && one.ipmi.hardAfterSeconds + 60 * self.sequence.size() > (has(self.timeoutSeconds) ? self.timeoutSeconds
+                        : 300)) || (has(one.redfish) && has(one.redfish.hardAfterSeconds) && one.redfish.hardAfterSeconds
+                        + 60 * self.sequence.size() > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) ||
+                        (has(one.proxmox) && has(one.proxmox.hardAfterSeconds) && one.proxmox.hardAfterSeconds +
+                        60 * self.sequence.size() > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)))'
+                      message: 'the Job would time out before it forces power off: set timeoutSeconds to at least
+                        hardAfterSeconds + 60 for each step of the sequence'
+                      fieldPath: .timeoutSeconds
                     - rule: '!has(self.plug) || (has(self.plug.cutRunning) && self.plug.cutRunning)'
                       message: 'plug alone removes power from a running machine: put it last in a sequence after
                         ssh, or set cutRunning: true'
@@ -2379,14 +2388,23 @@ spec:
                   fieldPath: .timeoutSeconds
                 - rule: '!has(self.sleep) || !((has(self.ipmi) && has(self.ipmi.hardAfterSeconds)) || (has(self.redfish)
                     && has(self.redfish.hardAfterSeconds)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds))
-                    || (has(self.shutdown) && (has(self.shutdown.plug) || has(self.shutdown.mqtt) || has(self.shutdown.snmp)
-                    || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardAfterSeconds)) || (has(self.shutdown.redfish)
-                    && has(self.shutdown.redfish.hardAfterSeconds)) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardAfterSeconds))
-                    || (has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, has(one.plug) || has(one.mqtt)
-                    || has(one.snmp) || (has(one.ipmi) && has(one.ipmi.hardAfterSeconds)) || (has(one.redfish) &&
-                    has(one.redfish.hardAfterSeconds)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds)))))))'
-                  message: 'a sleeping machine loses its memory if power is removed: remove sleep, or remove hardAfterSeconds
-                    and any plug or PDU'
+                    || (has(self.ipmi) && has(self.ipmi.hardIfNoSoft) && self.ipmi.hardIfNoSoft) || (has(self.redfish)
+                    && has(self.redfish.hardIfNoSoft) && self.redfish.hardIfNoSoft) || (has(self.proxmox) && has(self.proxmox.hardIfNoSoft)
+                    && self.proxmox.hardIfNoSoft) || (has(self.shutdown) && (has(self.shutdown.plug) || has(self.shutdown.mqtt)
+                    || has(self.shutdown.snmp) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardAfterSeconds))
+                    || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardAfterSeconds)) || (has(self.shutdown.proxmox)
+                    && has(self.shutdown.proxmox.hardAfterSeconds)) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardIfNoSoft)
+                    && self.shutdown.ipmi.hardIfNoSoft) || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardIfNoSoft)
+                    && self.shutdown.redfish.hardIfNoSoft) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardIfNoSoft)
+                    && self.shutdown.proxmox.hardIfNoSoft) || (has(self.shutdown.sequence) && self.shutdown.sequence.exists(one,
+                    has(one.plug) || has(one.mqtt) || has(one.snmp) || (has(one.ipmi) && has(one.ipmi.hardAfterSeconds))
+                    || (has(one.redfish) && has(one.redfish.hardAfterSeconds)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds))
+                    || (has(one.ipmi) && has(one.ipmi.hardIfNoSoft) && one.ipmi.hardIfNoSoft) || (has(one.redfish)
+                    && has(one.redfish.hardIfNoSoft) && one.redfish.hardIfNoSoft) || (has(one.proxmox) && has(one.proxmox.hardIfNoSoft)
+                    && one.proxmox.hardIfNoSoft))))) || (has(self.startup) && (has(self.startup.plug) || has(self.startup.mqtt)
+                    || has(self.startup.snmp))))'
+                  message: 'a sleeping machine loses its memory if power is removed: remove sleep, or remove hardAfterSeconds,
+                    hardIfNoSoft and any plug or PDU'
                   fieldPath: .sleep
               startupPodSpec:
                 description: Custom pod that powers the machine on.

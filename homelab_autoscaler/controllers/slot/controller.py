@@ -51,8 +51,8 @@ REPAIR_STEPS: Final[tuple[Step, ...]] = (
     next_claim.record_manual_request,
     cleanup.finish_missed_return,
     cleanup.delete_tampered_jobs,
-    operations.watch_unsuspended_job,
     power_on.record_power_on,
+    operations.watch_unsuspended_job,
 )
 """These run first, even for a misconfigured or reclaimed slot.
 

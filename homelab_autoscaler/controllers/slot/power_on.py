@@ -76,7 +76,7 @@ def _with_startup_result(deps: ControllerDependencies, snapshot: SlotSnapshot, r
     if job is None:
         return record
     if not job.finished:
-        was_on = power_on.has_come_on(snapshot, record) and not deps.pods.has_started(job)
+        was_on = power_on.has_come_on(snapshot, record) and not deps.pods.has_command_begun(job)
     elif job.succeeded and runs_power_driver(job):
         result = deps.pods.driver_exit(job)
         # After a failed pod, the Job's next pod may have found the effect of the first pod's command.
