@@ -147,7 +147,7 @@ SCHEDULE_RULES: Final[tuple[ScheduleRule, ...]] = (
         ScheduleAction.REMOVE_AFTER_GRACE_PERIOD,
         (MachinePhase.SHUTTING_DOWN,),
         "The window has closed or the schedule was disabled, and the machine is still in the cluster.",
-        "wait for the grace period, drain the node and remove the machine; remove it immediately if it is not ready",
+        "cordon the node, wait for the grace period unless it is empty or not ready, drain it and remove the machine",
     ),
     ScheduleRule(
         "6a",

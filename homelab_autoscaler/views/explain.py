@@ -32,6 +32,7 @@ from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.display_status import display_status
 from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
 from homelab_autoscaler.lifecycle.guards import powered_on_by_owner, protected_node
+from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
@@ -222,7 +223,11 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
         DisplayStatus.PENDING: becomes_ready if snapshot.power is PowerState.ON else "The operator powers it on.",
         DisplayStatus.BOOTING: becomes_ready,
         DisplayStatus.READY: stays_on,
-        DisplayStatus.CORDONED: f"{stays_on} The operator does not uncordon the node.",
+        DisplayStatus.CORDONED: (
+            "Its schedule has closed. It is drained when its pods have finished or the grace period ends."
+            if has_grace_cordon(snapshot.node)
+            else f"{stays_on} The operator does not uncordon the node."
+        ),
         DisplayStatus.NOT_READY: "It becomes Ready again if the node recovers. Without a heartbeat, its claim fails.",
         DisplayStatus.SCALING_DOWN: "Cluster Autoscaler drains it and releases its claim. Then it is powered off.",
         DisplayStatus.DRAINING: "The operator powers it off when its pods are gone.",
@@ -319,7 +324,7 @@ def _status_actions(snapshot: SlotSnapshot, status: DisplayStatus, commands: Com
             yield Action("Return the machine when its owner has finished", commands.own("return", slot.name))
         case DisplayStatus.UNMANAGED:
             yield Action("Correct the slot", commands.kubectl_on("edit", slot))
-        case DisplayStatus.CORDONED:
+        case DisplayStatus.CORDONED if not has_grace_cordon(snapshot.node):
             yield Action("Let the node accept pods again", commands.kubectl("uncordon", node_name))
         case DisplayStatus.NOT_READY | DisplayStatus.PENDING if snapshot.node and snapshot.is_kubelet_running:
             yield Action("Inspect the node", commands.kubectl("describe", "node", node_name))

@@ -73,7 +73,7 @@ def freeze(
 ) -> None:
     """Freeze pools, so that no machine is powered on, powered off, drained or cordoned.
 
-    Claims wait, and the freeze does not count against their deadlines. Power Jobs that are already running finish.
+    Claims wait, and the freeze does not count against their deadlines. A power command that has begun finishes.
     Owners can still reclaim their machines.
 
     Examples:

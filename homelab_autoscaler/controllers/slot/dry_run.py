@@ -142,7 +142,7 @@ class _Prediction:
             is_killed = schedule is not None and schedule.spec.kill_switch
             self._release(claim, Reason.KILL_SWITCH if is_killed else Reason.SCHEDULE_ENDED, objection)
             grace_end = schedule.status.next_cleanup if schedule is not None and not is_killed else None
-            if grace_end is not None and snapshot.now < grace_end:
+            if grace_end is not None and snapshot.now < grace_end and not deps.evictor.is_empty(snapshot.node_name):
                 self._note_delay(f"the schedule's grace period lasts until {format_time(grace_end)}", grace_end)
         else:
             self._recheck(claim.spec.expires_at)

@@ -178,10 +178,15 @@ def undrain_patch(node: CoreNode) -> JsonObject:
     return _without_empty({**patch, "spec": spec})
 
 
+def has_grace_cordon(node: CoreNode | None) -> bool:
+    """Return whether the operator has cordoned the Node for a schedule's grace period."""
+    return node is not None and node.metadata.annotations.get(names.ANNOTATION_CORDONED_BY) == "schedule"
+
+
 def grace_cordon_patch(node: CoreNode, *, in_grace_period: bool) -> JsonObject:
     """Return a patch that cordons the Node during a schedule's grace period, or removes that cordon afterwards."""
     if not in_grace_period:
-        return undrain_patch(node) if node.metadata.annotations.get(names.ANNOTATION_CORDONED_BY) == "schedule" else {}
+        return undrain_patch(node) if has_grace_cordon(node) else {}
     if node.spec.unschedulable:
         return {}
     return {"metadata": {"annotations": {names.ANNOTATION_CORDONED_BY: "schedule"}}, "spec": {"unschedulable": True}}

@@ -192,6 +192,7 @@ def test_timeouts_are_kept_when_operator_restarts_every_twenty_seconds(cluster):
         if tick == 10:  # Both working machines have booted by now.
             assert cluster.phase(serving) == cluster.phase(draining) == "ready"
             cluster.create_pod("stays", "node-draining")
+            cluster.apply_group(drain={"onTimeout": "Force"})
             cluster.create_pdb("never", {"app": "stays"})
             released_at = cluster.seconds
             cluster.delete_claim(draining)

@@ -155,6 +155,7 @@ def drain(cluster: VirtualCluster, deny: Callable[[], None]) -> None:
     cluster.apply_group(drain={"timeout": "60s"})
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")
+    cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.create_pdb("app", {"app": "app"})
     cluster.delete_claim(claim)
     cluster.until("drain started", lambda: cluster.node().spec.unschedulable, within=60)

@@ -45,6 +45,7 @@ def assert_completes(cluster, commands, reason="Expired"):
 @pytest.mark.slow
 @pytest.mark.requirement("CLAIM-90")
 def test_expired_claim_drains_and_powers_off_machine(cluster):
+    cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.add_machine()
     claim = expiring_claim(cluster)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")
@@ -97,6 +98,7 @@ def test_claim_that_expired_during_operator_downtime_ends_on_restart(cluster, do
 
 @pytest.mark.slow
 def test_deleted_claim_keeps_its_reason_when_it_expires_during_drain(cluster):
+    cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.add_machine()
     claim = expiring_claim(cluster, 200)
     cluster.until("ready", lambda: cluster.phase(claim) == "ready")

@@ -499,6 +499,7 @@ def test_driver_pod_prefers_operator_node_to_avoid_image_pull(redfish_cluster):
 def test_pods_deleted_at_drain_timeout_get_at_most_thirty_seconds_to_stop(
     redfish_cluster, pod_stop_seconds, expected_wait
 ):
+    redfish_cluster.apply_group(drain={"onTimeout": "Force"})
     redfish_cluster.apply_group(drain={"timeout": "20s"})
     claim = redfish_cluster.claim_and_wait_until_ready()
     slow = {"name": "app", "labels": {"app": "a"}, "annotations": {"kube-sandbox/stop-seconds": str(pod_stop_seconds)}}

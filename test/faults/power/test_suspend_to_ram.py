@@ -232,6 +232,7 @@ def test_drain_timeout_ignores_start_time_left_by_previous_drain(suspend_cluster
     cluster.until("awake", lambda: cluster.power() == "up")
     cluster.create_pod("app")
     cluster.until("running", lambda: any(pod.status.phase == "Running" and pod.name == "app" for pod in cluster.pods()))
+    cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.create_pdb("never", {"app": "app"})
     cluster.start()
     woken = cluster.seconds

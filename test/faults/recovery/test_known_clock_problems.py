@@ -85,6 +85,7 @@ class TestOperatorClockJump:
         cluster.add_machine()
         claim = cluster.claim_and_wait_until_ready()
         cluster.create_pod("app")
+        cluster.apply_group(drain={"onTimeout": "Force"})
         cluster.create_pdb("app", {"app": "app"})
         began = cluster.seconds
         cluster.delete_claim(claim)
@@ -131,6 +132,7 @@ def test_drain_ends_when_its_taint_has_a_future_timestamp(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("app")
+    cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.create_pdb("app", {"app": "app"})
     now = cluster.time.now()
     cluster.time.set(now + DECADE)

@@ -42,6 +42,7 @@ def test_operator_with_different_lease_finishes_operations_in_progress(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     cluster.create_pod("slow")
+    cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.create_pdb("slow", {"app": "slow"})
     cluster.delete_claim(claim)
     cluster.add_machine("next")

@@ -93,6 +93,7 @@ def test_failed_boot_is_powered_off_without_a_drain(cluster):
 
 
 def test_freeze_during_a_drain_shows_kept_on(cluster):
+    cluster.apply_group(drain={"onTimeout": "Force"})
     claim = boot(cluster)
     cluster.create_pod("stays")
     cluster.create_pdb("never", {"app": "stays"})

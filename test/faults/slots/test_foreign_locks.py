@@ -327,6 +327,7 @@ def test_recreated_lease_causes_no_duplicate_power_command(cluster):
 
 @pytest.mark.slow
 def test_restart_without_leader_election_waits_for_own_old_lock(cluster):
+    cluster.apply_group(drain={"onTimeout": "Force"})
     cluster.add_machine()
     cluster.operator.leadership.lease_uid = ""
     claim = cluster.claim_and_wait_until_ready()

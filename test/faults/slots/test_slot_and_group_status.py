@@ -62,6 +62,7 @@ def test_forged_slot_status_causes_no_power_command_and_is_corrected(cluster, ac
         claim = cluster.claim_and_wait_until_ready()
     if actual_phase == "draining":
         cluster.create_pod("stays")
+        cluster.apply_group(drain={"onTimeout": "Force"})
         cluster.create_pdb("never", {"app": "stays"})
         cluster.delete_claim(claim)
     cluster.run(30)

@@ -103,7 +103,7 @@ def test_node_is_cordoned_and_drained_before_machine_deletion(world):
     world.run(0.5)
     node = world.node()
     assert node.spec.unschedulable
-    assert "draining node web: waiting for pods to terminate. At " in world.reported()[1]
+    assert "draining node web: waiting for pods to terminate. The drain times out at " in world.reported()[1]
     assert node.metadata.annotations[names.ANNOTATION_CORDONED_BY] == "drain"
     assert world.machine["metadata"].get("deletionTimestamp") is None
     world.until("gone", lambda: not world.capi_objects, within=60)
@@ -112,18 +112,19 @@ def test_node_is_cordoned_and_drained_before_machine_deletion(world):
 
 @pytest.mark.slow
 @pytest.mark.requirement("SCHEDULE-48")
-def test_pdb_delays_machine_deletion_only_until_drain_timeout(world):
+def test_pdb_delays_machine_deletion_past_the_drain_timeout(world):
     world.define()
     world.wait_until_ready()
     world.create_pod("kept", app="db")
     world.run(5)
     world.create_pdb("db", app="db")
     world.set_window(is_open=False)
-    world.run(110)
+    world.run(300)
+    assert world.reported()[0] == "DrainTimedOut"
     assert "a PodDisruptionBudget blocks its eviction" in world.reported()[1]
     assert world.machine["metadata"].get("deletionTimestamp") is None
-    took = world.until("gone", lambda: not world.capi_objects)
-    assert took < 60
+    run_sync(world.admin.delete(resources.path(resources.POD_DISRUPTION_BUDGETS, NAMESPACE, "db")))
+    world.until("gone", lambda: not world.capi_objects, within=90)
 
 
 @pytest.mark.slow
@@ -290,6 +291,7 @@ def test_foreground_deletion_still_waits_for_drain(world):
     world.run(60)
     for part in (world.machine, world.bootstrap, world.chassis):
         assert part["metadata"].get("deletionTimestamp") is None
+    run_sync(world.admin.delete(resources.path(resources.POD_DISRUPTION_BUDGETS, NAMESPACE, "db")))
     world.until("gone", lambda: world.read() is None)
     assert world.capi_objects == []
 
@@ -334,7 +336,7 @@ def test_machine_is_polled_every_five_seconds_unless_its_node_is_ready(world):
 
 
 @one_version
-def test_drain_starts_after_the_grace_period_names_three_blocked_pods_and_ends_at_its_timeout(world):
+def test_drain_starts_after_the_grace_period_names_three_blocked_pods_and_reports_its_timeout(world):
     world.define(FAST, gracefulShutdownTimeout="10s", nodeDrainTimeout="5s")
     world.wait_until_ready()
     for name in "abcd":
@@ -345,12 +347,14 @@ def test_drain_starts_after_the_grace_period_names_three_blocked_pods_and_ends_a
     assert reconcile_and_get_delay(world) == 10
     assert world.until("cordoned", lambda: world.node().spec.unschedulable) == 10
     pods = "; ".join(f"lab/{name}: a PodDisruptionBudget blocks its eviction" for name in "abc")
-    assert f"draining node web: {pods} and 1 more. At " in world.reported()[1]
+    assert f"draining node web: {pods} and 1 more. The drain times out at " in world.reported()[1]
     run_sync(world.admin.delete(resources.path(resources.PODS, NAMESPACE, "d"), {"gracePeriodSeconds": 0}))
     assert reconcile_and_get_delay(world) == 1
     assert statuses(world) == {"MachineReady": "False"}
-    assert f"draining node web: {pods}. At " in world.reported()[1]
-    assert world.until("deleted", lambda: world.machine["metadata"].get("deletionTimestamp")) == 5
+    assert f"draining node web: {pods}. The drain times out at " in world.reported()[1]
+    assert world.until("timed out", lambda: world.reported()[0] == "DrainTimedOut") == 5
+    run_sync(world.admin.delete(resources.path(resources.POD_DISRUPTION_BUDGETS, NAMESPACE, "db")))
+    world.until("deleted", lambda: world.machine["metadata"].get("deletionTimestamp"))
     assert skip_annotations(world.machine) == {SKIP_DRAIN, SKIP_DETACH}
 
 
@@ -359,7 +363,9 @@ def test_drain_starts_after_the_grace_period_names_three_blocked_pods_and_ends_a
     ("plural", "method", "message", "seconds_late"),
     [("nodes", "PATCH", "cordon failed: no", 0), ("nodes", "PATCH", "", 1), ("pods", "POST", "failed: no", 0)],
 )
-def test_denied_drain_is_retried_every_15_seconds_until_its_timeout(world, plural, method, message, seconds_late):
+def test_denied_drain_is_retried_every_15_seconds_and_keeps_the_machine_after_its_timeout(
+    world, plural, method, message, seconds_late
+):
     world.define(FAST, nodeDrainTimeout="20s")
     world.wait_until_ready()
     world.create_pod("a")
@@ -371,8 +377,9 @@ def test_denied_drain_is_retried_every_15_seconds_until_its_timeout(world, plura
     assert reconcile_and_get_delay(world) == 5
     world.reconciler.due = None
     world.run(5 + seconds_late)
-    reconcile_and_get_delay(world)
-    assert world.machine["metadata"]["deletionTimestamp"]
+    assert reconcile_and_get_delay(world) == 15
+    assert world.reported()[0] == "DrainTimedOut"
+    assert "deletionTimestamp" not in world.machine["metadata"]
 
 
 @one_version

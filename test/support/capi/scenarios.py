@@ -4,14 +4,18 @@ A scenario combines a function that sets up a starting state with a function tha
 of both function names and the API version.
 """
 
+from contextlib import suppress
 from dataclasses import dataclass
 
 import orjson
+from harness.pool import PodDisruptionBudget
 from harness.scenarios.lifecycle import Scenario
 from virtual.cluster import run_sync
 
 from capi.monitor import DRAIN_SECONDS, GRACE_SECONDS
+from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_autoscaler.runtime import NotFoundError
 
 
 @dataclass(frozen=True)
@@ -96,7 +100,7 @@ def in_grace(cluster):
 
 def in_drain(cluster):
     in_grace(cluster)
-    cluster.wait("cordoned", lambda: cluster.web_node.spec.unschedulable)
+    cluster.wait("draining", lambda: any(taint.key == names.TAINT_DRAINING for taint in cluster.web_node.spec.taints))
 
 
 def terminated(cluster):
@@ -160,6 +164,8 @@ def reclaimed(cluster):
 
 
 def deleted(cluster):
+    with suppress(NotFoundError):  # Its PodDisruptionBudget would keep the machine.
+        cluster.client.delete(PodDisruptionBudget, "never", "lab")
     cluster.client.delete(ScheduledMachine, "web", "lab")
     cluster.wait(
         "everything is deleted", lambda: cluster.scheduled_machine("web") is None and not cluster.has_agent_config()

@@ -163,13 +163,18 @@ class PoolClient:
                 self.client.patch(CoreNode, node, None, MergePatch({"metadata": metadata, "spec": {"taints": taints}}))
                 return
 
+    def run_pod(self, node: str) -> None:
+        """Run a pod, which keeps a schedule's grace period from ending early."""
+        spec = {"nodeName": node, "containers": [{"name": "work", "image": "work"}]}
+        metadata = {"name": "work", "labels": {"app": "work"}}
+        self.client.create_json(RawPod, {"metadata": metadata, "spec": spec}, self.namespace)
+
     def run_protected_pod(self, node: str) -> None:
-        """Run a pod that a PodDisruptionBudget protects, so that a drain blocks until its timeout."""
+        """Run a pod that a PodDisruptionBudget protects, so that it blocks a drain."""
         label = {"app": "work"}
         pdb = {"metadata": {"name": "work"}, "spec": {"maxUnavailable": 0, "selector": {"matchLabels": label}}}
         self.client.create_json(PodDisruptionBudget, pdb, self.namespace)
-        spec = {"nodeName": node, "containers": [{"name": "work", "image": "work"}]}
-        self.client.create_json(RawPod, {"metadata": {"name": "work", "labels": label}, "spec": spec}, self.namespace)
+        self.run_pod(node)
         # The pod can be evicted until the PodDisruptionBudget has counted it.
         self.until("the pod is protected", lambda: self._get_pdb().status.get("currentHealthy") == 1)
 

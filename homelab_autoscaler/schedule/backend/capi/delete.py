@@ -85,10 +85,10 @@ class CapiNodeDrainer:
         start = removal.drain_start
         deadline = start + removal.drain_timeout
         # Cordon even for the kill switch, because the node may outlive its Machine and would accept pods.
-        denial = None
-        if removal.cause is not RemovalCause.KILL_SWITCH or not is_unschedulable(node):  # Keep a reclaim's taint.
+        denial, is_forced = None, _is_forced(scheduled_machine, removal)
+        if not is_forced or not is_unschedulable(node):  # Keep a reclaim's taint.
             node, denial = self.cordon(scheduled_machine, node, start)
-        if removal.cause is RemovalCause.KILL_SWITCH:
+        if is_forced:
             return None
         timed_out = now >= deadline
         pods = [pod for pod in self._evictor.remaining_pods(node.name) if not (timed_out and is_overdue(pod, now))]
@@ -117,6 +117,11 @@ class CapiNodeDrainer:
         """Cordon and taint the node. Return the latest node, and the API server's error if there is one."""
         patch = with_uid_annotation(node, scheduled_machine, drain_patch(node, since))
         return self._node_writer.try_apply(node, patch)
+
+
+def _is_forced(scheduled_machine: ScheduledMachine, removal: RemovalRequest) -> bool:
+    """Return whether the machine is removed without a drain. The kill switch also applies during a deletion."""
+    return removal.cause is RemovalCause.KILL_SWITCH or scheduled_machine.spec.kill_switch
 
 
 def stuck_objects(objects: CapiObjects, now: datetime) -> tuple[Unstructured, ...]:
@@ -192,7 +197,7 @@ class MachineDeleter:
                 not_ready = new_condition(MachineCondition.MACHINE_READY, False, reason, text)
                 return BackendResult(done=False, requeue_at=pending_drain.requeue_at, conditions=(not_ready,))
         # The operator cannot reach a node in another cluster. Cluster API drains it, for as long as that takes.
-        is_urgent = removal.cause is RemovalCause.KILL_SWITCH
+        is_urgent = _is_forced(scheduled_machine, removal)
         capi_should_drain = objects.in_other_cluster and not is_urgent
         timeouts = DeletionTimeouts(None if capi_should_drain else removal.drain_timeout)
         self._prepare_for_deletion(capi_machine, timeouts, skip_drain=not capi_should_drain, is_urgent=is_urgent)

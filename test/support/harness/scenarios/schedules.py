@@ -40,10 +40,8 @@ def window_closes(pool: PoolClient, machine: str) -> None:
 
 def window_reopens_during_grace(pool: PoolClient, machine: str) -> None:
     """The window reopens during the grace period. The machine stays on until it closes again."""
-    del machine
     schedule = ScheduleClient(pool)
-    _close_window(pool)
-    pool.until("grace", lambda: schedule.phase == "ShuttingDown")
+    _start_grace_period(pool, machine)
     schedule.set_override(None)
     _wait_until_active(pool)
     schedule.change(gracefulShutdownTimeout=f"{pool.short_delay}s")
@@ -90,6 +88,7 @@ def two_windows_in_one_day(pool: PoolClient, machine: str) -> None:
     windows = [_window(pool, 1, 4), _window(pool, 6, 9)]
     ScheduleClient(pool).define(machine, {"windows": windows}, gracefulShutdownTimeout="3m")
     _wait_until_active(pool)
+    pool.run_pod(f"node-{machine}")
     _wait_until_unclaimed(pool)
 
 
@@ -191,9 +190,7 @@ def schedule_deleted_during_window(pool: PoolClient, machine: str) -> None:
 
 def schedule_deleted_during_grace(pool: PoolClient, machine: str) -> None:
     """The ScheduledMachine is deleted during the grace period."""
-    del machine
-    _close_window(pool)
-    pool.until("grace", lambda: ScheduleClient(pool).phase == "ShuttingDown")
+    _start_grace_period(pool, machine)
     _delete_schedule(pool)
 
 
@@ -236,6 +233,13 @@ def _delete_schedule(pool: PoolClient) -> None:
     schedule.delete()
     pool.until("the ScheduledMachine is gone", lambda: schedule.current is None)
     _wait_until_unclaimed(pool)
+
+
+def _start_grace_period(pool: PoolClient, machine: str) -> None:
+    pool.run_pod(f"node-{machine}")
+    _close_window(pool)
+    pool.until("grace", lambda: ScheduleClient(pool).phase == "ShuttingDown")
+    pool.until("cordoned", lambda: bool(pool.node(f"node-{machine}").spec.unschedulable))
 
 
 def _start_blocked_drain(pool: PoolClient, machine: str) -> None:
@@ -305,5 +309,5 @@ SCHEDULE_SCENARIOS: Final = (
     Scenario(on_demand_claim, wait_for_end=_off_in_phase("Inactive")),
     _with_open_window(schedule_deleted_during_window),
     _with_open_window(schedule_deleted_during_grace),
-    _with_open_window(schedule_deleted_during_drain),
+    _with_open_window(schedule_deleted_during_drain, group={"drain": {"onTimeout": "Force"}}),
 )
