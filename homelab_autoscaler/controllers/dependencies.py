@@ -20,7 +20,6 @@ from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
 from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
 from homelab_autoscaler.reclaim.eject import Ejector, ReclaimProtection
-from homelab_autoscaler.reclaim.power_button import PowerButtonReclaims
 from homelab_autoscaler.reclaim.restore import Restorer
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import CachedScheduleLookup
@@ -75,7 +74,6 @@ class ControllerDependencies(Dependencies):
         mappers: Functions that map a watch event to the objects to reconcile.
         claim_factory: Creates and releases claims.
         slot_conditions: Writes single conditions of a slot, outside the slot controller's status update.
-        power_button_reclaims: Manages the reclaim of a machine that its owner powered on manually.
         returned_machine_restorer: Lets a machine rejoin its pool when its reclaim ends.
         schedule_disabler: Disables a machine's schedule when the owner requests a reclaim.
         agent_config: Writes the node label and the ConfigMap for the reclaim agent.
@@ -121,7 +119,6 @@ class ControllerDependencies(Dependencies):
         )
 
         # Parts of reclaiming that more than one controller uses.
-        self.power_button_reclaims = PowerButtonReclaims(client, recorder)
         self.returned_machine_restorer = Restorer(
             client, self.node_writer, self.jobs, settings.return_grace, options.own_node
         )

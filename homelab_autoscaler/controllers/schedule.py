@@ -277,7 +277,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
         node_slots = deps.slots_for_node(snapshot.slot.spec.kubernetes_node_name)
         return find_config_error(snapshot, node_slots, deps.options.pod_policy)
 
-    slot_backend = SlotBackend(deps, deps.power_button_reclaims, validate_slot)
+    slot_backend = SlotBackend(deps, validate_slot)
     reconciler = ScheduledMachineReconciler(deps, slot_backend, _build_cluster_api_backend(deps))
     mappers, namespace = deps.mappers, deps.options.namespace
     controller = (

@@ -11,17 +11,17 @@ owner is using it.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.control_plane import is_control_plane
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Node
+from homelab_api.v2alpha1 import Node, NodeReclaim, ReclaimSource
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, returning_patch
-from homelab_autoscaler.reclaim.power_button import is_ended_by_operator
 from homelab_autoscaler.reclaim.request import clear_request
-from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.runtime import MergePatch, NotFoundError
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 from homelab_autoscaler.slot.reclaim_request import last_handled_request, return_grace_end
 
@@ -36,6 +36,20 @@ if TYPE_CHECKING:
 
 _SAME_RETURN_WINDOW: Final = timedelta(minutes=1)
 """A retry within this time does not extend the grace period. That write would trigger the next retry immediately."""
+
+
+def end_reclaim(client: Client, reclaim: NodeReclaim) -> None:
+    """Delete the NodeReclaim, after recording on it that the operator and not a user has ended it.
+
+    Raises:
+        ConflictError: The NodeReclaim has changed since it was read.
+    """
+    annotations = {names.ANNOTATION_ENDED_BY_OPERATOR: "true"}
+    body = {"metadata": {"annotations": annotations, "resourceVersion": reclaim.metadata.resource_version}}
+    with suppress(NotFoundError):
+        if names.ANNOTATION_ENDED_BY_OPERATOR not in reclaim.metadata.annotations:
+            client.patch(NodeReclaim, reclaim.name, reclaim.namespace, MergePatch(body))
+        client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
 
 
 class Restorer:
@@ -58,18 +72,21 @@ class Restorer:
     def restore(self, snapshot: SlotSnapshot, since: datetime) -> None:
         """Apply the remaining writes of a return that started at `since`.
 
-        By returning a running machine, the owner allows the operator to power it off after the grace period. Neither
-        applies to a machine that is confirmed off, or whose reclaim the operator has ended.
+        There is no grace period if the machine is confirmed off, or if the operator ends a PowerButton reclaim. Only a
+        user's deletion of the NodeReclaim allows the operator to power off a machine that it did not power on.
 
         Raises:
             ApiError: A write failed, for example because the slot or the node has changed since it was read.
         """
         until = format_time(since + self._grace)
         already_set = snapshot.slot.metadata.annotations.get(names.ANNOTATION_RETURN_UNTIL) == until
-        is_returned = not is_ended_by_operator(snapshot.reclaim) and not snapshot.decision_input().off_confirmed
-        if is_returned and not already_set:
-            record = PowerOnRecord(PowerOnState.BY_OPERATOR, since)
-            annotations = {names.ANNOTATION_RETURN_UNTIL: until, **record.changes_to(snapshot.slot)}
+        reclaim = snapshot.reclaim
+        is_automatic = reclaim is not None and names.ANNOTATION_ENDED_BY_OPERATOR in reclaim.metadata.annotations
+        stays_with_owner = reclaim is not None and is_automatic and reclaim.spec.source is ReclaimSource.POWER_BUTTON
+        if not already_set and not stays_with_owner and not snapshot.decision_input().off_confirmed:
+            annotations = {names.ANNOTATION_RETURN_UNTIL: until}
+            if reclaim is not None and not is_automatic:
+                annotations |= PowerOnRecord(PowerOnState.BY_OPERATOR, since).changes_to(snapshot.slot)
             metadata = {"resourceVersion": snapshot.slot.metadata.resource_version, "annotations": annotations}
             self._client.patch(Node, snapshot.slot.name, snapshot.slot.namespace, MergePatch({"metadata": metadata}))
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_RECLAIM):

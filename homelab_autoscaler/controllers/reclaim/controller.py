@@ -29,6 +29,7 @@ from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.reclaim.leave_job import LeaveJobResult, LeaveJobRunner
 from homelab_autoscaler.reclaim.request import clear_request
+from homelab_autoscaler.reclaim.restore import end_reclaim
 from homelab_autoscaler.reclaim.steps import Step, StepRunner
 from homelab_autoscaler.runtime import (
     DEDUPE_BY_REASON,
@@ -207,7 +208,7 @@ class ReclaimReconciler:
         An owner who reclaimed the machine by pressing its power button returns it by powering it off.
         """
         if reclaim.spec.source is ReclaimSource.POWER_BUTTON and snapshot.decision_input().off_confirmed:
-            self._deps.power_button_reclaims.end(reclaim)
+            end_reclaim(self._deps.client, reclaim)
             return Result()
         self._clear_handled_request(snapshot, steps)
         conditions = self._deps.ejector.keep_empty(snapshot, reclaim, steps)

@@ -14,8 +14,8 @@ import structlog
 
 from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW
-from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import PowerState
+from homelab_api.meta import ObjectMeta, format_time
+from homelab_api.v2alpha1 import Node, NodeReclaim, NodeReclaimSpec, PowerState, ReclaimSource, SlotRef
 from homelab_autoscaler.claim.create import ClaimRequest, SlotUnavailableError
 from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.sources import MANUAL_POWER_ON
@@ -29,6 +29,7 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import current_drain_sta
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.lifecycle.transition import RequeueError
 from homelab_autoscaler.phase import Operation
+from homelab_autoscaler.runtime import AlreadyExistsError
 from homelab_autoscaler.slot.power_on_record import PowerOnRecord, PowerOnState
 
 if TYPE_CHECKING:
@@ -123,8 +124,22 @@ def leave_to_owner(deps: ControllerDependencies, ctx: TransitionContext) -> Step
     except RequeueError as wait:
         return StepResult(wait.requeue_at, wait.conditions)
     if _is_blocked_uncached(ctx, POWERED_ON_BY_OWNER):
-        deps.power_button_reclaims.create(snapshot.slot)
+        _create_reclaim(deps, snapshot.slot)
     return stop_and_requeue(deps, snapshot)
+
+
+def _create_reclaim(deps: ControllerDependencies, slot: Node) -> None:
+    reason = "the machine was powered on manually"
+    spec = NodeReclaimSpec(slot_ref=SlotRef(name=slot.name), reason=reason, source=ReclaimSource.POWER_BUTTON)
+    try:
+        deps.client.create(NodeReclaim(metadata=ObjectMeta(name=slot.name, namespace=slot.namespace), spec=spec))
+    except AlreadyExistsError:
+        return
+    message = (
+        f"{reason}, so it is treated as reclaimed by its owner and stays on. To return it to its pool, run "
+        f"`homelab-autoscaler return {slot.name}`"
+    )
+    deps.recorder.event(slot, "Normal", events.POWERED_ON_BY_OWNER, message)
 
 
 def keep_on(deps: ControllerDependencies, ctx: TransitionContext, until: datetime | None) -> StepResult:

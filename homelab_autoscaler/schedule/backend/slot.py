@@ -24,7 +24,7 @@ from homelab_api.fivespot.v1alpha1 import (
     ScheduledMachine,
 )
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import ClaimPhase, NodeReclaim, PowerState, Reason, ReclaimSource
+from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason
 from homelab_autoscaler.claim.attempts import MAX_BACKOFF, creation_backoff, exhausted_until
 from homelab_autoscaler.claim.availability import AvailabilityInput, ObstacleKind, find_obstacles
 from homelab_autoscaler.claim.create import ClaimFactory, SlotUnavailableError
@@ -40,6 +40,7 @@ from homelab_autoscaler.reclaim.auto_return import (
     with_return_count_reset,
     with_return_counted,
 )
+from homelab_autoscaler.reclaim.restore import end_reclaim
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.schedule.backend.base import (
     BackendResult,
@@ -64,7 +65,6 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node, NodeClaim
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.reclaim.power_button import PowerButtonReclaims
 
 _REQUEUE_DELAY: Final = timedelta(seconds=1)
 _OBSTACLE_REASONS: Final = {
@@ -89,14 +89,12 @@ class SlotBackend:
     def __init__(
         self,
         deps: Dependencies,
-        power_button_reclaims: PowerButtonReclaims,
         validate_slot: Callable[[SlotSnapshot], Condition | None],
     ) -> None:
         self._deps = deps
         self._schedules = deps.cache.lister(ScheduledMachine)
         self._factory = ClaimFactory(deps.client, deps.clock, deps.settings)
         self._stagger = StartupStagger(deps.settings.start_spread)
-        self._power_button_reclaims = power_button_reclaims
         self._validate_slot = validate_slot
 
     def observe(self, scheduled_machine: ScheduledMachine, now: datetime) -> ObservedMachine:
@@ -198,11 +196,7 @@ class SlotBackend:
         counted_status = with_return_counted(status, now)
         if counted_status is not None:  # None means that an earlier reconcile has stored the count.
             return BackendResult(reclaim=counted_status, requeue_at=now)
-        if reclaim.spec.source is ReclaimSource.POWER_BUTTON:
-            self._power_button_reclaims.end(reclaim)
-        else:
-            with suppress(NotFoundError, ConflictError):
-                self._deps.client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
+        end_reclaim(self._deps.client, reclaim)
         return BackendResult(reclaim=status)
 
     def cordon(self, scheduled_machine: ScheduledMachine, observed: ObservedMachine) -> None:

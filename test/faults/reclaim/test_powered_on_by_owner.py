@@ -218,13 +218,23 @@ def test_machine_that_operator_powered_on_is_powered_off_after_interruption(clus
     assert cluster.commands() == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.matrix
 @pytest.mark.requirement("OWNER-4")
-def test_returned_machine_is_powered_off_after_grace_period(cluster):
+@pytest.mark.parametrize("by_user", [True, False], ids=["return", "schedule-enabled"])
+def test_only_users_return_allows_power_off_of_owners_machine(cluster, by_user):
     cluster.add_machine(slot=OWNED, boot_seconds=3, on=True)
+    cluster.apply_schedule(schedule={"windows": [{"from": "20:00", "to": "21:00"}]})
     cluster.until("reclaimed", lambda: is_left_to_owner(cluster), step=5)
-    cluster.client.delete(NodeReclaim, "m", NAMESPACE)
-    cluster.until("off", lambda: cluster.power() == "off", within=700, step=20)
+    cluster.annotate(cluster.node(), {names.ANNOTATION_RECLAIM_REQUESTED: "true"})
+    cluster.run(10)
+    assert cluster.get(NodeReclaim, "m").spec.source == "Agent"
+    if by_user:
+        cluster.client.delete(NodeReclaim, "m", NAMESPACE)
+    else:
+        cluster.apply_schedule(schedule={"enabled": True})
+    cluster.run(cluster.settings.return_grace + 30)
+    assert job_commands(cluster) == (["off"] if by_user else [])
+    assert is_left_to_owner(cluster) is not by_user
 
 
 def shut_down_workstation(cluster, method, **behaviour):

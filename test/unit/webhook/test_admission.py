@@ -82,11 +82,11 @@ def test_claim_for_missing_slot_is_denied(make):
 
 
 @pytest.mark.requirement("CLAIM-212")
-@pytest.mark.parametrize("call", ["Adopt", "Schedule"])
-def test_only_operator_may_create_adopt_and_schedule_claims(make, call):
+@pytest.mark.parametrize("call", ["Adopt", "Schedule", "ManualPowerOn"])
+def test_only_operator_may_create_claims_of_its_own_sources(make, call):
     claim = make.claim(call=call)
     assert causes(claim_admission(make)(review(claim)))["spec.call"] == (
-        'Forbidden: only the operator may use "Adopt" and "Schedule". Use "Manual"'
+        f'Forbidden: only the operator may use "{call}". Use "Manual"'
     )
     assert claim_admission(make)(review(claim, user=MANAGER)).allowed
     assert claim_admission(make)(review(make.claim(call="Manual"))).allowed
