@@ -154,9 +154,7 @@ class ScheduledMachineReconciler:
 
     def _run_action(self, backend: ScheduleBackend, snapshot: ScheduleSnapshot) -> BackendResult:
         """Run the rule's action. A denial by the API server becomes a failed outcome with the server's message."""
-        # An abandoned object is gone after this reconcile. Its claim must be released now, or it would never end.
-        is_last_chance = _is_abandoned(snapshot.machine) and snapshot.machine.spec.slot_ref is not None
-        if snapshot.must_store_shutdown_start and not is_last_chance:
+        if snapshot.must_store_shutdown_start:
             # Act only in the next reconcile. This one stores the shutdown's start time in the status, so that the time
             # survives a restart.
             return BackendResult(done=False, requeue_at=snapshot.now)

@@ -147,6 +147,8 @@ class CachedScheduleLookup:
 
     def objection_to(self, snapshot: SlotSnapshot, claim: NodeClaim | None) -> str:
         """Return why a schedule releases this claim, or a new one for None. An invalid schedule releases nothing."""
+        if claim is not None and has_lost_schedule(claim, snapshot.schedules):
+            return "its schedule no longer exists"
         for deleted in snapshot.schedules:
             if deleted.deleting and claim is not None and was_created_for(claim, deleted):
                 return f'schedule "{deleted.name}" is being deleted'
@@ -171,6 +173,12 @@ def schedule_request(scheduled_machine: ScheduledMachine, snapshot: SlotSnapshot
 def was_created_for(claim: NodeClaim, scheduled_machine: ScheduledMachine) -> bool:
     """Return whether the claim was created for this ScheduledMachine."""
     return claim.metadata.annotations.get(ANNOTATION_MACHINE_UID) == scheduled_machine.uid
+
+
+def has_lost_schedule(claim: NodeClaim, schedules: Iterable[ScheduledMachine]) -> bool:
+    """Return whether the claim was created for a ScheduledMachine that is not among its slot's `schedules`."""
+    is_scheduled = claim.spec.call is SCHEDULE.call and ANNOTATION_MACHINE_UID in claim.metadata.annotations
+    return is_scheduled and not any(was_created_for(claim, schedule) for schedule in schedules)
 
 
 def ignores_schedule(claim: NodeClaim) -> bool:

@@ -10,7 +10,7 @@ from datetime import timedelta
 from typing import TYPE_CHECKING
 
 from homelab_api import names
-from homelab_api.v2alpha1 import ClaimPhase, PowerState, ReclaimSource
+from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason, ReclaimSource
 from homelab_autoscaler.controllers.slot import pending_shutdown
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import annotation_repair, conditions, events
@@ -29,6 +29,7 @@ from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.phase import Operation, RuleName, matching_rule
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
+from homelab_autoscaler.schedule.slot_schedule import has_lost_schedule
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
@@ -46,6 +47,19 @@ def delete_tampered_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     if snapshot.is_reclaimed:
         return CONTINUE  # The reclaim controller deletes all Jobs of the slot.
     return stop_and_requeue(deps, snapshot) if tampering.delete_tampered_jobs(deps, snapshot) else CONTINUE
+
+
+def release_orphaned_schedule_claim(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Release a claim whose ScheduledMachine is gone, for example because it was abandoned or had no finalizer yet."""
+    claim = snapshot.owning_claim
+    if claim is None or not claim.wants_machine or not has_lost_schedule(claim, snapshot.schedules):
+        return CONTINUE
+    if snapshot.freeze is not None:  # A restore from a backup may create the claim before its schedule.
+        return StepResult(snapshot.freeze.until)
+    uncached = deps.uncached_snapshots.read(*snapshot.key)
+    if uncached is not None and has_lost_schedule(claim, uncached.schedules):
+        deps.claim_factory.release(claim, Reason.SCHEDULE_ENDED)
+    return stop_and_requeue(deps, snapshot)
 
 
 def repair_annotations(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

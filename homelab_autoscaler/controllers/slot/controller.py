@@ -63,6 +63,7 @@ POWER_STEPS: Final[tuple[Step, ...]] = (
     status.report_last_job_failure,
     cleanup.repair_annotations,
     cleanup.record_foreign_lock,
+    cleanup.release_orphaned_schedule_claim,
     cleanup.record_local_storage,
     cleanup.sync_grace_cordon,
     # Finish what earlier operations have left behind.

@@ -289,11 +289,14 @@ def test_machines_that_wait_for_their_circuit_are_not_started_when_all_claims_en
 
 
 @pytest.mark.requirement("HANDOVER-7")
-def test_abandoned_schedule_still_releases_its_claim(cluster):
+@pytest.mark.parametrize("how", ["abandoned", "without finalizer"])
+def test_claim_does_not_outlive_its_schedule(cluster, how):
     cluster.add_machine(**FAST)
     cluster.apply_schedule(schedule=windows((0, 60)))
     cluster.until("ready", lambda: requesting(cluster) == [(Call.SCHEDULE, "ready")])
-    cluster.annotate(cluster.scheduled_machine(), {ANNOTATION_ABANDON: cluster.scheduled_machine().uid})
+    abandon = {"annotations": {ANNOTATION_ABANDON: cluster.scheduled_machine().uid}}
+    metadata = abandon if how == "abandoned" else {"finalizers": None}
+    cluster.client.patch(ScheduledMachine, "hours", NAMESPACE, MergePatch({"metadata": metadata}))
     cluster.client.delete(ScheduledMachine, "hours", NAMESPACE)
     cluster.run(2)
     assert cluster.scheduled_machine() is None
