@@ -45,7 +45,8 @@ def current_record(snapshot: SlotSnapshot, settings: Settings) -> PowerOnRecord:
 
     if record.startup_claim_uid and _startup_was_cancelled(snapshot, record):
         record = replace(record, state=PowerOnState.OFF, startup_claim_uid="")
-    if (record.is_off or _startup_has_sent_nothing(snapshot, record)) and has_come_on(snapshot, record):
+    was_off = record.is_off or _startup_has_sent_nothing(snapshot, record)
+    if (was_off and has_come_on(snapshot, record)) or _has_booted_after_failed_shutdown(snapshot, record):
         record = manual_record(snapshot, record, settings)
     elif record.is_off and serving_claim_uid and snapshot.is_kubelet_running:
         record = _operator_record(snapshot, record)  # The machine ignored its shutdown, and a new claim uses it.
@@ -145,6 +146,16 @@ def _startup_was_cancelled(snapshot: SlotSnapshot, record: PowerOnRecord) -> boo
 def _startup_has_sent_nothing(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
     claim = next((claim for claim in snapshot.claims if claim.uid == record.startup_claim_uid), None)
     return claim is not None and claim.status.power_requested_at is None and startup_job(snapshot, record) is None
+
+
+def _has_booted_after_failed_shutdown(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
+    """Return whether a machine with an owner has a new boot. A Job can fail although its command took effect."""
+    claim, node, shutdown = snapshot.owning_claim, snapshot.node, snapshot.shutdown_record
+    if record.state is not PowerOnState.BY_OPERATOR or not snapshot.is_reclaimable or node is None or claim is None:
+        return False
+    if claim.wants_machine or shutdown.claim_uid != claim.uid or shutdown.ended_at is None:
+        return False
+    return record.boot not in {"", _boot(node)} and has_come_on(snapshot, record)
 
 
 def _is_confirmed_off(snapshot: SlotSnapshot) -> bool:

@@ -300,6 +300,21 @@ def test_shutdown_is_retried_if_workstation_ignores_it(cluster):
     assert "PoweredOnByOwner" not in cluster.reasons()
 
 
+@pytest.mark.slow
+@pytest.mark.requirement("OWNER-5")
+def test_power_on_after_shutdown_job_that_reported_failure_is_reclaimed(cluster):
+    """An SSH script often fails because the machine closes the connection."""
+    cluster.set_power_script("off", "m", code=255)
+    shut_down_workstation(cluster, "script", boot_seconds=3)
+    cluster.until("the Job has failed", lambda: any(job.failed for job in cluster.jobs()))
+    cluster.until("off", lambda: cluster.power() == "off")
+    commands = job_commands(cluster)
+    cluster.press_power_button()
+    cluster.run(150)
+    assert is_left_to_owner(cluster)
+    assert job_commands(cluster) == commands
+
+
 def device_reports_on(cluster):
     cluster.add_machine(slot={**OWNED, **POWER_METHODS["redfish"]}, boot_seconds=60, on=True)
     return cluster.create_claim()
