@@ -250,7 +250,7 @@ class SlotCondition(ConditionType):
     NEEDS_HUMAN = "NeedsHuman", Polarity.PROBLEM_IF_TRUE
     PROTECTED = "Protected", Polarity.PROBLEM_IF_TRUE
     KUBELET_ALIVE = "KubeletAlive", Polarity.NOTICE_IF_TRUE
-    DRAIN_BLOCKED = "DrainBlocked", Polarity.NOTICE_IF_TRUE, "PodsNotEvicted", "CordonDenied"
+    DRAIN_BLOCKED = "DrainBlocked", Polarity.NOTICE_IF_TRUE, "PodsNotEvicted", "CordonDenied", "DrainTimedOut"
     LOCKED = "Locked", Polarity.NOTICE_IF_TRUE, "LockUnreadable"
     STARTUP_PAUSED = "StartupPaused", Polarity.NOTICE_IF_TRUE
     WAITING = "Waiting", Polarity.NOTICE_IF_TRUE, "JobCannotStart", "JobNameTaken"

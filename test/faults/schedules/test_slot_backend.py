@@ -86,6 +86,7 @@ def test_machine_boots_when_window_opens_and_shuts_down_when_it_closes(workstati
     cluster.run(1)
     assert [str(claim.spec.call) for claim in active_claims(cluster)] == ["Schedule"]
     cluster.until("in service", lambda: phase(cluster) == "Active" and is_ready(cluster))
+    cluster.create_pod("work")
     cluster.advance_to("09:20")
     cluster.run(1)
     assert phase(cluster) == "ShuttingDown"
@@ -113,6 +114,7 @@ def test_clock_jump_into_window_creates_claim_after_next_api_response(workstatio
 @pytest.mark.requirement("SCHEDULE-9")
 def test_window_reopened_during_grace_period_keeps_machine_on(active_workstation):
     cluster = active_workstation
+    cluster.create_pod("work")
     cluster.advance_to("09:20")
     cluster.run(10)
     cluster.apply_schedule(schedule={"windows": [{"from": "09:05", "to": "09:30"}]})
@@ -142,6 +144,7 @@ def test_window_reopened_during_shutdown_boots_machine_again(active_workstation)
 @pytest.mark.requirement("SCHEDULE-31", "SCHEDULE-33")
 def test_disabling_schedule_shuts_down_after_grace_period(active_workstation):
     cluster = active_workstation
+    cluster.create_pod("work")
     cluster.apply_schedule(schedule={"enabled": False})
     cluster.run(50)
     assert active_claims(cluster)
@@ -250,6 +253,7 @@ def test_kill_switch_has_no_effect_when_schedule_does_not_own_slot(active_workst
 @pytest.mark.requirement("SCHEDULE-10", "SCHEDULE-37")
 def test_grace_period_counts_from_window_end_after_operator_downtime(active_workstation):
     cluster = active_workstation
+    cluster.create_pod("work")
     cluster.kill_operator()
     cluster.advance_to("09:20")
     cluster.run(45)
@@ -369,6 +373,7 @@ def test_forged_status_neither_keeps_machine_on_nor_affects_other_machines(activ
 @pytest.mark.requirement("SCHEDULE-39")
 def test_invalid_grace_period_defaults_to_five_minutes(active_workstation):
     cluster = active_workstation
+    cluster.create_pod("work")
     cluster.apply_schedule(gracefulShutdownTimeout="1h30m", nodeDrainTimeout="soon")
     cluster.advance_to("09:20")
     cluster.run(295)
@@ -422,6 +427,7 @@ def test_on_override_opens_window_until_given_time(workstation):
 @pytest.mark.requirement("SCHEDULE-5")
 def test_off_override_closes_window_until_given_time(active_workstation):
     cluster = active_workstation
+    cluster.create_pod("work")
     set_override(cluster, "2026-03-04T09:12:00Z/off")
     cluster.run(30)
     assert active_claims(cluster)  # The grace period applies, as at the end of any window.
@@ -698,6 +704,7 @@ def test_schedule_does_not_block_namespace_deletion(active_workstation):
 @pytest.mark.requirement("SCHEDULE-14")
 def test_edited_window_end_applies_to_running_machine(active_workstation):
     cluster = active_workstation
+    cluster.create_pod("work")
     cluster.apply_schedule(schedule={"windows": [{"from": "09:05", "to": "09:40"}]})
     cluster.advance_to("09:21")
     assert phase(cluster) == "Active"
@@ -764,6 +771,7 @@ def test_status_follows_the_machine_through_boot_grace_period_and_shutdown(clust
     cluster.until("not ready", lambda: condition_state(cluster, "MachineReady") == ("False", "NodeNotReady"), within=15)
     assert claim_node_and_provider_id(cluster) == (claim.name, "node-m", "lab://m")
     cluster.call_in_loop(lambda: cluster.simulated_machine("m").kubelet.agent.set_ready(ready=True))
+    cluster.create_pod("work")
     cluster.advance_to("09:01")
     assert cluster.until("released", lambda: not active_claims(cluster)) == 10
     assert phase(cluster) == "ShuttingDown"

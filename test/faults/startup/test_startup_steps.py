@@ -241,9 +241,9 @@ def reclaim(cluster, _claim):
 @pytest.mark.parametrize(
     ("is_trigger", "change", "expected_message", "commands"),
     [
-        (sets_phase_booting, VirtualCluster.delete_claim, "the operation is no longer needed", []),
-        (unsuspends_job, VirtualCluster.delete_claim, "its claim is no longer active", ["off"]),
-        (unsuspends_job, reclaim, "the machine is reclaimed by its owner", []),
+        (sets_phase_booting, VirtualCluster.delete_claim, "was not started: the operation is no longer needed", []),
+        (unsuspends_job, VirtualCluster.delete_claim, "was stopped: the operation is no longer needed", ["off"]),
+        (unsuspends_job, reclaim, "was stopped: the machine is reclaimed by its owner", []),
     ],
     ids=["claim deleted before", "claim deleted after", "reclaimed after"],
 )
@@ -252,9 +252,7 @@ def test_startup_job_is_deleted_if_claim_ends_during_unsuspend(cluster, is_trigg
     claim = cluster.create_claim()
     RequestHook(cluster, is_trigger, action=lambda: change(cluster, claim))
     cluster.run(10)
-    assert [text.partition(" was not started: ")[2] for text in event_messages(cluster, "ScaleUpDeferred")] == [
-        expected_message
-    ]
+    assert [text.split(" ", 2)[2] for text in event_messages(cluster, "ScaleUpDeferred")] == [expected_message]
     assert cluster.commands() == commands
     assert not is_locked(cluster)
 

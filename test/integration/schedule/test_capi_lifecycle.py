@@ -167,7 +167,7 @@ def test_kill_switch_skips_drain(world):
 
 
 @pytest.mark.slow
-def test_manually_deleted_machine_is_drained_with_timeout_and_recreated(world):
+def test_manually_deleted_machine_is_drained_and_recreated(world):
     world.define()
     world.wait_until_ready()
     world.create_pod("kept", app="db")
@@ -175,6 +175,8 @@ def test_manually_deleted_machine_is_drained_with_timeout_and_recreated(world):
     world.create_pdb("db", app="db")
     before = remove_timeouts(world)["metadata"]["uid"]
     world.delete_object(world.capi.kinds.machine)
+    world.until("timed out", lambda: world.reported()[0] == "DrainTimedOut")
+    run_sync(world.admin.delete(resources.path(resources.POD_DISRUPTION_BUDGETS, NAMESPACE, "db")))
     world.until("made again", lambda: (world.machine or {"metadata": {"uid": before}})["metadata"]["uid"] != before)
     world.wait_until_ready()
     assert world.created() == ["simulatedbootstraps", "simulatedchassis", "machines"] * 2
@@ -314,7 +316,7 @@ def test_workload_cluster_node_is_drained_by_cluster_api(world):
     world.run(0)
     assert world.machine["metadata"]["deletionTimestamp"]
     assert skip_annotations(world.machine) == set()
-    assert deletion_timeouts(world)[0] in {"2m0s", 120}
+    assert deletion_timeouts(world)[0] in {"0s", 0}, "Cluster API treats zero as no limit"
     world.until("gone", lambda: not world.capi_objects)
     assert world.writes("nodes") == []
 

@@ -50,7 +50,7 @@ class MachineCondition(ConditionType):
     """The schedule allows the machine to be in the cluster now."""
     SPEC_VALID = "SpecValid", Polarity.PROBLEM_UNLESS_TRUE
     """The spec is valid."""
-    MACHINE_READY = "MachineReady", Polarity.NOTICE_UNLESS_TRUE
+    MACHINE_READY = "MachineReady", Polarity.NOTICE_UNLESS_TRUE, "DrainTimedOut"
     """The machine is ready. Otherwise, the reason explains why not."""
     NODE_TAINTED = "NodeTainted", Polarity.NOTICE_UNLESS_TRUE
     """The taints in `spec.nodeTaints` are applied to the node."""

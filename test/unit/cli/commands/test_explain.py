@@ -29,7 +29,7 @@ def test_explain_shows_drain_deadline_and_its_source(make, settings, own, expect
     slot = make.slot(metadata={"annotations": {names.ANNOTATION_SHUTDOWN_RECORD: record.serialize()}})
     lines = deadline_lines(make.snapshot(claim, slot=slot, node=make.node()), settings)
     assert lines == [
-        line.format("The drain times out, and the machine is powered off even if pods remain (") for line in expected
+        line.format("The drain times out, and the machine stays on while pods remain (") for line in expected
     ]
 
 
