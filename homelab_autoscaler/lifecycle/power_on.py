@@ -64,11 +64,15 @@ def current_record(snapshot: SlotSnapshot, settings: Settings) -> PowerOnRecord:
 
 
 def _stored_record(snapshot: SlotSnapshot) -> PowerOnRecord:
-    """Return the stored record. Without one, only a claim's power command shows that the operator powered on."""
+    """Return the stored record. Without one, derive it from the power commands that Jobs and claims still show."""
     record = snapshot.power_on_record
     if record is not None:
         return replace(record, since=_now(snapshot)) if record.since and record.since > snapshot.now else record
-    if any(claim.status.power_requested_at and snapshot.claim_needs_shutdown(claim) for claim in snapshot.claims):
+    if snapshot.settle_until() is not None and snapshot.shutdown_succeeded_since_boot:
+        return record_after_shutdown(None, snapshot, lease_renewed_at="")  # The machine may still be shutting down.
+    is_shutting_down = any(not job.suspended for job in snapshot.unfinished_jobs(names.JOB_TYPE_SHUTDOWN))
+    started = (claim for claim in snapshot.claims if claim.status.power_requested_at)
+    if is_shutting_down or any(map(snapshot.claim_needs_shutdown, started)):
         return PowerOnRecord(PowerOnState.BY_OPERATOR, _now(snapshot))
     return PowerOnRecord(PowerOnState.OFF)
 

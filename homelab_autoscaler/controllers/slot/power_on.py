@@ -55,7 +55,7 @@ def record_power_on(deps: ControllerDependencies, snapshot: SlotSnapshot) -> Ste
         record = power_on.manual_record(snapshot, record, deps.settings)
 
     is_absent = names.ANNOTATION_POWERED_ON not in slot.metadata.annotations
-    if record == stored or (is_absent and record.is_off):
+    if record == stored or (is_absent and record.state is PowerOnState.OFF):
         is_polling = _watches_lease(snapshot, record) and snapshot.settle_until() is not None
         return StepResult(snapshot.now + timedelta(seconds=deps.heartbeats.poll_seconds) if is_polling else None)
     patch_slot_metadata(deps.client, slot, {"annotations": record.changes_to(slot)})
