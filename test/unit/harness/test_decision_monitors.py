@@ -171,6 +171,7 @@ def test_power_cycle_of_requested_machine_is_detected(history, is_violation):
         .job("j", "startup", owner="c")
         .unsuspend("j"),
         "startup in a freeze": startup(freeze(HistoryBuilder(), 100)),
+        "claim ends while the pod starts": release(startup(HistoryBuilder())).wait(10).command("on", "c-startup"),
         "shutdown in a window": shut_down(release(boot(in_window()))),
         "window opens long before the unsuspend": release(boot(HistoryBuilder()))
         .job("j", "shutdown")
@@ -180,6 +181,7 @@ def test_power_cycle_of_requested_machine_is_detected(history, is_violation):
     },
     valid={
         "startup before the expiry": startup(HistoryBuilder(), expiresAt=timestamp_after(100)),
+        "claim ends just before the command": release(startup(HistoryBuilder()).wait(10)).command("on", "c-startup"),
         "startup after a freeze": startup(freeze(HistoryBuilder(), 1)),
         "delete races with the unsuspend": unclaim(
             HistoryBuilder().claim("c").job("j", "startup", owner="c")

@@ -131,26 +131,49 @@ class NoPowerCycleWhileRequested(UnsuspendMonitor):
 
 
 class NoCommandWithoutReason(UnsuspendMonitor):
-    """No Job is unsuspended after its reason has ended, or while its pool is frozen.
+    """No Job is unsuspended after its reason has ended or while its pool is frozen.
 
     The reason for a startup is a claim that is active, has not expired and is allowed by the slot's schedule. The
-    reason for a shutdown is that nothing requests the running machine.
+    reason for a shutdown is that nothing requests the running machine. If the reason ends while the Job's pod is still
+    starting, the Job must not send its command.
     """
 
     guarantee = "S15"
 
+    def __init__(self) -> None:
+        super().__init__()
+        self._objected_since: dict[str, datetime | None] = {}
+
     def check_unsuspend(self, job: JsonObject, at: datetime, state: ReplayState) -> Iterator[str]:
-        slot, name = job_slot(job), job["metadata"]["name"]
+        name = job["metadata"]["name"]
         if job_type(job) not in {names.JOB_TYPE_STARTUP, names.JOB_TYPE_SHUTDOWN}:
             return
-        if is_frozen(slot, at, state):
-            yield f"Job {name} was unsuspended during a freeze"
-        elif job_type(job) == names.JOB_TYPE_STARTUP:
+        self._objected_since[name] = None
+        if (
+            objection := "its pool is frozen"
+            if is_frozen(job_slot(job), at, state)
+            else self._objection(job, at, state)
+        ):
+            yield f"Job {name} was unsuspended although {objection}"
+
+    def check(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
+        yield from super().check(entry, state)
+        for name, since in list(self._objected_since.items()):
+            objection = self._objection(state.known_jobs[name], entry.at, state)
+            if isinstance(entry, PowerCommand) and entry.sender == name:
+                del self._objected_since[name]
+                if objection and since is not None and entry.at > since + _REACTION_TIME:
+                    yield f"Job {name} sent {entry.command} although {objection}"
+            else:
+                self._objected_since[name] = (since or entry.at) if objection else None
+
+    def _objection(self, job: JsonObject, at: datetime, state: ReplayState) -> str:
+        slot = job_slot(job)
+        if job_type(job) == names.JOB_TYPE_STARTUP:
             claim = next((claim for claim in state.claims(slot) if claim["metadata"]["uid"] == owner_uid(job)), None)
-            if why := self.why_claim_ended(claim, at, state) if claim else "it is gone":
-                yield f"Job {name} was unsuspended for a claim although {why}"
-        elif node_ready(slot, state) == "True" and (requester := self.requester(slot, at, state)):
-            yield f"Job {name} was unsuspended although {requester} requests machine {slot}"
+            return self.why_claim_ended(claim, at, state) if claim else "its claim is gone"
+        requester = self.requester(slot, at, state) if node_ready(slot, state) == "True" else ""
+        return requester and f"{requester} requests machine {slot}"
 
 
 class NoPodPoweredOffUnevicted(Monitor):

@@ -46,7 +46,7 @@ class MachineFacts:
     """What has happened to one machine.
 
     Attributes:
-        powered_on_by_operator: A Job sent `on`, and the operator cannot know that the machine has been off since.
+        powered_on_by_operator: A Job powered the machine on, or the cluster shows nothing to the contrary.
         button_pressed: The machine's current run did not begin with a command from a Job.
         shutdown_sent: A Job sent `off` after the last `on` from a Job.
         had_owner: A ScheduledMachine that has since been deleted gave the machine an owner during this run.
@@ -106,7 +106,8 @@ class GroundTruthMonitor(Monitor):
         starts_machine = entry.command == "on" and entry.result == "accepted"
         if entry.sender != MANUAL_SENDER:
             facts.shutdown_sent = entry.command == "off"
-            facts.powered_on_by_operator |= entry.command == "on"
+            is_visibly_on = entry.result == "unchanged" and node_ready(entry.machine, state) == "True"
+            facts.powered_on_by_operator |= entry.command == "on" and not is_visibly_on
             facts.button_pressed &= not starts_machine
         elif starts_machine:
             facts.button_pressed = True
@@ -170,9 +171,9 @@ class GroundTruthMonitor(Monitor):
         window = self._windows.for_slot(slot, at, state)
         is_closed = window is not None and window.open is False and not window.machine.deleting
         if not requests_machine(claim):
-            return "it has ended"
+            return "its claim has ended"
         if expires_at is not None and expires_at <= at:
-            return "it has expired"
+            return "its claim has expired"
         if _has_kill_switch(slot, state):
             return "the kill switch is on"
         if claim["spec"].get("call") == "Schedule" and (window is None or window.open is False):

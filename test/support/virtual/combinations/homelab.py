@@ -8,6 +8,8 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final
 
+from harness.scenarios.lifecycle import READINESS_TAINT
+
 from homelab_api import names
 from homelab_api.core import CoreNode, Namespace
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_OUTSIDE_WINDOW, ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
@@ -48,12 +50,18 @@ class Machine:
         owner: The object that sets `killIfCommands`: "slot", "schedule" or "" for a machine without an owner.
         running: The machine is on before its slot is created.
         slot: Fields of the slot's spec.
+        claimed_without_end: A user has claimed the machine without an end, and nothing can have ended that request.
+        may_skip_window: Another client has deleted a claim since the machine's schedule was created.
+        pulls_stalled: The pods of the machine's Jobs cannot start.
     """
 
     name: str
     owner: str
     running: bool
     slot: dict[str, Any]
+    claimed_without_end: bool = False
+    may_skip_window: bool = False
+    pulls_stalled: bool = False
 
 
 class Homelab:
@@ -99,10 +107,11 @@ class Homelab:
                 "boot_seconds": rng.choice(BOOT_SECONDS),
                 "suspends": sleeps,
                 "announce_shutdown": rng.random() < 0.3,
+                **({"startup_taints": (READINESS_TAINT,), "startup_taints_clear": 30} if rng.random() < 0.2 else {}),
             }
             cluster.add_machine(name, on=machine.running, slot=slot, create_slot=not machine.running, **behaviour)
             self.machines.append(machine)
-            self.note(f"{name}: {machine}, {behaviour}")
+            self.note(f"machine {name}: owner={owner or None}, running={machine.running}, {slot}, {behaviour}")
         running = [machine.name for machine in self.machines if machine.running]
         cluster.until("the machines have joined", lambda: all(map(self.takes_pods, running)), step=10)
 
@@ -133,6 +142,7 @@ class Homelab:
         )
         with contextlib.suppress(SlotUnavailableError):
             ClaimFactory(cluster.client, cluster.clock, cluster.settings).create(slot, request, read_at=None)
+            machine.claimed_without_end = duration is None and self.schedule(machine) is None
             return f"a user claims it {f'for {duration}' if duration else 'without an end'}"
         return ""
 
@@ -143,6 +153,7 @@ class Homelab:
         ClaimFactory(self.cluster.client, self.cluster.clock, self.cluster.settings).release(
             claim, Reason.DELETED_BY_HAND
         )
+        machine.claimed_without_end, machine.may_skip_window = False, True
         return "a user deletes its claim"
 
     def scale_up(self, _: Machine) -> str:
@@ -156,6 +167,7 @@ class Homelab:
         if names.ANNOTATION_SCALE_DOWN_DISABLED in node.metadata.annotations or self.cluster.operator is None:
             return ""
         self.cluster.delete_claim(claim, "NodeDeleted")
+        machine.claimed_without_end, machine.may_skip_window = False, True
         return "Cluster Autoscaler removes it"
 
     def create_schedule(self, machine: Machine) -> str:
@@ -163,7 +175,7 @@ class Homelab:
         rng, cluster = self._rng, self.cluster
         if self.schedule(machine) is not None or cluster.slot(machine.name) is None:
             return ""
-        steps = (rng.choice((-1, 1, 2)), rng.choice((2, 4, 8)), rng.choice((1, 2, 5)), rng.choice((3, 8, 20)))
+        steps = (rng.choice((-1, 1, 2)), rng.choice((2, 4, 8)), rng.choice((1, 2, 5)), rng.choice((3, 8, 300)))
         times = [f"{cluster.time.now() + timedelta(minutes=offset):%H:%M}" for offset in itertools.accumulate(steps)]
         spec = {
             "mode": "OnDemand" if rng.random() < 0.15 else "Always",
@@ -173,6 +185,7 @@ class Homelab:
         }
         windows = [{"from": times[0], "to": times[1]}, {"from": times[2], "to": times[3]}]
         cluster.apply_schedule(machine.name, machine.name, schedule={"windows": windows}, **spec)
+        machine.claimed_without_end = machine.may_skip_window = False
         return f"it gets the windows {times[0]}-{times[1]} and {times[2]}-{times[3]}, {spec}"
 
     def delete_schedule(self, machine: Machine) -> str:
@@ -250,6 +263,7 @@ class Homelab:
             return ""
         body = {"metadata": {"name": machine.name, "namespace": NAMESPACE}, "spec": {"slotRef": {"name": machine.name}}}
         self.cluster.client.create_json(NodeReclaim, body, NAMESPACE)
+        machine.claimed_without_end = False
         return "a user reclaims it"
 
     def start_game(self, machine: Machine) -> str:
@@ -265,6 +279,7 @@ class Homelab:
             names.ANNOTATION_RECLAIM_REQUESTED_AT: format_time(self.cluster.time.now()),
         }
         self.cluster.annotate(node, request)
+        machine.claimed_without_end = False
         return "its agent requests a reclaim"
 
     def return_machine(self, machine: Machine) -> str:
@@ -330,6 +345,31 @@ class Homelab:
         run_sync(self.cluster.plane.server.local().delete(target))
         return "the PodDisruptionBudget is deleted"
 
+    def stall_image_pulls(self, machine: Machine) -> str:
+        return self._set_image_pulls(machine, stalled=True)
+
+    def finish_image_pulls(self, machine: Machine) -> str:
+        return self._set_image_pulls(machine, stalled=False)
+
+    def _set_image_pulls(self, machine: Machine, *, stalled: bool) -> str:
+        if machine.pulls_stalled == stalled:
+            return ""
+        machine.pulls_stalled = stalled
+        for command in ("on", "off"):
+            self.cluster.set_power_script(command, machine.name, image_missing=stalled)
+        return f"the pods of its Jobs {'wait for their image' if stalled else 'get their image'}"
+
+    def run_pod_despite_drain(self, machine: Machine) -> str:
+        """Create a pod with `nodeName`, which bypasses the cordon, while a shutdown Job waits for its image."""
+        has_job = any(
+            job.name.startswith(f"{machine.name}-shutdown") and not job.finished for job in self.cluster.jobs()
+        )
+        if not has_job or not machine.pulls_stalled or self.cluster.power(machine.name) != "up":
+            return ""
+        name = f"pod-{next(self._numbers)}"
+        self.cluster.create_pod(name, f"node-{machine.name}")
+        return f"{name} is bound to it"
+
     def active_claim(self, machine: Machine) -> NodeClaim | None:
         claims = [claim for claim in self.cluster.claims() if claim.slot_name == machine.name and claim.active]
         return min(claims, key=lambda claim: claim.deleting, default=None)
@@ -369,5 +409,6 @@ FEATURES: Final[dict[str, tuple[Callable[[Homelab, Machine], str], ...]]] = {
     "power button": (Homelab.power_on,) * 4 + (Homelab.power_off,),
     "cordons": (Homelab.cordon, Homelab.uncordon),
     "pods": (Homelab.run_pod, Homelab.run_pod, Homelab.delete_pdb),
+    "slow Jobs": (Homelab.stall_image_pulls, Homelab.finish_image_pulls, *(Homelab.run_pod_despite_drain,) * 4),
 }
 """The actions of each feature. An action that is listed more often is chosen more often."""

@@ -21,7 +21,9 @@ from virtual.runner import FaultyCluster
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+    from datetime import datetime
 
+    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
     from virtual.combinations.homelab import Machine
 
 _ACTION_COUNT: Final = 12
@@ -30,7 +32,13 @@ _FEATURE_SHARE: Final = 0.55
 _PAUSES: Final = (0, 2, 12, 30, 30, 70, 70, 150, 150, 400, 800)
 """Seconds between two actions."""
 _LIVENESS_SECONDS: Final = 3600
-_REMOVE_OBSTACLES: Final = (Homelab.create_slot, Homelab.unfreeze, Homelab.uncordon, Homelab.delete_pdb)
+_REMOVE_OBSTACLES: Final = (
+    Homelab.create_slot,
+    Homelab.unfreeze,
+    Homelab.uncordon,
+    Homelab.delete_pdb,
+    Homelab.finish_image_pulls,
+)
 _REMOVE_REQUESTS: Final = (Homelab.delete_schedule, Homelab.unclaim, Homelab.leave)
 _SETTINGS: Final = {"drain_interval": 10.0, "claim_record_wait": 0.0}
 """A blocked drain polls less often to save time. Waiting inside a call would never end on virtual time."""
@@ -105,6 +113,8 @@ class _Scenario:
     def play(self) -> None:
         rng, homelab = self._rng, self.homelab
         features = [name for name in FEATURES if rng.random() < _FEATURE_SHARE]
+        if "slow Jobs" in features and {"restarts", "dry run"} & {*features}:
+            features.remove("slow Jobs")  # Only a running operator can stop a Job that is no longer needed.
         homelab.note(f"features: {', '.join(features)}")
         homelab.build()
         self._cluster.start()
@@ -178,7 +188,8 @@ class _Scenario:
             return claim is None or claim.phase == "pending"
         if claim is not None:
             return claim.phase == "ready" and not claim.deleting and self.homelab.takes_pods(machine.name)
-        return self._is_off(machine) and not _is_in_window(self.homelab.schedule(machine), cluster)
+        is_scheduled = _is_in_window(self.homelab.schedule(machine), cluster.time.now()) and not machine.may_skip_window
+        return self._is_off(machine) and not is_scheduled and not machine.claimed_without_end
 
     def _is_off(self, machine: Machine) -> bool:
         cluster = self._cluster
@@ -190,9 +201,8 @@ class _Scenario:
         return cluster.power(machine.name) == "off" and slot.status.phase == "off" and not busy and not is_locked
 
 
-def _is_in_window(schedule, cluster) -> bool:
+def _is_in_window(schedule: ScheduledMachine | None, now: datetime) -> bool:
     if schedule is None or not schedule.spec.schedule.enabled or schedule.spec.kill_switch:
         return False
-    now = f"{cluster.time.now():%H:%M}"
     windows = schedule.to_json()["spec"]["schedule"]["windows"]
-    return schedule.spec.mode == "Always" and any(window["from"] <= now < window["to"] for window in windows)
+    return schedule.spec.mode == "Always" and any(window["from"] <= f"{now:%H:%M}" < window["to"] for window in windows)
