@@ -228,7 +228,8 @@ def _removal_was_attempted(pod: JsonObject, before: datetime, state: ReplayState
 class NoReclaimWithoutPowerButton(GroundTruthMonitor):
     """The operator reclaims a machine for its owner only if the owner powered it on.
 
-    In a pool that adopts machines, a machine whose slot was never used is adopted instead, even after a freeze.
+    In a pool that adopts machines, a machine whose slot was never used is adopted instead, unless its
+    schedule forbids claims.
     """
 
     guarantee = "R6"
@@ -242,5 +243,5 @@ class NoReclaimWithoutPowerButton(GroundTruthMonitor):
         adopts = (group_of(entry.name, state) or {}).get("spec", {}).get("adoptRunningMachines")
         if not facts.button_pressed:
             yield f"machine {entry.name} was reclaimed for its owner although a Job powered it on"
-        elif adopts and not facts.was_used:
+        elif adopts and not facts.was_used and not self.is_outside_window(entry.name, entry.at, state):
             yield f"machine {entry.name} was reclaimed for its owner instead of being adopted"

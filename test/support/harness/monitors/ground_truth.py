@@ -164,12 +164,16 @@ class GroundTruthMonitor(Monitor):
         """Return whether a user wants the machine off, regardless of who powered it on and what requests it."""
         return self.facts[slot].power_off_ordered or _has_kill_switch(slot, state)
 
+    def is_outside_window(self, slot: str, at: datetime, state: ReplayState) -> bool:
+        """Return whether the slot has a schedule that allows no claims now."""
+        window = self._windows.for_slot(slot, at, state)
+        return window is not None and window.open is False and not window.machine.deleting
+
     def why_claim_ended(self, claim: JsonObject, at: datetime, state: ReplayState) -> str:
         """Return why the claim should no longer power its machine on, or "" if it should."""
         slot = claim["spec"]["slotRef"]["name"]
         expires_at = parse_timestamp(claim["spec"].get("expiresAt"))
         window = self._windows.for_slot(slot, at, state)
-        is_closed = window is not None and window.open is False and not window.machine.deleting
         if not requests_machine(claim):
             return "its claim has ended"
         if expires_at is not None and expires_at <= at:
@@ -178,7 +182,7 @@ class GroundTruthMonitor(Monitor):
             return "the kill switch is on"
         if claim["spec"].get("call") == "Schedule" and (window is None or window.open is False):
             return "its window has closed"
-        if is_closed and annotations(claim).get(ANNOTATION_OUTSIDE_WINDOW) != "true":
+        if self.is_outside_window(slot, at, state) and annotations(claim).get(ANNOTATION_OUTSIDE_WINDOW) != "true":
             return "the slot's window has closed"
         return ""
 

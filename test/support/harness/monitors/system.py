@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 _MAX_CACHE_AGE: Final = timedelta(seconds=5)
 """How stale a cache may be on a busy test machine while objects are changing."""
 _HOT_LOOP_WRITES: Final = 60
-"""This many consecutive operator writes without any other activity count as a hot loop."""
+"""This many consecutive operator writes per slot without any other activity count as a hot loop."""
 
 
 class _Counts(NamedTuple):
@@ -99,8 +99,8 @@ class BecomesIdle(Monitor):
             return
         by_operator = isinstance(entry, ObjectChange) and bool(state.author(entry))
         self._consecutive_writes = self._consecutive_writes + 1 if by_operator else 0
-        if self._consecutive_writes == _HOT_LOOP_WRITES:
-            yield f"{_HOT_LOOP_WRITES} consecutive writes without any other activity"
+        if self._consecutive_writes == _HOT_LOOP_WRITES * max(1, len(state.all("slot"))):
+            yield f"{self._consecutive_writes} consecutive writes without any other activity"
 
     def end(self, state: ReplayState) -> Iterator[str]:
         ended = state.history.ended_at
