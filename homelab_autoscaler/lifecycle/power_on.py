@@ -50,7 +50,7 @@ def current_record(snapshot: SlotSnapshot, settings: Settings) -> PowerOnRecord:
         record = manual_record(snapshot, record, settings)
     elif record.is_off and serving_claim_uid and snapshot.is_kubelet_running:
         record = _operator_record(snapshot, record)  # The machine ignored its shutdown, and a new claim uses it.
-    elif not record.is_off and claim is None and _is_confirmed_off(snapshot):
+    elif not record.is_off and _counts_as_off(snapshot, record):
         state = PowerOnState.OFF if record.is_manual else PowerOnState.LOST
         record = PowerOnRecord(state, _now(snapshot))
 
@@ -162,10 +162,16 @@ def _has_booted_after_failed_shutdown(snapshot: SlotSnapshot, record: PowerOnRec
     return record.boot not in {"", _boot(node)} and has_come_on(snapshot, record)
 
 
-def _is_confirmed_off(snapshot: SlotSnapshot) -> bool:
+def _counts_as_off(snapshot: SlotSnapshot, record: PowerOnRecord) -> bool:
     """Return whether the heartbeat has stopped, and no operation is left that would record its own result."""
-    inputs = snapshot.decision_input()
-    return inputs.off_confirmed and not inputs.shutdown_pending and inputs.unrecorded_operation is None
+    inputs, claim = snapshot.decision_input(), snapshot.owning_claim
+    if inputs.unrecorded_operation is not None:
+        return False
+    if claim is None:
+        return inputs.off_confirmed and not inputs.shutdown_pending
+    # The shutdown after a claim can be delayed, for example by a freeze. The owner may power on in the meantime.
+    has_served = not claim.wants_machine and claim.status.ready_at is not None
+    return has_served and snapshot.is_reclaimable and not record.is_manual and snapshot.heartbeat_lost is True
 
 
 def _came_on_after_slot_creation(snapshot: SlotSnapshot) -> bool:
@@ -217,7 +223,8 @@ def _is_power_off_requested(snapshot: SlotSnapshot, record: PowerOnRecord) -> bo
         return False  # The claim's shutdown was carried out, and the machine was powered on again afterwards.
     # A foreground deletion of the slot deletes its claims too. That is not a request to power off.
     reason = end_reason(claim) if claim.deleting and not snapshot.slot.deleting else None
-    is_time_up = reason is Reason.EXPIRED and source_of(claim) is MANUAL_POWER_ON
+    has_owner = record.state is PowerOnState.BY_OWNER or snapshot.is_reclaimable
+    is_time_up = reason is Reason.EXPIRED and source_of(claim) is MANUAL_POWER_ON and not has_owner
     return reason in POWER_OFF_REASONS or is_time_up or has_emergency_measure(snapshot) or is_force_requested(snapshot)
 
 

@@ -7,8 +7,10 @@ from virtual.cluster import NAMESPACE
 from virtual.drivers import redfish_slot_spec
 from virtual.queries import is_off_and_idle, job_commands
 from virtual.request_hooks import RequestHook, is_job_creation
+from virtual.third_parties import add_foreign_lock
 
 from homelab_api import names
+from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.runtime import MergePatch
@@ -313,6 +315,26 @@ def test_power_on_after_shutdown_job_that_reported_failure_is_reclaimed(cluster)
     cluster.run(150)
     assert is_left_to_owner(cluster)
     assert job_commands(cluster) == commands
+
+
+@pytest.mark.matrix
+@pytest.mark.requirement("OWNER-5")
+@pytest.mark.parametrize("end", ["scale-down", "MachineGone"])
+def test_power_on_while_shutdown_of_dead_machine_is_delayed_is_reclaimed(cluster, end):
+    cluster.add_machine(slot=OWNED, boot_seconds=3)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.call_in_loop(cluster.simulated_machine("m").cut_power)
+    cluster.run(70)
+    add_foreign_lock(cluster, "scale-down", 1000)
+    if end == "scale-down":
+        scale_down(cluster, claim)
+    else:
+        cluster.client.delete(CoreNode, "node-m")  # Without a Node, nothing confirms that the machine is off.
+        cluster.until("failed", lambda: cluster.phase(claim) == "failed", step=30)
+    cluster.run(5)
+    cluster.press_power_button()
+    cluster.until("reclaimed", lambda: is_left_to_owner(cluster), within=1200, step=30)
+    assert job_commands(cluster) == ["on"]
 
 
 def device_reports_on(cluster):

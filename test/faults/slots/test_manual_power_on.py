@@ -76,6 +76,18 @@ def test_machine_that_ran_before_its_slot_existed_gets_no_expiring_claim(pool, a
     assert [claim.spec.call for claim in pool.claims()] == (["Adopt"] if adopts else [])
 
 
+@pytest.mark.slow
+@pytest.mark.requirement("OWNER-1")
+def test_machine_that_gains_owner_stays_on_when_its_claim_expires(pool):
+    pool.apply_group(manualPowerOn={"keepFor": "1m"})
+    pool.add_machine(boot_seconds=3)
+    power_on(pool)
+    pool.client.patch(Node, "m", NAMESPACE, MergePatch({"spec": {"killIfCommands": ["steam"]}}))
+    pool.run(70)
+    assert pool.get(NodeReclaim, "m") is not None
+    assert job_commands(pool) == []
+
+
 @pytest.mark.requirement("OWNER-16")
 def test_machine_is_not_adopted_outside_its_window(cluster):
     cluster.apply_group(adoptRunningMachines=True)
