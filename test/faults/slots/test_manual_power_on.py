@@ -144,6 +144,7 @@ def test_machine_stays_on_for_both_its_claim_and_its_window(pool, window, off_at
     pool.add_machine(boot_seconds=3)
     pool.apply_schedule(schedule={"windows": [{"from": window[0], "to": window[1]}]}, gracefulShutdownTimeout="1s")
     power_on(pool)
+    pool.create_pod("work")  # An empty node would get no grace period.
     pool.advance_to(off_at)
     assert job_commands(pool) == []
     wait_until_off(pool, within=60)
