@@ -19,6 +19,8 @@ BOUNDS = {
     "a claim for a machine that is off": [(1, 0, 0), (0, 1, 0), (1, 0, 1)],
     "a ready machine": [(1, 1, 0), (1, 0, 1), (0, 1, 1)],
     "an unwanted machine": [(1, 1, 0), (1, 0, 1)],
+    "an unwanted machine with a pod": [(1, 1, 1)],
+    "a ready machine with a pod that has a budget": [(2, 0, 0), (1, 1, 0)],
     "a claim for a running machine that is cordoned": [(1, 0, 0), (0, 1, 0), (0, 0, 1)],
     "two claims created in the same second": [(1, 0, 0), (0, 1, 0), (0, 0, 1)],
     "a machine whose kubelet is not ready": [(1, 0, 0), (0, 1, 0), (1, 0, 1)],

@@ -66,7 +66,7 @@ def _claim_changes(state):
         model = claim.model
         if not model.committed or (model.status.power_requested_at and not has_pending_shutdown(state)):
             continue
-        gone = schedules.with_dismissal(state.put(claim.key))
+        gone = schedules.with_dismissal(state.put(claim.key))._replace(powered_on_by_user=False)
         yield f"a user force-deletes claim {claim.name}", gone
         if not model.deleting:  # Removing the finalizer of a deleting claim would delete it, which is the step above.
             stripped = _with_metadata(

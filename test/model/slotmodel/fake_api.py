@@ -21,6 +21,7 @@ from homelab_autoscaler.runtime import (
     MergePatch,
     NotFoundError,
     PatchTestError,
+    TooManyRequestsError,
 )
 from homelab_autoscaler.runtime.client.patch import merge
 from slotmodel.object_store import NOW, TICK, store, timestamp_ago
@@ -28,6 +29,8 @@ from slotmodel.object_store import NOW, TICK, store, timestamp_ago
 NAMESPACE = "lab"
 SLOT = "s"
 NODE = "n"
+WORKLOAD = "Workload"
+"""The kind under which a user's pod is stored."""
 
 
 class ApiCall:
@@ -103,7 +106,7 @@ class ReconcileContext:
         self.inputs_read[kind] = True
         try:
             effect, response = act()
-        except (NotFoundError, ConflictError, InvalidError, AlreadyExistsError) as error:
+        except (NotFoundError, ConflictError, InvalidError, AlreadyExistsError, TooManyRequestsError) as error:
             self.calls.append(ApiCall(verb, kind, name, None, error))
             raise
         self.calls.append(ApiCall(verb, kind, name, effect, response))
@@ -243,17 +246,17 @@ class ModelClient:
         return _LEASE
 
     def list(self, kind, namespace=None, *, label_selector=None, field_selector=None):
+        stored_kind = WORKLOAD if (field_selector or "").startswith("spec.nodeName=") else _kind(kind)
+
         def act():
-            found = [entry for key, entry in sorted(self._context.objects.items()) if key[0] == _kind(kind)]
-            if field_selector is not None and field_selector.startswith("spec.nodeName="):
-                found = []  # Workload pods are not modelled.
+            found = [entry for key, entry in sorted(self._context.objects.items()) if key[0] == stored_kind]
             if label_selector:
                 found = [
                     entry for entry in found if _matches_selector(entry.body["metadata"]["labels"], label_selector)
                 ]
             return None, tuple(found)
 
-        return Items([entry.model for entry in self._context.call("list", _kind(kind), "*", act)])
+        return Items([entry.model for entry in self._context.call("list", stored_kind, "*", act)])
 
     def on_response(self, observer):
         del observer
@@ -321,8 +324,10 @@ class ModelClient:
     def delete(
         self, kind, name, namespace=None, *, uid=None, resource_version=None, propagation=None, grace_period=None
     ):
+        stored_kind = WORKLOAD if name == "app" else _kind(kind)
+
         def act():
-            before = self._context.objects.get((_kind(kind), name))
+            before = self._context.objects.get((stored_kind, name))
             if before is None:
                 raise NotFoundError(name, status=404)
             metadata = before.body["metadata"]
@@ -339,10 +344,18 @@ class ModelClient:
             after = store(before.kind, deleting).at_version(before.version + 1)
             return self._context.put(before, after), None
 
-        self._context.call("delete", _kind(kind), name, act)
+        self._context.call("delete", stored_kind, name, act)
 
     def evict(self, pod, *, grace_period=None):
-        raise AssertionError("no pods to evict in this model")
+        def act():
+            before = self._context.objects.get((WORKLOAD, pod.name))
+            if before is None:
+                raise NotFoundError(pod.name, status=404)
+            if before.body["has budget"]:
+                raise TooManyRequestsError("the disruption budget allows no eviction", status=429)
+            return self._context.put(before, None), None
+
+        self._context.call("evict", WORKLOAD, pod.name, act)
 
 
 _LEASE = store(

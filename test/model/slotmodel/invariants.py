@@ -18,8 +18,8 @@ from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_SLOT_UID
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
 from slotmodel import owner as owners
-from slotmodel import schedule_invariants
-from slotmodel.fake_api import NODE, SLOT
+from slotmodel import schedule_invariants, schedules
+from slotmodel.fake_api import NODE, SLOT, WORKLOAD
 from slotmodel.object_store import CORRUPT, NOW, STRIPPED, TICK, age_of
 from slotmodel.objects import is_cordoned_by_user, is_ready
 from slotmodel.system_under_test import SETTINGS
@@ -115,6 +115,8 @@ def check_write(objects_by_key, before, after):
         is_deleted = after is None or after.model.deleting
         if is_deleted and not before.model.deleting:
             return WriteCheck(event=WriteEvent("returned", str(before.model.spec.source), before.name, before.uid))
+    if kind == WORKLOAD and before.body["has budget"] and not owners.is_reclaimed(tuple(objects_by_key.values())):
+        return WriteCheck("a pod is deleted although its PodDisruptionBudget forbids that")
     if kind == "Node" and after is not None:
         return WriteCheck(_check_lock_takeover(before.model, after.model))
     return WriteCheck()
@@ -178,6 +180,8 @@ def _find_shutdown_problem(objects, job, active_claims):
     for claim in active_claims:
         if claim.wants_machine:
             return f"while claim {claim.name} wants the machine", Tolerance.IF_JOB_DELETED
+    if models(objects, WORKLOAD):
+        return "while a pod that was not evicted runs on the node", Tolerance.IF_JOB_DELETED
     if not _is_attempt_recorded(objects, job):
         return "without being counted", Tolerance.NEVER
     return _NO_PROBLEM
@@ -283,14 +287,31 @@ def check_event(state, event, at_start):
         if owner in state.history:
             return f"a second power-on is requested for claim {owner}"
         return ""
-    if state.in_use_by_owner:
-        return f"Job {name} is unsuspended while the owner works at the machine that they powered on"
+    if violation := _check_shutdown_is_wanted(state, at_start, owner):
+        return f"Job {name} is unsuspended {violation}"
     power_off = state.recent_power_off
     is_visibly_off = not state.power and not state.manually_switched and "nodes" not in state.stalled
     if power_off is not None and is_visibly_off:
         is_settling = power_off.ticks_ago < SETTINGS.power_off_wait / TICK
         if power_off.requester_uid == owner and is_settling:
             return f"Job {name} is unsuspended although a Job of the same requester has just powered the machine off"
+    return ""
+
+
+def _check_shutdown_is_wanted(state, at_start, requester_uid):
+    """Check that the machine does not have to stay on for its owner, its user or its schedule."""
+    if owners.is_in_use(state):
+        return "while the owner works at the machine that they powered on"
+    claim = next((claim for claim in models(state.objects, "NodeClaim") if claim.uid == requester_uid), None)
+    if claim is None:
+        return ""
+    if claim.phase is ClaimPhase.FAILED:
+        return "because a claim failed, although a user powered the machine on" if state.powered_on_by_user else ""
+    was_released_by_schedule = claim.metadata.annotations.get(names.ANNOTATION_END_REASON) == Reason.SCHEDULE_ENDED
+    is_requested = at_start.window and schedules.should_claim(at_start) and not at_start.window.dismissed
+    # After an earlier Job the machine may be on its way down, so it has to be powered off and on again.
+    if was_released_by_schedule and is_requested and claim.status.shutdown_attempts <= 1:
+        return "although the schedule requests the machine again"
     return ""
 
 
@@ -339,7 +360,23 @@ def check_tick(state, *, missed):
         deadline = entry.body["spec"].get("deadlineAt")
         if claim.wants_machine and claim.phase is not ClaimPhase.READY and deadline and age_of(deadline) > OVERDUE:
             return f"claim {claim.name} is {claim.phase} long past its deadline"
+    if not missed and (violation := _check_waiting_jobs(state)):
+        return violation
     return schedule_invariants.check_tick(state, missed=missed) if state.window else ""
+
+
+def _check_waiting_jobs(state):
+    """Check that no Job whose reason has ended is still waiting to send its command.
+
+    The operator has had its turn before a tick, so it could have stopped such a Job.
+    """
+    started = {pod.body["job"] for pod in state.all("Pod") if pod.model.status.phase != "Pending"}
+    for job in models(state.objects, "Job"):
+        if not job.suspended and is_unfinished(job) and job.uid not in started:
+            problem, tolerance = _find_unsuspend_problem(state.objects, job)
+            if tolerance is Tolerance.IF_JOB_DELETED:
+                return f"Job {job.name} may still send its command {problem}"
+    return ""
 
 
 def check_final_state(cycle):
@@ -354,7 +391,7 @@ def check_final_state(cycle):
     if len({state.power for state in cycle}) > 1:
         is_paused = any(map(schedule_invariants.is_exhausted, cycle))
         return "" if is_paused else "the machine is powered on and off endlessly"
-    if any(_reports_problem(state) for state in cycle):
+    if any(_reports_problem(state) or _waits_for_budget(state) for state in cycle):
         return ""
     for state in cycle:
         violation = _check_converged(state)
@@ -365,6 +402,10 @@ def check_final_state(cycle):
 
 def _without_time(state):
     return (state.power, tuple(entry.name for entry in state.objects))
+
+
+def _waits_for_budget(state):
+    return state.power and any(pod.body["has budget"] for pod in state.all(WORKLOAD))
 
 
 def _reports_problem(state):
@@ -414,7 +455,7 @@ def _check_converged(state):
         return ""
     if any(claim.committed for claim in claims):
         return "an ended claim keeps its finalizer"
-    is_invisible_to_operator = "kubelet" in state.stalled and (state.manually_switched or state.in_use_by_owner)
+    is_invisible_to_operator = "kubelet" in state.stalled and (state.manually_switched or state.powered_on_by_user)
     if state.power and not is_invisible_to_operator and not _is_power_unknowable(state):
         return "a machine without a claim stays on, and no condition reports it"
     if names.ANNOTATION_LOCK in slot.metadata.annotations:

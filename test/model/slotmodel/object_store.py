@@ -28,7 +28,7 @@ NOW = datetime(2030, 1, 1, 12, tzinfo=UTC)
 
 KINDS = {
     kind.__name__: kind for kind in (Node, Group, NodeClaim, NodeReclaim, ScheduledMachine, CoreNode, Job, Pod, Lease)
-}
+} | {"Workload": Pod}
 _TIMESTAMP_PATTERN = re.compile(r"2030-01-01T\d\d:\d\d:\d\dZ")
 BEFORE_CHANGE = OLDEST
 """Age given to events before the last window change."""

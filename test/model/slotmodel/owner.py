@@ -65,14 +65,14 @@ def intents(state):
         if "reclaim" not in state.created_names:
             yield "the owner reclaims the machine", with_reclaim(state)
     elif not reclaim.model.deleting:
-        yield "the owner returns the machine", state.put(_deleted_reclaim(reclaim))._replace(in_use_by_owner=False)
+        yield "the owner returns the machine", state.put(_deleted_reclaim(reclaim))._replace(powered_on_by_user=False)
     if _is_off_and_idle(state):
         yield (
             "the owner powers the machine on",
-            state._replace(power=True, ticks_since_heartbeat=0, in_use_by_owner=True),
+            state._replace(power=True, ticks_since_heartbeat=0, powered_on_by_user=True),
         )
-    if state.in_use_by_owner:  # No shutdown Job proves that the machine is off, so its Node may remain.
-        off = state._replace(power=False, ticks_since_heartbeat=0, in_use_by_owner=False, fault_free=False)
+    if is_in_use(state):  # No shutdown Job proves that the machine is off, so its Node may remain.
+        off = state._replace(power=False, ticks_since_heartbeat=0, powered_on_by_user=False, fault_free=False)
         yield "the owner powers the machine off", off
     node = state.find("CoreNode", NODE)
     if node is None or not state.power or not is_ready(node):
@@ -89,6 +89,11 @@ def has_agent(state):
     """Return whether the machine runs the reclaim agent."""
     owned = (*state.all("Node"), *state.all(schedules.KIND))
     return any(entry.body["spec"].get("killIfCommands") for entry in owned)
+
+
+def is_in_use(state):
+    """Return whether the owner works at a machine that they powered on."""
+    return state.powered_on_by_user and has_agent(state)
 
 
 def _is_off_and_idle(state):

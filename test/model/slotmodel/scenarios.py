@@ -6,7 +6,7 @@ from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, ANNOTATION_RECLAIM_DISABLED, Mode
 from homelab_api.v2alpha1 import Call
 from homelab_autoscaler.slot.reclaim_request import HandledReclaimRequest
-from slotmodel import objects, owner
+from slotmodel import objects, owner, workload
 from slotmodel.fake_api import NAMESPACE, SLOT
 from slotmodel.object_store import OLDEST, REQUEST_TIMES, store, timestamp_ago
 from slotmodel.schedule_clock import WindowState
@@ -79,7 +79,7 @@ def _unwanted():
 def _running_and_cordoned():
     """A claim that finds its machine running, with a node that a user has cordoned."""
     node = objects.with_cordon(objects.node(), cordoned=True)
-    return _unwanted().put(node, objects.claim("a").older)
+    return _unwanted().put(node, objects.claim("a").older)._replace(powered_on_by_user=True)
 
 
 def _false_shutdown():
@@ -201,7 +201,7 @@ def _off_outside_window():
 
 def _in_use():
     """A machine that its owner powered on outside its window."""
-    return _off_outside_window()._replace(power=True, ticks_since_heartbeat=0, in_use_by_owner=True)
+    return _off_outside_window()._replace(power=True, ticks_since_heartbeat=0, powered_on_by_user=True)
 
 
 def _just_reclaimed():
@@ -248,6 +248,8 @@ STARTS = {
     "a claim for a machine that is off": _new_claim,
     "a ready machine": _ready,
     "an unwanted machine": _unwanted,
+    "an unwanted machine with a pod": lambda: workload.with_pod(_unwanted()),
+    "a ready machine with a pod that has a budget": lambda: workload.with_pod(_ready(), has_budget=True),
     "a claim for a running machine that is cordoned": _running_and_cordoned,
     "a machine whose kubelet is not ready": _kubelet_not_ready,
     "a machine that never joins": _never_joins,

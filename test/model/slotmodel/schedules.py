@@ -189,7 +189,8 @@ def _edits(state, entry):
     schedule_spec = spec["schedule"]
     name = entry.name
     kill_switch = not spec["killSwitch"]
-    yield f"{name} gets killSwitch={kill_switch}", _edited(state, entry, killSwitch=kill_switch)
+    switched = _edited(state, entry, killSwitch=kill_switch)
+    yield f"{name} gets killSwitch={kill_switch}", switched._replace(powered_on_by_user=False)
     enabled = not schedule_spec["enabled"]
     toggled = _edited(state, entry, schedule={**schedule_spec, "enabled": enabled})
     if enabled:  # Enabled manually or by a GitOps sync.
@@ -220,7 +221,7 @@ def _claim_intents(state):
     active_claims = [entry for entry in state.all("NodeClaim") if entry.model.active]
     for entry in active_claims:
         if not entry.model.deleting:
-            yield f"a user ends claim {entry.name}", _ended(state, entry)
+            yield f"a user ends claim {entry.name}", _ended(state, entry)._replace(powered_on_by_user=False)
             if entry.model.phase is ClaimPhase.READY:
                 yield f"the autoscaler ends claim {entry.name}", _ended(state, entry, Reason.NODE_DELETED)
     machine = effective_schedule(state)

@@ -293,6 +293,7 @@ class Search:
             self._explore(result, started + self._max_seconds)
         except _Counterexample as found:
             result.rule, result.counterexample = found.rule, found.path
+            self._queue.clear()  # A later run must not report this run's states.
         finally:
             gc.enable()
             result.states = len(self._parents) - earlier_states

@@ -340,7 +340,8 @@ class State(NamedTuple):
         history: Claims whose startup Job was unsuspended, requests that disabled a schedule, and an automatic return
             since the schedule was enabled.
         created_names: Names of the claims that exist or existed.
-        in_use_by_owner: Whether the owner powered the idle machine on and is still using it.
+        powered_on_by_user: Whether a user powered the idle machine on, and nobody has asked to power it off since. A
+            user's delete of its claim, the kill switch and a return all ask for that.
         manually_switched: Whether a user powered the machine on or off manually.
         false_shutdown: Whether a shutdown script reported success without doing anything.
         fault_free: Whether no fault has happened yet.
@@ -363,7 +364,7 @@ class State(NamedTuple):
     window: WindowState | None = None
     history: frozenset = frozenset()
     created_names: frozenset = frozenset()
-    in_use_by_owner: bool = False
+    powered_on_by_user: bool = False
     manually_switched: bool = False
     false_shutdown: bool = False
     fault_free: bool = True
@@ -387,7 +388,7 @@ class State(NamedTuple):
             and self.manual_changes >= other.manual_changes
             and (self.created_names == other.created_names or not other.intents)
             and self.history >= other.history
-            and self.in_use_by_owner >= other.in_use_by_owner
+            and self.powered_on_by_user >= other.powered_on_by_user
             and self.fault_free >= other.fault_free
             and self.manually_switched <= other.manually_switched
             and self.false_shutdown <= other.false_shutdown

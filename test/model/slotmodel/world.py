@@ -7,15 +7,15 @@ yield the alternatives.
 from __future__ import annotations
 
 from homelab_api import names
-from slotmodel import invariants, owner, schedules
-from slotmodel.fake_api import NAMESPACE, NODE, SLOT
+from slotmodel import invariants, owner, schedules, workload
+from slotmodel.fake_api import NAMESPACE, NODE, SLOT, WORKLOAD
 from slotmodel.object_store import TICK, age_of, store, timestamp_ago
 from slotmodel.objects import claim, is_cordoned_by_user, is_ready, node, with_cordon, with_ready
 from slotmodel.state import STALE_LEADER_TICKS, PowerOff
 from slotmodel.system_under_test import HEARTBEAT_TIMEOUT_TICKS, JOB_TTL, NODE_LAG, SETTINGS
 
-COMPONENTS = ("gc", "jobs", "pods", "kubelet", "nodes")
-"""Components that can stall: garbage collector, Job controller, scripts, kubelet, node lifecycle controller."""
+COMPONENTS = ("gc", "jobs", "images", "pods", "kubelet", "nodes")
+"""Components that can stall: garbage collector, Job controller, image pulls, scripts, kubelet, node lifecycle controller."""
 OUTCOMES = ("works", "lies", "fails", "works, then fails")
 """Script results. "works" sends the power command. "lies" reports success without sending it."""
 
@@ -34,6 +34,7 @@ def default_step(state):
     for component, step in (
         ("gc", _collect_garbage),
         ("jobs", _run_job_controller),
+        ("images", _start_containers),
         ("pods", _run_pods),
         ("kubelet", _run_kubelet),
         ("nodes", _run_node_controller),
@@ -70,7 +71,7 @@ def _run_job_controller(state):
         started = job.body["status"].get("startTime")
         if started is None:
             after = store("Job", {**job.body, "status": {"startTime": timestamp_ago()}})
-            return f"Job {job.name} starts a pod", state.put(after, _pod(job))
+            return f"Job {job.name} starts a pod", state.put(after, _pod(job, is_pulling="images" in state.stalled))
         if pod is not None and "result" in pod.body:
             status = {**job.body["status"], **_final_job_status(pod.body["result"])}
             return f"Job {job.name} ends: {pod.body['result']}", state.put(
@@ -86,7 +87,11 @@ def _run_job_controller(state):
     return None
 
 
-def _pod(job):
+_PULLING = {"phase": "Pending", "containerStatuses": [{"name": "power", "state": {"waiting": {}}}]}
+_RUNNING = {"phase": "Running", "containerStatuses": [{"name": "power", "state": {"running": {}}}]}
+
+
+def _pod(job, *, is_pulling):
     """Build the pod of a Job. The top-level keys other than `metadata` and `status` exist only in the model."""
     return store(
         "Pod",
@@ -103,7 +108,7 @@ def _pod(job):
                 },
                 "ownerReferences": [job.model.owner_reference(controller=True).to_json()],
             },
-            "status": {"phase": "Running", "containerStatuses": [{"name": "power", "state": {"running": {}}}]},
+            "status": _PULLING if is_pulling else _RUNNING,
             "job": job.uid,
             "owner": invariants.owner_uid(job.model),
             "unsuspended by user": not _is_unsuspended_by_operator(job),
@@ -133,11 +138,17 @@ def _final_job_status(result):
     }
 
 
+def _start_containers(state):
+    pod = next((pod for pod in state.all("Pod") if pod.body["status"] == _PULLING), None)
+    return pod and (f"pod {pod.name} has its image", state.put(store("Pod", {**pod.body, "status": _RUNNING})))
+
+
+def _running_pods(state):
+    return [pod for pod in state.all("Pod") if pod.body["status"] == _RUNNING and "result" not in pod.body]
+
+
 def _run_pods(state):
-    for pod in state.all("Pod"):
-        if "result" not in pod.body:
-            return run_script(state, pod, "works")
-    return None
+    return next((run_script(state, pod, "works") for pod in _running_pods(state)), None)
 
 
 def run_script(state, pod, outcome):
@@ -166,7 +177,8 @@ def set_power(state, *, on):
     """Set the machine's real power state."""
     if state.power == on:
         return state
-    return state._replace(power=on, ticks_since_heartbeat=0, in_use_by_owner=state.in_use_by_owner and on)
+    stopped = state.put(*(pod.key for pod in state.all(WORKLOAD)))
+    return stopped._replace(power=on, ticks_since_heartbeat=0, powered_on_by_user=False)
 
 
 def _run_kubelet(state):
@@ -244,6 +256,9 @@ def _has_work(state, component):
     """Return whether stalling or resuming the component would have an effect now."""
     if component == "jobs":
         return _run_job_controller(state) is not None or any(_end_age(job.older) >= JOB_TTL for job in state.all("Job"))
+    if component == "images":
+        is_pod_due = any(not job.model.suspended and not job.body["status"] for job in state.all("Job"))
+        return is_pod_due or _start_containers(state) is not None
     if component == "pods":
         # Pods are not removed while their node is unresponsive.
         return _run_pods(state) is not None or _collect_garbage(state) is not None
@@ -256,11 +271,9 @@ def intents(state):
     """Yield the window change and the user actions on claims, schedules, reclaims and cordons."""
     if state.all(schedules.KIND):
         yield schedules.toggle_window(state)
-    steps = _claim_intents(state) if state.window is None else schedules.intents(state)
-    for label, after in steps:
-        # A claim or schedule change ends the owner's exclusive use of the machine.
-        yield label, after._replace(in_use_by_owner=False)
+    yield from _claim_intents(state) if state.window is None else schedules.intents(state)
     yield from owner.intents(state)
+    yield from workload.intents(state)
     core_node = state.find("CoreNode", NODE)
     if core_node is not None and is_cordoned_by_user(core_node):
         yield "a user uncordons the node", state.put(with_cordon(core_node, cordoned=False))
@@ -276,7 +289,7 @@ def _claim_intents(state):
                     state.put(claim(name))._replace(created_names=state.created_names | {name}),
                 )
         elif not found.model.deleting and found.model.active:
-            yield f"claim {name} is deleted", _deleted(state, found)
+            yield f"claim {name} is deleted", _deleted(state, found)._replace(powered_on_by_user=False)
 
 
 def _deleted(state, found):
@@ -291,10 +304,9 @@ def faults(state):
     for component in COMPONENTS:
         if component not in state.stalled and _has_work(state, component):
             yield f"component {component} stalls", state._replace(stalled=state.stalled | {component})
-    for pod in state.all("Pod"):
-        if "result" not in pod.body:
-            for outcome in OUTCOMES[1:]:
-                yield run_script(state, pod, outcome)
+    for pod in _running_pods(state):
+        for outcome in OUTCOMES[1:]:
+            yield run_script(state, pod, outcome)
     yield from deletions(state)
     core_node = state.find("CoreNode", NODE)
     if core_node is not None and is_ready(core_node) and state.power:
