@@ -19,6 +19,7 @@ from homelab_api.core import CoreNode, Job, Lease, Pod
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeClaim, NodeReclaim, ReclaimCondition, SlotCondition
 from homelab_autoscaler.slot.job_identity import ENV_CLAIM_UID, ENV_OPERATION, ENV_SLOT, ENV_SLOT_UID
+from homelab_autoscaler.slot.power_on_record import PowerOnState
 
 TICK = 10
 """Seconds per step of model time."""
@@ -253,7 +254,7 @@ def _capped(entry, **limits):
 
     A limit is the age after which no timeout in `system_under_test.SETTINGS` depends on the timestamp any more.
     """
-    found = {name: at for name, at in entry.items() if name in limits and at is not None and _AGES[at] > limits[name]}
+    found = {name: at for name, at in entry.items() if name in limits and _AGES.get(at, 0) > limits[name]}
     return {**entry, **{name: _TIMESTAMPS[limits[name]] for name in found}} if found else entry
 
 
@@ -301,14 +302,26 @@ def _normalize_slot(body):
     if record and record != CORRUPT:
         entry = json.loads(record)
         entry["releases"] = [at for at in entry.get("releases", []) if _AGES[at] < FLAPPING_TICKS]
-        entry = _capped(entry, lastAttemptAt=_attempt_age_limit(entry.get("attempts", 0)), endedAt=3, drainSince=0)
+        entry = _capped(
+            entry, lastAttemptAt=_attempt_age_limit(entry.get("attempts", 0)), endedAt=3, drainSince=0, forcedAt=0
+        )
         text = json.dumps(entry, separators=(",", ":"))
         annotations = {**annotations, names.ANNOTATION_SHUTDOWN_RECORD: text}
+    if (power_on := annotations.get(names.ANNOTATION_POWERED_ON, CORRUPT)) != CORRUPT:
+        annotations = {**annotations, names.ANNOTATION_POWERED_ON: _normalize_power_on(json.loads(power_on))}
     if names.ANNOTATION_LAST_RECLAIM in annotations:
         text = _TIMESTAMP_PATTERN.sub(_TIMESTAMPS[OLDEST], annotations[names.ANNOTATION_LAST_RECLAIM])
         annotations = {**annotations, names.ANNOTATION_LAST_RECLAIM: text}
     metadata = _capped({**metadata, "annotations": annotations}, deletionTimestamp=0)
     return {"metadata": metadata, "spec": body["spec"], "status": kept}
+
+
+def _normalize_power_on(record):
+    """Serialize a power-on record without what only `manualPowerOn.keepFor` reads, which the model does not set."""
+    record.pop("quickReturns", None)
+    if "since" in record and record["state"] not in (PowerOnState.BY_OWNER, PowerOnState.BY_USER):
+        record["since"] = _TIMESTAMPS[OLDEST]
+    return json.dumps(_capped(record, since=7), separators=(",", ":"))
 
 
 def _normalize_claim(body):
@@ -324,6 +337,9 @@ def _normalize_claim(body):
         spec["deadlineAt"] = _TIMESTAMPS[OLDEST]
     metadata = _by_window(body["metadata"], "deletionTimestamp")
     annotations = {k: v for k, v in metadata.get("annotations", {}).items() if k != names.ANNOTATION_REQUEST_ID}
+    if pause := annotations.get(names.ANNOTATION_PAUSED_TIMERS):
+        # The 24-hour limit of a wait for the Node is never reached.
+        annotations[names.ANNOTATION_PAUSED_TIMERS] = json.dumps(_capped(json.loads(pause), nodeWaitSince=0, until=6))
     return {"metadata": {**metadata, "annotations": annotations}, "spec": spec, "status": status}
 
 

@@ -69,7 +69,7 @@ def claim(name, *, call=Call.INCREASE_SIZE, annotations=None, finalizers=(), **s
     )
 
 
-def node(ready="True"):
+def node(boot_id="boot-1"):
     return store(
         "CoreNode",
         {
@@ -82,7 +82,7 @@ def node(ready="True"):
                 "annotations": {},
             },
             "spec": {},
-            "status": {"conditions": [_ready(ready)]},
+            "status": {"conditions": [_ready("True")], "nodeInfo": {"bootID": boot_id}},
         },
     )
 
@@ -91,13 +91,12 @@ _REASONS = {"True": "KubeletReady", "False": "KubeletNotReady", "Unknown": "Node
 
 
 def _ready(status, reason=""):
-    condition = {"type": "Ready", "status": status, "reason": reason or _REASONS[status]}
-    # The time at which a Node became Ready shows who powered it on. Other transition times are not modelled.
-    return {**condition, "lastTransitionTime": timestamp_ago()} if status == "True" else condition
+    """Build the Ready condition. Its transition time is not modelled, because it only adds evidence of a suspend."""
+    return {"type": "Ready", "status": status, "reason": reason or _REASONS[status]}
 
 
 def with_ready(entry, status, reason=""):
-    return store("CoreNode", {**entry.body, "status": {"conditions": [_ready(status, reason)]}})
+    return store("CoreNode", {**entry.body, "status": {**entry.body["status"], "conditions": [_ready(status, reason)]}})
 
 
 def with_cordon(entry, *, cordoned):

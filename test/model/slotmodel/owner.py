@@ -69,10 +69,12 @@ def intents(state):
     if _is_off_and_idle(state):
         yield (
             "the owner powers the machine on",
-            state._replace(power=True, ticks_since_heartbeat=0, powered_on_by_user=True),
+            state._replace(power=True, is_new_boot=True, ticks_since_heartbeat=0, powered_on_by_user=True),
         )
     if is_in_use(state):  # No shutdown Job proves that the machine is off, so its Node may remain.
-        off = state._replace(power=False, ticks_since_heartbeat=0, powered_on_by_user=False, fault_free=False)
+        off = state._replace(
+            power=False, is_new_boot=False, ticks_since_heartbeat=0, powered_on_by_user=False, fault_free=False
+        )
         yield "the owner powers the machine off", off
     node = state.find("CoreNode", NODE)
     if node is None or not state.power or not is_ready(node):
@@ -97,11 +99,14 @@ def is_in_use(state):
 
 
 def _is_off_and_idle(state):
-    """Return whether the machine has an agent, is off, and has no operation in progress."""
-    others = any(state.all(kind) for kind in ("NodeClaim", "NodeReclaim", "Job", "CoreNode"))
+    """Return whether the machine has an agent, is off, and no power command is due. Its Node may still be Ready."""
     pending = PendingShutdown.read(state.find("Node", SLOT).model)
-    shutdown_pending = pending is not None and pending.is_pending
-    return has_agent(state) and not (state.power or state.recent_power_off or others or shutdown_pending)
+    is_busy = (
+        (pending is not None and pending.is_pending)
+        or any(entry.model.wants_machine for entry in state.all("NodeClaim"))
+        or any(not job.model.finished for job in state.all("Job"))
+    )
+    return has_agent(state) and not (state.power or is_busy or state.all("NodeReclaim") or state.stalled)
 
 
 def with_reclaim(state):

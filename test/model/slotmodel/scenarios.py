@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, ANNOTATION_RECLAIM_DISABLED, Mode
 from homelab_api.v2alpha1 import Call
@@ -12,6 +14,8 @@ from slotmodel.object_store import OLDEST, REQUEST_TIMES, store, timestamp_ago
 from slotmodel.schedule_clock import WindowState
 from slotmodel.schedules import KIND, schedule, toggle_window
 from slotmodel.state import State
+
+_POWERED_ON_BY_OPERATOR = {names.ANNOTATION_POWERED_ON: json.dumps({"state": "OnByOperator", "since": timestamp_ago()})}
 
 
 def start(name, intents, faults, manual_changes=0):
@@ -41,11 +45,12 @@ def _ready():
         nodeName="n",
         jobName="a-startup",
         startedAt=timestamp_ago(OLDEST),
+        powerRequestedAt=timestamp_ago(OLDEST),
         readyAt=timestamp_ago(OLDEST),
         conditions=[{"type": "Ready", "status": "True"}, {"type": "MachineCommitted", "status": "True"}],
     )
     return State(
-        objects=_sorted(objects.group(), objects.slot(), claim, objects.node()),
+        objects=_sorted(objects.group(), objects.slot(**_POWERED_ON_BY_OPERATOR), claim, objects.node()),
         power=True,
         ticks_since_heartbeat=0,
         history=frozenset({"a"}),
@@ -109,7 +114,9 @@ def _false_shutdown():
             },
         },
     )
-    return state.put(deleting_claim, job, objects.slot(**{names.ANNOTATION_SHUTDOWN_SEQ: "1"}))
+    return state.put(
+        deleting_claim, job, objects.slot(**_POWERED_ON_BY_OPERATOR, **{names.ANNOTATION_SHUTDOWN_SEQ: "1"})
+    )
 
 
 def _sorted(*objects):

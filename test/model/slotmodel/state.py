@@ -7,17 +7,12 @@ import re
 from typing import TYPE_CHECKING, NamedTuple
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
-from homelab_autoscaler.lifecycle.snapshot import job_ended_at
-from homelab_autoscaler.slot.reclaim_request import return_grace_end
 from slotmodel.object_store import (
     ADDED_REQUEST_TIME,
     CORRUPT,
     NODE_OLD,
-    NOW,
     REQUEST_TIMES,
     SHUTDOWN_OLD,
-    TICK,
     Stored,
     age_of,
     by_kind,
@@ -210,7 +205,7 @@ def _canonical_objects(objects):
     normalized = _normalize_claim_ages(normalized)
     normalized = _renumber_shutdown_jobs(normalized)
     normalized = _cap_return_age(normalized)
-    normalized = _normalize_node_times(normalized, objects)
+    normalized = _normalize_boot_ids(normalized)
     relevant_history = {entry.uid for entry in normalized if entry.kind == "NodeClaim"}
     if any(entry.kind == "ScheduledMachine" for entry in normalized):
         referenced = {
@@ -222,51 +217,18 @@ def _canonical_objects(objects):
     return normalized, frozenset(relevant_history)
 
 
-def _normalize_node_times(objects, originals):
-    """Keep only the Node timestamps that are needed to detect a manual power-on.
+_BOOT_ID = re.compile(r"boot-\d+")
 
-    They matter if the machine has an owner and came up after the last shutdown or return.
 
-    Args:
-        objects: The objects as normalized so far.
-        originals: The same objects with their real ages.
-    """
+def _normalize_boot_ids(objects):
+    """Keep only whether the Node's boot ID is the one in the slot's power-on record."""
     node = next((entry for entry in objects if entry.kind == "CoreNode"), None)
-    if node is None:
-        return objects
-    operation_age = _ticks_since_last_operation(objects) if _has_owner(objects) else None
-    ready = node.body["status"]["conditions"][0]
-    kept = {key: value for key, value in ready.items() if key != "lastTransitionTime"}
-    if (
-        operation_age is not None
-        and "lastTransitionTime" in ready
-        and age_of(ready["lastTransitionTime"]) < operation_age
-    ):
-        kept["lastTransitionTime"] = timestamp_ago(min(age_of(ready["lastTransitionTime"]), RETURN_OLD - 1))
-    after = node if kept == ready else store(node.kind, {**node.body, "status": {"conditions": [kept]}})
-    node_age = next(entry for entry in originals if entry.kind == "CoreNode").age
-    if operation_age is not None and node_age < operation_age <= after.age:
-        after = after.with_age(min(node_age, RETURN_OLD - 1))
-    return objects if after is node else tuple(after if entry is node else entry for entry in objects)
-
-
-def _has_owner(objects):
-    """Return whether the machine has an owner."""
-    return any(
-        entry.body["spec"].get("killIfCommands") for entry in objects if entry.kind in ("Node", "ScheduledMachine")
-    )
-
-
-def _ticks_since_last_operation(objects):
-    """Return the ticks since the last shutdown or return ended, or None if there was neither."""
-    slot = next(entry for entry in objects if entry.kind == "Node")
-    annotations = slot.body["metadata"]["annotations"]
-    end_times = [ShutdownRecord.read(slot.model).ended_at, return_grace_end(slot.model)]
-    end_times += [job_ended_at(job.model) for job in objects if job.kind == "Job" and "-shutdown-" in job.name]
-    ages = [round((NOW - at).total_seconds() / TICK) for at in end_times if at is not None]
-    if names.ANNOTATION_PENDING_SHUTDOWN in annotations and slot.power_off_age is not None:
-        ages.append(slot.power_off_age)
-    return min(ages, default=None)
+    current = node.body["status"]["nodeInfo"]["bootID"] if node else None
+    renamed = []
+    for entry in objects:
+        text = _BOOT_ID.sub(lambda found: "boot-1" if found.group() == current else "boot-0", entry.text)
+        renamed.append(entry if text == entry.text else store(entry.kind, json.loads(text)))
+    return tuple(renamed)
 
 
 def _cap_return_age(objects):
@@ -327,6 +289,7 @@ class State(NamedTuple):
     Attributes:
         objects: The objects in the API server, sorted by kind and name.
         power: Whether the machine is really on.
+        is_new_boot: Whether the kubelet has yet to report the boot ID of the last power-on.
         ticks_since_heartbeat: Ticks since the kubelet last ran, at most 2. Tracked only while the Node is Ready.
         generation: Lease transitions of the current leader.
         monitoring: Whether the leader's Job monitor is following the slot.
@@ -352,6 +315,7 @@ class State(NamedTuple):
 
     objects: tuple[Stored, ...]
     power: bool = False
+    is_new_boot: bool = False
     ticks_since_heartbeat: int = 2
     generation: int = 0
     monitoring: bool = False

@@ -11,6 +11,7 @@ from types import SimpleNamespace
 from homelab_api import conditions
 from homelab_api.meta import KubeObject
 from homelab_autoscaler.claim import create
+from homelab_autoscaler.claim import names as claim_names
 from homelab_autoscaler.controllers import setup
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
 from homelab_autoscaler.lifecycle import snapshot_readers
@@ -93,12 +94,11 @@ BOOT_WINDOW_TICKS = round(SETTINGS.boot_budget / TICK)
 """Ticks that a claim has to become ready."""
 
 
-def _claim_name(slot):
-    """Return the next claim name in the rotation, based on the slot's last claim."""
-    last = slot.status.last_claim
-    if last is not None and last.name in CLAIM_NAMES:
-        return CLAIM_NAMES[(CLAIM_NAMES.index(last.name) + 1) % len(CLAIM_NAMES)]
-    return "s-x" if last is not None and last.name in {"a", "b"} else CLAIM_NAMES[0]
+def _claim_name_after(name):
+    """Return the next claim name in the rotation. `name` is the name of the previous claim, or ""."""
+    if name in CLAIM_NAMES:
+        return CLAIM_NAMES[(CLAIM_NAMES.index(name) + 1) % len(CLAIM_NAMES)]
+    return "s-x" if name in {"a", "b"} else CLAIM_NAMES[0]
 
 
 class _NullLogger:
@@ -222,7 +222,8 @@ class SystemUnderTest:
         patch.setattr(JobPodInspector, "check_start_problem", lambda pods, job, now: ("", None))
         patch.setattr(SlotStatusWriter, "_write", _filter_conditions(SlotStatusWriter._write))
         patch.setattr(conditions, "sanitize_message", lambda text, limit=0: "")
-        patch.setattr(create, "next_claim_name", _claim_name)
+        for module in (create, claim_names):
+            patch.setattr(module, "claim_name", lambda slot, slot_uid, uid: _claim_name_after(uid.partition("~")[0]))
         self.context = ReconcileContext()
         schedule_clock.install_clock(patch, self.context)
         pauses = tuple(timedelta(seconds=TICK * ticks) for ticks in RETURN_PAUSES)

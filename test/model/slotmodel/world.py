@@ -178,18 +178,26 @@ def set_power(state, *, on):
     if state.power == on:
         return state
     stopped = state.put(*(pod.key for pod in state.all(WORKLOAD)))
-    return stopped._replace(power=on, ticks_since_heartbeat=0, powered_on_by_user=False)
+    return stopped._replace(power=on, is_new_boot=on, ticks_since_heartbeat=0, powered_on_by_user=False)
 
 
 def _run_kubelet(state):
     if not state.power:
         return None
-    core_node = state.find("CoreNode", NODE)
+    core_node, reported = state.find("CoreNode", NODE), state._replace(is_new_boot=False)
     if core_node is None:
-        return "the node registers", state.put(node())
+        return "the node registers", reported.put(node(_unused_boot_id(state)))
+    if state.is_new_boot:
+        status = node(_unused_boot_id(state)).body["status"]
+        return "the node is ready again", reported.put(store("CoreNode", {**core_node.body, "status": status}))
     if not is_ready(core_node):
         return "the node is ready", state.put(with_ready(core_node, "True"))
     return None
+
+
+def _unused_boot_id(state):
+    seen = (*state.objects, *(state.paused.view if state.paused else ()))
+    return next(name for name in map("boot-{}".format, range(2, 9)) if not any(name in entry.text for entry in seen))
 
 
 def _run_node_controller(state):
