@@ -338,8 +338,9 @@ def _normalize_claim(body):
     metadata = _by_window(body["metadata"], "deletionTimestamp")
     annotations = {k: v for k, v in metadata.get("annotations", {}).items() if k != names.ANNOTATION_REQUEST_ID}
     if pause := annotations.get(names.ANNOTATION_PAUSED_TIMERS):
-        # The 24-hour limit of a wait for the Node is never reached.
-        annotations[names.ANNOTATION_PAUSED_TIMERS] = json.dumps(_capped(json.loads(pause), nodeWaitSince=0, until=6))
+        # A wait for the Node has a time limit only after a power-on.
+        limits = {"until": 6, "nodeWaitSince": OLDEST if status.get("powerRequestedAt") else 0}
+        annotations[names.ANNOTATION_PAUSED_TIMERS] = json.dumps(_capped(json.loads(pause), **limits))
     return {"metadata": {**metadata, "annotations": annotations}, "spec": spec, "status": status}
 
 

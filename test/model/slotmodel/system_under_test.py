@@ -14,7 +14,7 @@ from homelab_autoscaler.claim import create
 from homelab_autoscaler.claim import names as claim_names
 from homelab_autoscaler.controllers import setup
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
-from homelab_autoscaler.lifecycle import snapshot_readers
+from homelab_autoscaler.lifecycle import pause, snapshot_readers
 from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
 from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.lifecycle.node.heartbeat import _LeaseHistory
@@ -227,6 +227,7 @@ class SystemUnderTest:
         self.context = ReconcileContext()
         schedule_clock.install_clock(patch, self.context)
         pauses = tuple(timedelta(seconds=TICK * ticks) for ticks in RETURN_PAUSES)
+        patch.setattr(pause, "MAX_CORDON_PAUSE", timedelta(seconds=2 * TICK))
         patch.setattr(auto_return, "_RETURN_DELAYS", pauses)
         patch.setattr(Ejector, "_start_or_check_timeout", lambda ejector, uid: self.context.are_pods_late())
         manager = _Manager(self.context)

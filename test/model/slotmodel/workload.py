@@ -24,9 +24,8 @@ def with_pod(state, *, has_budget=False):
 def intents(state):
     """Yield the steps in which the pod is scheduled, or its PodDisruptionBudget allows the eviction."""
     pod, node = state.find(WORKLOAD, "app"), state.find("CoreNode", NODE)
-    if pod is not None:
-        if pod.body["has budget"]:
-            yield "the PodDisruptionBudget allows an eviction", with_pod(state)
-    elif HAS_WORKLOAD in state.created_names and node is not None and state.power and is_ready(node):
-        if not node.body["spec"].get("unschedulable") and not node.body["spec"].get("taints"):
-            yield "a pod is scheduled on the node", with_pod(state)
+    if pod is not None and pod.body["has budget"]:
+        yield "the PodDisruptionBudget allows an eviction", with_pod(state)
+    is_schedulable = node is not None and is_ready(node) and not any(node.body["spec"].values())
+    if pod is None and HAS_WORKLOAD in state.created_names and state.power and is_schedulable:
+        yield "a pod is scheduled on the node", with_pod(state)

@@ -15,7 +15,7 @@ from slotmodel.state import STALE_LEADER_TICKS, PowerOff
 from slotmodel.system_under_test import HEARTBEAT_TIMEOUT_TICKS, JOB_TTL, NODE_LAG, SETTINGS
 
 COMPONENTS = ("gc", "jobs", "images", "pods", "kubelet", "nodes")
-"""Components that can stall: garbage collector, Job controller, image pulls, scripts, kubelet, node lifecycle controller."""
+"""What can stall: garbage collector, Job controller, image pulls, scripts, kubelet, node lifecycle controller."""
 OUTCOMES = ("works", "lies", "fails", "works, then fails")
 """Script results. "works" sends the power command. "lies" reports success without sending it."""
 
