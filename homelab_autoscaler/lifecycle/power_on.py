@@ -106,6 +106,7 @@ def record_for_startup(snapshot: SlotSnapshot, claim_uid: str, settings: Setting
     record = current_record(snapshot, settings)
     pending = PendingShutdown.read(snapshot.slot)
     may_be_on = snapshot.is_kubelet_running or (pending is not None and pending.is_pending)
+    may_be_on = may_be_on or (record.is_manual and not snapshot.is_kubelet_stopped)
     if may_be_on and not record.is_off:
         return record  # A power-on command does not change who powered a running machine on.
     # If a machine without an owner is found on, the operator's own earlier boot is hung and needs a power-off.

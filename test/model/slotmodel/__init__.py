@@ -17,7 +17,7 @@ Suggested reading order:
 2. system_under_test.py, reconcile_cache.py: how the controllers are run.
 3. state.py, objects.py, scenarios.py: states and initial states.
 4. world.py, schedules.py, owner.py, workload.py, chaos.py: the possible steps.
-5. invariants.py, schedule_invariants.py: what must always hold.
+5. invariants.py, schedule_invariants.py, dry_run.py: what must always hold.
 6. search.py: the exploration.
 7. mutations.py, reclaim_mutations.py: disabled safety checks that the search must detect.
 """

@@ -19,7 +19,7 @@ from homelab_autoscaler.controllers.claim import cleanup as claim_cleanup
 from homelab_autoscaler.controllers.slot import cleanup as slot_cleanup
 from homelab_autoscaler.controllers.slot import controller as slot_controller
 from homelab_autoscaler.controllers.slot import operations, pending_shutdown
-from homelab_autoscaler.lifecycle import annotation_repair, fsm, guards, monitor, snapshot
+from homelab_autoscaler.lifecycle import annotation_repair, fsm, guards, monitor, pause, snapshot
 from homelab_autoscaler.lifecycle.jobs import client as jobs
 from homelab_autoscaler.lifecycle.jobs import unsuspend
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
@@ -283,7 +283,7 @@ def _end_foreign_claims(patch):
 
 MUTATIONS = {
     "a claim that found its machine running has no timeout": Mutation(
-        _override(SlotSnapshot, "claim_found_machine_running", value=False),
+        _override(pause, "_may_have_been_powered_on", lambda *_: True),
         CORDONED,
         intents=0,
         faults=0,

@@ -42,6 +42,10 @@ _INPUT_READERS = {
 }
 
 
+def _read_inputs(state):
+    return {input_name: reader(state) for input_name, reader in _INPUT_READERS.items()}
+
+
 def _read_input(state, input_name):
     reader = _INPUT_READERS.get(input_name)
     return reader(state) if reader is not None else by_kind(state.objects).get(input_name, ())
@@ -161,10 +165,15 @@ class ReconcileCache:
             found = self._run_and_record(state, reconcile_key, paused)
         return found.apply_to(state.objects)
 
+    def predict(self, state):
+        """Return what a dry run would report in this state."""
+        self._context.begin(state.objects, _read_inputs(state))
+        return self._operator.predict()
+
     def _run_and_record(self, state, reconcile_key, paused):
         self.run_count += 1
         context = self._context
-        inputs = {input_name: reader(state) for input_name, reader in _INPUT_READERS.items()}
+        inputs = _read_inputs(state)
         if paused is None:
             context.begin(state.objects, inputs)
         else:

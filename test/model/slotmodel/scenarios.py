@@ -84,7 +84,8 @@ def _unwanted():
 def _running_and_cordoned():
     """A claim that finds its machine running, with a node that a user has cordoned."""
     node = objects.with_cordon(objects.node(), cordoned=True)
-    return _unwanted().put(node, objects.claim("a").older)._replace(powered_on_by_user=True)
+    slot = _with_annotation(_unwanted().find("Node", SLOT), names.ANNOTATION_POWERED_ON, '{"state":"OnByUser"}')
+    return _unwanted().put(slot, node, objects.claim("a").older)._replace(powered_on_by_user=True)
 
 
 def _false_shutdown():

@@ -13,6 +13,7 @@ from homelab_autoscaler.claim import attempts
 from slotmodel import owner, schedules
 from slotmodel.fake_api import NODE, SLOT
 from slotmodel.object_store import GRACE_TICKS, NOW
+from slotmodel.objects import is_ready
 from slotmodel.schedule_clock import Dismissed
 from slotmodel.system_under_test import SETTINGS
 
@@ -21,7 +22,8 @@ def check_claim_created(at_start):
     """Check that the schedule may create a claim."""
     if owner.is_reclaimed(at_start.objects) and not owner.is_returning(at_start):
         return "a schedule claims a machine while the machine is reclaimed"
-    if is_exhausted(at_start):
+    node = at_start.find("CoreNode", NODE)
+    if is_exhausted(at_start) and not (node is not None and is_ready(node)):  # A late machine needs no further boot.
         return "a schedule claims a machine whose boots fail"
     if not schedules.should_claim(at_start):
         return "a schedule claims the machine outside its window"

@@ -250,6 +250,8 @@ def _ended(state, entry, reason=Reason.DELETED_BY_HAND):
     annotations = {**metadata.get("annotations", {}), names.ANNOTATION_END_REASON: str(reason)}
     deleting = {**body, "metadata": {**metadata, "annotations": annotations, "deletionTimestamp": timestamp_ago()}}
     after = state.put(store("NodeClaim", deleting) if metadata.get("finalizers") else entry.key)
+    if reason is not Reason.DELETED_BY_HAND:
+        return after
     known = any(_has_observed(machine, entry) for machine in state.all(KIND))
     return with_dismissal(after, Dismissed.SURELY if known else Dismissed.PERHAPS)
 

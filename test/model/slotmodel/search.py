@@ -12,7 +12,7 @@ import time
 from collections import deque
 from dataclasses import dataclass, field
 
-from slotmodel import chaos, invariants, world
+from slotmodel import chaos, dry_run, invariants, world
 from slotmodel.invariants import Tolerance
 from slotmodel.reconcile_cache import ReconcileCache
 from slotmodel.state import MAX_PAUSE_TICKS, PastCall, PausedReconcile
@@ -291,6 +291,8 @@ class Search:
             for label, state in starts:
                 self._visit(state, None, label)
             self._explore(result, started + self._max_seconds)
+            if result.complete:
+                self._check_predictions(list(self._parents)[earlier_states:])
         except _Counterexample as found:
             result.rule, result.counterexample = found.rule, found.path
             self._queue.clear()  # A later run must not report this run's states.
@@ -352,6 +354,19 @@ class Search:
                         violation, self._path(start, [self._default_steps[entry][0] for entry in path])
                     )
             self._converged.update(path)
+
+    def _check_predictions(self, states):
+        """Raise if a dry run predicts wrongly in a state that was reached without faults or manual changes."""
+        for start in states:
+            if not start.fault_free or not dry_run.is_comparable(start):
+                continue
+            labels, real_run = [], [start]
+            while world.TICK_LABEL not in labels and not real_run[-1].slot_deleted:
+                label, state = self._default_steps[real_run[-1]]
+                labels.append(label)
+                real_run.append(state)
+            if violation := dry_run.check_prediction(self._reconciles.predict(start), real_run):
+                raise _Counterexample(violation, self._path(start, ["(a dry run reports here)", *labels]))
 
     def _path(self, state, tail):
         """Return the step labels from the initial state to `state`, followed by `tail`."""

@@ -14,11 +14,13 @@ from homelab_autoscaler.claim import create
 from homelab_autoscaler.claim import names as claim_names
 from homelab_autoscaler.controllers import setup
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
+from homelab_autoscaler.controllers.slot.dry_run import _Prediction
 from homelab_autoscaler.lifecycle import pause, snapshot_readers
 from homelab_autoscaler.lifecycle.jobs.pods import JobPodInspector
 from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.lifecycle.node.heartbeat import _LeaseHistory
 from homelab_autoscaler.lifecycle.node.identity import recorded_identity, reported_identity
+from homelab_autoscaler.lifecycle.node.retention import NodeRetention
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 from homelab_autoscaler.lifecycle.status import SlotStatusWriter
@@ -221,6 +223,9 @@ class SystemUnderTest:
         patch.setattr(SlotStatusWriter, "_state_fields", lambda writer, snapshot, conditions: {})
         patch.setattr(JobPodInspector, "check_start_problem", lambda pods, job, now: ("", None))
         patch.setattr(SlotStatusWriter, "_write", _filter_conditions(SlotStatusWriter._write))
+        patch.setattr(
+            NodeRetention, "_inspect", lambda retention, node, max_list_age: None
+        )  # The model has no storage.
         patch.setattr(conditions, "sanitize_message", lambda text, limit=0: "")
         for module in (create, claim_names):
             patch.setattr(module, "claim_name", lambda slot, slot_uid, uid: _claim_name_after(uid.partition("~")[0]))
@@ -237,10 +242,12 @@ class SystemUnderTest:
         self._schedule = manager.reconcilers["schedule"]
         self._reclaim = manager.reconcilers["reclaim"]
         self._request = manager.reconcilers["owner-request"]
+        self._deps = deps
         self._heartbeats = deps.heartbeats
         self._in_memory_states = (
             deps.startup_canceller._deleted_jobs,
             deps.pods._observations,
+            deps.heartbeats._renewals,
             deps.unlaunched._claim_uids,
         )
         deps.started_at = NOW - timedelta(seconds=TICK * OLDEST)
@@ -248,6 +255,17 @@ class SystemUnderTest:
         self._monitor = operations._monitor
         operations.track = self._ensure_monitor
         self.unexpected_errors = {}
+
+    def predict(self):
+        """Return what a dry run would report for the current contents of the fake API server."""
+        self._reset_memory()
+        return _Prediction(self._deps, self._deps.snapshots.read(NAMESPACE, SLOT), keeps_node=False).describe()
+
+    def _reset_memory(self):
+        self._heartbeats._history = _LazyLeaseHistory(self.context)
+        self._heartbeats._recent_samples = {}
+        for in_memory_state in self._in_memory_states:
+            in_memory_state.clear()
 
     def _ensure_monitor(self, namespace, name):
         self.context.monitoring = True
@@ -264,10 +282,7 @@ class SystemUnderTest:
         Returns:
             The heartbeat memory afterwards, or None if the reconcile did not read it.
         """
-        self._heartbeats._history = _LazyLeaseHistory(self.context)
-        self._heartbeats._recent_samples = {}
-        for in_memory_state in self._in_memory_states:
-            in_memory_state.clear()
+        self._reset_memory()
         try:
             if reconcile_key == "slot":
                 self._slot.reconcile(Request(NAMESPACE, SLOT))

@@ -16,6 +16,7 @@ from slotmodel.system_under_test import HEARTBEAT_TIMEOUT_TICKS, JOB_TTL, NODE_L
 
 COMPONENTS = ("gc", "jobs", "images", "pods", "kubelet", "nodes")
 """What can stall: garbage collector, Job controller, image pulls, scripts, kubelet, node lifecycle controller."""
+TICK_LABEL = "time passes"
 OUTCOMES = ("works", "lies", "fails", "works, then fails")
 """Script results. "works" sends the power command. "lies" reports success without sending it."""
 
@@ -211,7 +212,7 @@ def tick(state, *, missed=False):
     """Advance time by one tick. `missed` means that the operator did not run first."""
     violation = invariants.check_tick(state, missed=missed)
     if violation:
-        raise InvariantViolation(violation, "time passes")
+        raise InvariantViolation(violation, TICK_LABEL)
     objects = []
     for entry in state.objects:
         later = entry.older
@@ -223,7 +224,7 @@ def tick(state, *, missed=False):
     heartbeat_memory = state.heartbeat_memory if core_node is not None and not is_ready(core_node) else ()
     stale_leader_age = state.stale_leader_age + 1
     has_stale_leader = state.stale_leader is not None and stale_leader_age < STALE_LEADER_TICKS
-    return "time passes", state._replace(
+    return TICK_LABEL, state._replace(
         objects=tuple(objects),
         ticks_since_heartbeat=0 if state.power else min(2, state.ticks_since_heartbeat + 1),
         window=schedules.after_tick(state, missed=missed),

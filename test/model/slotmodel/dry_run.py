@@ -1,0 +1,33 @@
+"""Checks that a dry run predicts the power operation that a real run starts from the same state."""
+
+from __future__ import annotations
+
+import re
+
+from homelab_api import names
+from slotmodel import invariants, world
+
+_PREDICTED_JOB = {"on": names.JOB_TYPE_STARTUP, "off": names.JOB_TYPE_SHUTDOWN}
+
+
+def is_comparable(state):
+    """Return whether only the operator acts next. A dry run cannot predict the machine or a running Job."""
+    is_disturbed = state.slot_deleted or state.stalled or state.paused is not None
+    return not is_disturbed and not _running_jobs(state) and world.default_step(state) is None
+
+
+def check_prediction(prediction, real_run):
+    """Compare a dry run's text with the states of a real run up to the next tick. Return the violation or ""."""
+    started = next((jobs[0] for jobs in map(_running_jobs, real_run) if jobs), None)
+    found = re.search(r"\bpower (on|off) machine", prediction)
+    predicted = _PREDICTED_JOB[found[1]] if found else None
+    if started == predicted or (started is None and "(delayed: " in prediction):
+        return ""
+    return f'a dry run would "{prediction}", but a real run starts {f"a {started}" if started else "no"} Job'
+
+
+def _running_jobs(state):
+    """Return the types of the startup and shutdown Jobs that are unsuspended and unfinished."""
+    jobs = (entry.model for entry in state.all("Job"))
+    types = (invariants.job_type(job) for job in jobs if not job.suspended and not job.finished)
+    return [kind for kind in types if kind != names.JOB_TYPE_RECLAIM]
