@@ -17,11 +17,19 @@ def is_comparable(state):
 
 
 def check_prediction(prediction, real_run):
-    """Compare a dry run's text with the states of a real run up to the next tick. Return the violation or ""."""
-    started = next((jobs[0] for jobs in map(_running_jobs, real_run) if jobs), None)
+    """Compare a dry run's text with the (label, state) steps of a real run. Return the violation or "".
+
+    A Job that starts before the next tick must be predicted. A predicted Job must be the next one that starts.
+    """
     found = re.search(r"\bpower (on|off) machine", prediction)
     predicted = _PREDICTED_JOB[found[1]] if found else None
-    if started == predicted or (started is None and "(delayed: " in prediction):
+    started = None
+    for label, state in real_run:
+        if started := next(iter(_running_jobs(state)), None):
+            break
+        if label == world.TICK_LABEL and (predicted is None or invariants.waits_for_budget(state)):
+            return ""
+    if started == predicted:
         return ""
     return f'a dry run would "{prediction}", but a real run starts {f"a {started}" if started else "no"} Job'
 

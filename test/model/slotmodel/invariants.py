@@ -11,7 +11,6 @@ from typing import NamedTuple
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Call, ClaimPhase, Reason, ReclaimCondition, ReclaimSource
-from homelab_api.v2alpha1.enums import STARTUP_FAILURE_REASONS
 from homelab_autoscaler.claim.transitions import LEGAL_TRANSITIONS
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownRecord
@@ -216,10 +215,6 @@ def _check_claim_write(objects_by_key, before, after):
             return WriteCheck(
                 f"claim {before.name} moves from {before.phase} to {after.phase} as {after.status.reason}"
             )
-        if before.phase is ClaimPhase.PENDING and after.status.reason in STARTUP_FAILURE_REASONS:
-            objects = tuple(objects_by_key.values())
-            if _waits_for_uncordon(objects, before):
-                return WriteCheck(f"claim {before.name} times out although it found its machine running")
     if before.wants_machine and (after is None or after.deleting):
         return WriteCheck(event=WriteEvent("ended", "", before.name, before.uid))
     if before.committed and (after is None or not after.committed):
@@ -227,14 +222,11 @@ def _check_claim_write(objects_by_key, before, after):
     return WriteCheck()
 
 
-def _waits_for_uncordon(objects, claim):
-    """Return whether the claim is pending for a Ready node with a user's cordon, and nothing powered the machine on."""
-    node = next((entry for entry in objects if entry.kind == "CoreNode"), None)
-    if claim.phase is not ClaimPhase.PENDING or node is None or not (is_ready(node) and is_cordoned_by_user(node)):
-        return False
-    pending = PendingShutdown.read(next(entry.model for entry in objects if entry.kind == "Node"))
-    has_earlier_shutdown = pending and pending.is_pending and (pending.claim_uid != claim.uid or pending.carried_over)
-    return not has_earlier_shutdown and not claim.status.inherited_debt
+def _waits_for_node(state, claim):
+    """Return whether the claim has sent no power command, and its running machine cannot accept pods."""
+    node = state.find("CoreNode", NODE)
+    is_unusable = node is not None and (not is_ready(node) or is_cordoned_by_user(node))
+    return claim.phase is ClaimPhase.PENDING and state.power and is_unusable
 
 
 def _check_finalizer_removal(objects, claim):
@@ -278,7 +270,8 @@ def check_event(state, event, at_start):
         # A claim that ended without proof of power-off has the reason Abandoned.
         claim = state.find("NodeClaim", name)
         unproven = claim is not None and claim.model.status.reason is Reason.ABANDONED
-        if state.power and not state.manually_switched and not unproven and not state.false_shutdown:
+        is_on_by_user = state.manually_switched or state.powered_on_by_user
+        if state.power and not is_on_by_user and not unproven and not state.false_shutdown:
             return f"claim {name} loses its finalizer and leaves a machine that is on"
         return ""
     if kind == names.JOB_TYPE_RECLAIM:
@@ -391,7 +384,7 @@ def check_final_state(cycle):
     if len({state.power for state in cycle}) > 1:
         is_paused = any(map(schedule_invariants.is_exhausted, cycle))
         return "" if is_paused else "the machine is powered on and off endlessly"
-    if any(_reports_problem(state) or _waits_for_budget(state) for state in cycle):
+    if any(_reports_problem(state) or waits_for_budget(state) for state in cycle):
         return ""
     for state in cycle:
         violation = _check_converged(state)
@@ -404,7 +397,8 @@ def _without_time(state):
     return (state.power, tuple(entry.name for entry in state.objects))
 
 
-def _waits_for_budget(state):
+def waits_for_budget(state):
+    """Return whether a PodDisruptionBudget keeps the machine on."""
     return state.power and any(pod.body["has budget"] for pod in state.all(WORKLOAD))
 
 
@@ -441,7 +435,7 @@ def _check_converged(state):
         return "two claims stay active"
     if active_claims:
         claim = active_claims[0]
-        if not claim.deleting and _waits_for_uncordon(state.objects, claim):
+        if not claim.deleting and _waits_for_node(state, claim):
             if names.ANNOTATION_LOCK in slot.metadata.annotations:
                 return f"claim {claim.name} keeps the lock while it waits for the node"
             is_reported = any(entry.type == "Waiting" and entry.status == "True" for entry in claim.status.conditions)

@@ -360,13 +360,17 @@ class Search:
         for start in states:
             if not start.fault_free or not dry_run.is_comparable(start):
                 continue
-            labels, real_run = [], [start]
-            while world.TICK_LABEL not in labels and not real_run[-1].slot_deleted:
-                label, state = self._default_steps[real_run[-1]]
-                labels.append(label)
-                real_run.append(state)
-            if violation := dry_run.check_prediction(self._reconciles.predict(start), real_run):
+            if violation := dry_run.check_prediction(self._reconciles.predict(start), self._default_run(start)):
+                labels = [label for label, _ in self._default_run(start)]
                 raise _Counterexample(violation, self._path(start, ["(a dry run reports here)", *labels]))
+
+    def _default_run(self, state):
+        """Yield the default steps from an explored state until they repeat."""
+        seen = set()
+        while state not in seen:
+            seen.add(state)
+            label, state = self._default_steps[state]
+            yield label, state
 
     def _path(self, state, tail):
         """Return the step labels from the initial state to `state`, followed by `tail`."""
