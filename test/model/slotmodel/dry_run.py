@@ -6,12 +6,15 @@ import re
 
 from homelab_api import names
 from slotmodel import invariants, world
+from slotmodel.schedules import KIND
 
 _PREDICTED_JOB = {"on": names.JOB_TYPE_STARTUP, "off": names.JOB_TYPE_SHUTDOWN}
 
 
 def is_comparable(state):
     """Return whether only the operator acts next. A dry run cannot predict the machine or a running Job."""
+    if any(entry.model.status.observed_generation != entry.model.metadata.generation for entry in state.all(KIND)):
+        return False  # A dry run updates the schedule's status first, too.
     is_disturbed = state.slot_deleted or state.stalled or state.paused is not None
     return not is_disturbed and not _running_jobs(state) and world.default_step(state) is None
 

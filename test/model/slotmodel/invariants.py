@@ -226,7 +226,7 @@ def _waits_for_node(state, claim):
     """Return whether the claim has sent no power command, and its running machine cannot accept pods."""
     node = state.find("CoreNode", NODE)
     is_unusable = node is not None and (not is_ready(node) or is_cordoned_by_user(node))
-    return claim.phase is ClaimPhase.PENDING and state.power and is_unusable
+    return claim.phase is ClaimPhase.PENDING and (state.power or "nodes" in state.stalled) and is_unusable
 
 
 def _check_finalizer_removal(objects, claim):

@@ -287,7 +287,7 @@ MUTATIONS = {
         CORDONED,
         intents=0,
         faults=0,
-        expected_violation="found its machine running",
+        expected_violation="because a claim failed",
     ),
     "guards are checked with uncached reads before a Job is unsuspended": Mutation(
         _override(unsuspend, "first_blocker", lambda _: None),

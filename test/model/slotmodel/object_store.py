@@ -245,6 +245,8 @@ GRACE_TICKS = 2
 """Ticks that a machine stays on after its window."""
 RETURN_TICKS = 2
 """Ticks that a machine stays on after its owner returns it."""
+CORDON_PAUSE_TICKS = 2
+"""Ticks for which a user's cordon pauses a startup."""
 FLAPPING_TICKS = 3
 """Ticks over which shutdown Jobs are counted to detect flapping."""
 
@@ -338,8 +340,7 @@ def _normalize_claim(body):
     metadata = _by_window(body["metadata"], "deletionTimestamp")
     annotations = {k: v for k, v in metadata.get("annotations", {}).items() if k != names.ANNOTATION_REQUEST_ID}
     if pause := annotations.get(names.ANNOTATION_PAUSED_TIMERS):
-        # A wait for the Node has a time limit only after a power-on.
-        limits = {"until": 6, "nodeWaitSince": OLDEST if status.get("powerRequestedAt") else 0}
+        limits = {"until": 6, "nodeWaitSince": CORDON_PAUSE_TICKS}
         annotations[names.ANNOTATION_PAUSED_TIMERS] = json.dumps(_capped(json.loads(pause), **limits))
     return {"metadata": {**metadata, "annotations": annotations}, "spec": spec, "status": status}
 

@@ -112,3 +112,8 @@ def is_cordoned_by_user(entry):
 
 def is_ready(entry):
     return entry.body["status"]["conditions"][0]["status"] == "True"
+
+
+def is_reported(entry):
+    """Return whether the Node still has the status that its kubelet reported."""
+    return entry.body["status"]["conditions"][0]["status"] != "Unknown"

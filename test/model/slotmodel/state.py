@@ -245,10 +245,10 @@ def _cap_return_age(objects):
 
 
 @memoized
-def _is_node_ready(objects):
-    """Return whether a Node reports Ready."""
+def _is_node_reported(objects):
+    """Return whether a Node still has the status that its kubelet reported."""
     nodes = by_kind(objects).get("CoreNode", ())
-    return any(node.body["status"]["conditions"][0]["status"] == "True" for node in nodes)
+    return any(node.body["status"]["conditions"][0]["status"] != "Unknown" for node in nodes)
 
 
 _LEADER = re.compile(r"\bm(\d+)/\1\b")
@@ -290,7 +290,7 @@ class State(NamedTuple):
         objects: The objects in the API server, sorted by kind and name.
         power: Whether the machine is really on.
         is_new_boot: Whether the kubelet has yet to report the boot ID of the last power-on.
-        ticks_since_heartbeat: Ticks since the kubelet last ran, at most 2. Tracked only while the Node is Ready.
+        ticks_since_heartbeat: Ticks since the kubelet last ran, at most 2. Tracked until the Node turns Unknown.
         generation: Lease transitions of the current leader.
         monitoring: Whether the leader's Job monitor is following the slot.
         heartbeat_memory: The leader's heartbeat memory.
@@ -374,7 +374,7 @@ class State(NamedTuple):
             return self
         objects, relevant_history = _canonical_objects(self.objects)
         history = self.history & relevant_history if self.history else self.history
-        ticks_since_heartbeat = 0 if self.power or not _is_node_ready(objects) else self.ticks_since_heartbeat
+        ticks_since_heartbeat = 0 if self.power or not _is_node_reported(objects) else self.ticks_since_heartbeat
         state = self
         if (
             objects is not self.objects

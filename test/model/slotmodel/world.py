@@ -10,7 +10,7 @@ from homelab_api import names
 from slotmodel import invariants, owner, schedules, workload
 from slotmodel.fake_api import NAMESPACE, NODE, SLOT, WORKLOAD
 from slotmodel.object_store import TICK, age_of, store, timestamp_ago
-from slotmodel.objects import claim, is_cordoned_by_user, is_ready, node, with_cordon, with_ready
+from slotmodel.objects import claim, is_cordoned_by_user, is_ready, is_reported, node, with_cordon, with_ready
 from slotmodel.state import STALE_LEADER_TICKS, PowerOff
 from slotmodel.system_under_test import HEARTBEAT_TIMEOUT_TICKS, JOB_TTL, NODE_LAG, SETTINGS
 
@@ -203,7 +203,7 @@ def _unused_boot_id(state):
 
 def _run_node_controller(state):
     core_node = state.find("CoreNode", NODE)
-    if core_node is not None and is_ready(core_node) and not state.power and state.ticks_since_heartbeat >= NODE_LAG:
+    if core_node is not None and is_reported(core_node) and not state.power and state.ticks_since_heartbeat >= NODE_LAG:
         return "the node turns Unknown", state.put(with_ready(core_node, "Unknown"))
     return None
 
