@@ -224,9 +224,7 @@ class SystemUnderTest:
         patch.setattr(SlotStatusWriter, "_state_fields", lambda writer, snapshot, conditions: {})
         patch.setattr(JobPodInspector, "check_start_problem", lambda pods, job, now: ("", None))
         patch.setattr(SlotStatusWriter, "_write", _filter_conditions(SlotStatusWriter._write))
-        patch.setattr(
-            NodeRetention, "_inspect", lambda retention, node, max_list_age: None
-        )  # The model has no storage.
+        patch.setattr(NodeRetention, "_inspect", lambda *_, **__: None)  # The model has no storage.
         patch.setattr(conditions, "sanitize_message", lambda text, limit=0: "")
         for module in (create, claim_names):
             patch.setattr(module, "claim_name", lambda slot, slot_uid, uid: _claim_name_after(uid.partition("~")[0]))
@@ -246,7 +244,7 @@ class SystemUnderTest:
         self._deps = deps
         self._heartbeats = deps.heartbeats
         self._in_memory_states = (
-            deps.startup_canceller._deleted_jobs,
+            deps.job_stopper._stopped,
             deps.pods._observations,
             deps.heartbeats._renewals,
             deps.unlaunched._claim_uids,
