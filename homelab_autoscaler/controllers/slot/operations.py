@@ -28,6 +28,7 @@ from homelab_autoscaler.lifecycle.jobs.client import was_unsuspended_by_operator
 from homelab_autoscaler.lifecycle.lock import LockHeldError, LockKind, read_lock
 from homelab_autoscaler.lifecycle.monitor import end_if_finished, needs_monitor
 from homelab_autoscaler.lifecycle.node.patches import has_drain_changes
+from homelab_autoscaler.lifecycle.pause import found_machine_running
 from homelab_autoscaler.lifecycle.shutdown import monitor as shutdown_monitor
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.startup import launch as startup
@@ -186,6 +187,8 @@ def _handle_blocked(
     if ctx.job is None and operation is Operation.SHUTDOWN_NODE:
         if blocked.effect is Effect.CANCEL and has_drain_changes(snapshot.node):
             rollback.abort(deps, snapshot, blocked.message)
+    elif ctx.job is None and found_machine_running(snapshot):
+        deps.locks.clear_stale(snapshot.slot)  # The claim took the lock for its readiness gate, and now has to wait.
     elif ctx.job is not None and blocked.effect is not Effect.PAUSE:
         # An earlier reconcile has left a suspended Job.
         if not _may_discard(deps, snapshot, ctx.job):

@@ -18,16 +18,17 @@ from homelab_autoscaler.controllers.claim import active as active_claim
 from homelab_autoscaler.controllers.claim import cleanup as claim_cleanup
 from homelab_autoscaler.controllers.slot import cleanup as slot_cleanup
 from homelab_autoscaler.controllers.slot import controller as slot_controller
-from homelab_autoscaler.controllers.slot import operations, pending_shutdown
+from homelab_autoscaler.controllers.slot import dry_run, operations, pending_shutdown
 from homelab_autoscaler.lifecycle import annotation_repair, fsm, guards, monitor, pause, snapshot
 from homelab_autoscaler.lifecycle.jobs import client as jobs
-from homelab_autoscaler.lifecycle.jobs import unsuspend
+from homelab_autoscaler.lifecycle.jobs import unsuspend, watch
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
 from homelab_autoscaler.lifecycle.lock import SlotLocks
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat, HeartbeatTracker
 from homelab_autoscaler.lifecycle.node.patches import NodeWriter
-from homelab_autoscaler.lifecycle.shutdown import attempts
+from homelab_autoscaler.lifecycle.shutdown import attempts, drain
 from homelab_autoscaler.lifecycle.shutdown import launch as shutdown
+from homelab_autoscaler.lifecycle.shutdown.drain import ShutdownDrainer
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader
 from homelab_autoscaler.lifecycle.startup import launch
@@ -56,6 +57,9 @@ FALSE_SHUTDOWN = "a shutdown that falsely reported success"
 NEVER_JOINS = "a machine that never joins"
 WINDOW_OPENS = "a window that opens"
 SCHEDULED = "a machine on schedule"
+SCHEDULED_WITH_POD = "a machine on schedule with a pod"
+WITH_POD = "an unwanted machine with a pod"
+WITH_BUDGET = "a ready machine with a pod that has a budget"
 ON_DEMAND = "an on-demand window without a claim"
 NEW_SCHEDULE = "a machine that gets a schedule"
 TWO_SCHEDULES = "two schedules of one slot"
@@ -306,11 +310,47 @@ MUTATIONS = {
         _ignore_reclaim_in_decisions, UNWANTED, intents=1, faults=1, expected_violation="machine is reclaimed"
     ),
     "a Job is checked again after it is unsuspended": Mutation(
-        _override(unsuspend, "_obsolete_reason", lambda *_: ""),
+        _override(unsuspend, "stop_job_if_obsolete", lambda *_: None),
         UNWANTED,
         intents=1,
         faults=1,
         expected_violation="and stays",
+    ),
+    "a Job is stopped if its reason ends while its image is pulled": Mutation(
+        _override(watch, "watch_job", lambda *_: None),
+        UNWANTED,
+        intents=1,
+        faults=1,
+        expected_violation="may still send",
+    ),
+    "a pod that arrives after the Job was unsuspended is evicted": Mutation(
+        _override(ShutdownDrainer, "is_disturbed", lambda *_: False),
+        WITH_POD,
+        intents=1,
+        faults=1,
+        expected_violation="not evicted",
+        manual_changes=1,
+    ),
+    "a drain that times out keeps the machine on": Mutation(
+        _override(drain, "forces_on_timeout", lambda *_: True),
+        WITH_BUDGET,
+        intents=1,
+        faults=0,
+        expected_violation="PodDisruptionBudget",
+    ),
+    "a machine that is requested again is handed over": Mutation(
+        _remove_from(guards, "SHUTDOWN_GUARDS", guards.still_requested),
+        SCHEDULED,
+        intents=2,
+        faults=0,
+        expected_violation="requests the machine again",
+    ),
+    "a dry run predicts a schedule's claim": Mutation(
+        _override(dry_run._Prediction, "_add_due_claim", lambda _: None),
+        WINDOW_OPENS,
+        intents=0,
+        faults=0,
+        expected_violation="a dry run would",
     ),
     "Jobs are created suspended": Mutation(
         _create_jobs_unsuspended, OFF, intents=1, faults=1, expected_violation="two claims are active"
@@ -556,14 +596,14 @@ MUTATIONS = {
     ),
     "a machine stays on for its grace period": Mutation(
         _override(schedule_snapshot.ScheduleSnapshot, "in_grace_period", False),
-        SCHEDULED,
+        SCHEDULED_WITH_POD,
         intents=1,
         faults=0,
         expected_violation="grace",
     ),
     "a grace period does not restart": Mutation(
         _override(grace, "_recorded_start", lambda *_: None),
-        SCHEDULED,
+        SCHEDULED_WITH_POD,
         intents=1,
         faults=0,
         expected_violation="long after",

@@ -10,6 +10,7 @@ from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED
 from homelab_api.v2alpha1 import ReclaimSource
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
+from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 from homelab_autoscaler.slot.reclaim_request import last_handled_request
 from slotmodel import schedules
 from slotmodel.fake_api import NAMESPACE, NODE, SLOT
@@ -100,9 +101,11 @@ def is_in_use(state):
 
 def _is_off_and_idle(state):
     """Return whether the machine has an agent, is off, and no power command is due. Its Node may still be Ready."""
-    pending = PendingShutdown.read(state.find("Node", SLOT).model)
+    slot = state.find("Node", SLOT).model
+    pending, record = PendingShutdown.read(slot), PowerOnRecord.read(slot)
     is_busy = (
         (pending is not None and pending.is_pending)
+        or (record is not None and not record.is_off)  # A reboot is no evidence of the owner.
         or any(entry.model.wants_machine for entry in state.all("NodeClaim"))
         or any(not job.model.finished for job in state.all("Job"))
     )

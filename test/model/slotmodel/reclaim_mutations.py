@@ -12,8 +12,10 @@ from datetime import timedelta
 from homelab_api import names
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED
 from homelab_api.v2alpha1 import PowerState
+from homelab_autoscaler.claim.transitions import RELEASE_REASONS
 from homelab_autoscaler.controllers.reclaim import controller
 from homelab_autoscaler.controllers.reclaim import request as owner_request
+from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 from homelab_autoscaler.lifecycle.snapshot_readers import UncachedSnapshotReader
 from homelab_autoscaler.reclaim import auto_return
@@ -85,11 +87,9 @@ def _auto_return(when):
 
 def _require_ready_node(patch):
     """Detect a manual power-on only if the Node is Ready."""
-    original = SlotSnapshot.powered_on_by_owner.fget
+    original = power_on.has_come_on
     patch.setattr(
-        SlotSnapshot,
-        "powered_on_by_owner",
-        property(lambda snapshot: snapshot.power is PowerState.ON and original(snapshot)),
+        power_on, "has_come_on", lambda snapshot, record: snapshot.power is PowerState.ON and original(snapshot, record)
     )
 
 
@@ -135,7 +135,7 @@ RECLAIM_MUTATIONS = {
         _auto_return(lambda machine: True), SCHEDULED, intents=1, faults=0, expected_violation="without a user action"
     ),
     "manual power-on reclaims the machine": Mutation(
-        lambda patch: patch.setattr(SlotSnapshot, "powered_on_by_owner", False),
+        lambda patch: patch.setattr(power_on, "has_come_on", lambda *_: False),
         OFF,
         intents=1,
         faults=0,
@@ -145,8 +145,15 @@ RECLAIM_MUTATIONS = {
         _require_ready_node, OFF, intents=1, faults=1, expected_violation="works at the machine"
     ),
     "a machine that its owner powered on before a window stays on after it": Mutation(
-        lambda patch: patch.setattr(slot_backend, "_was_powered_on_by_owner", lambda *_: False),
+        lambda patch: patch.setattr(power_on, "POWER_OFF_REASONS", RELEASE_REASONS),
         IN_USE,
+        intents=2,
+        faults=0,
+        expected_violation="works at the machine",
+    ),
+    "a new boot ID shows a manual power-on directly after a shutdown": Mutation(
+        lambda patch: patch.setattr(power_on, "_boot", lambda node: node.uid),
+        OWNED,
         intents=2,
         faults=0,
         expected_violation="works at the machine",

@@ -88,6 +88,12 @@ def _running_and_cordoned():
     return _unwanted().put(slot, node, objects.claim("a").older)._replace(powered_on_by_user=True)
 
 
+def _blocked_drain():
+    """A ready machine whose pod cannot be evicted, in a pool whose drains time out immediately."""
+    group = store("Group", {**objects.group().body, "spec": {"drain": {"timeout": "0s"}}})
+    return workload.with_pod(_ready().put(group), has_budget=True)
+
+
 def _false_shutdown():
     """A deleted claim whose shutdown Job reported success while the machine stayed on."""
     state = _ready()
@@ -257,7 +263,7 @@ STARTS = {
     "a ready machine": _ready,
     "an unwanted machine": _unwanted,
     "an unwanted machine with a pod": lambda: workload.with_pod(_unwanted()),
-    "a ready machine with a pod that has a budget": lambda: workload.with_pod(_ready(), has_budget=True),
+    "a ready machine with a pod that has a budget": _blocked_drain,
     "a claim for a running machine that is cordoned": _running_and_cordoned,
     "a machine whose kubelet is not ready": _kubelet_not_ready,
     "a machine that never joins": _never_joins,
@@ -265,6 +271,7 @@ STARTS = {
     "a shutdown that falsely reported success": _false_shutdown,
     "a window that opens": _window_open,
     "a machine on schedule": _on_schedule,
+    "a machine on schedule with a pod": lambda: workload.with_pod(_on_schedule()),
     "an on-demand window without a claim": _on_demand_unclaimed,
     "a machine on demand": _on_demand,
     "a machine that gets a schedule": _late_schedule,

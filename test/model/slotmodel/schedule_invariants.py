@@ -11,7 +11,7 @@ from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID
 from homelab_api.v2alpha1 import Call, ClaimPhase
 from homelab_autoscaler.claim import attempts
 from slotmodel import owner, schedules
-from slotmodel.fake_api import NODE, SLOT
+from slotmodel.fake_api import NODE, SLOT, WORKLOAD
 from slotmodel.object_store import GRACE_TICKS, NOW
 from slotmodel.objects import is_ready
 from slotmodel.schedule_clock import Dismissed
@@ -53,7 +53,7 @@ def check_claim_ended(at_start, claim, other_claim_count):
         return f"claim {claim.name} is ended although a user forced it outside the window"
     if schedules.may_keep_claim(at_start):
         return f"claim {claim.name} is ended inside its window without a reason"
-    if claim.phase is ClaimPhase.READY and at_start.window.grace_used < GRACE_TICKS:
+    if claim.phase is ClaimPhase.READY and at_start.all(WORKLOAD) and at_start.window.grace_used < GRACE_TICKS:
         return f"claim {claim.name} is ended before its grace is over"
     return ""
 
