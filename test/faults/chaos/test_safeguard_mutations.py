@@ -83,7 +83,7 @@ def test_detects_job_unsuspended_without_preconditions(monkeypatch):
 @pytest.mark.slow
 def test_detects_unlimited_boot_attempts(monkeypatch):
     baseline = record_baseline(VirtualRunner(), find_scenario("startup_job_fails_three_times"), times=1)
-    monkeypatch.setattr(active_claim, "next_attempt", lambda *_: 1)
+    monkeypatch.setattr(active_claim, "next_attempt", lambda *_, **__: 1)
     mutated = VirtualRunner().run(find_scenario("startup_job_fails_three_times"))
     assert "ledger" in " ".join(mutated.outcome.differences(baseline.outcome))
 
