@@ -16,7 +16,7 @@ from slotmodel.system_under_test import SystemUnderTest
 
 SECONDS = float(os.environ.get("MODEL_SECONDS", "300"))
 BOUNDS = {
-    "a claim for a machine that is off": [(1, 0, 0), (0, 1, 0), (1, 0, 1)],
+    "a claim for a machine that is off": [(1, 1, 0), (1, 0, 1)],
     "a ready machine": [(1, 1, 0), (1, 0, 1), (0, 1, 1)],
     "an unwanted machine": [(1, 1, 0), (1, 0, 1)],
     "an unwanted machine with a pod": [(1, 0, 1), (0, 1, 0)],
@@ -40,6 +40,7 @@ BOUNDS = {
     "an owner's machine outside its window": [(2, 0, 0)],
     "an owner's machine in use": [(2, 0, 0)],
     "an owner's machine on schedule": [(2, 0, 0), (1, 1, 0)],
+    "an owner's machine on schedule with a pod": [(2, 0, 0)],
     "an owner's machine that is reclaimed": [(1, 0, 1), (1, 1, 0)],
     "an owner's machine that has just returned": [(2, 0, 0), (0, 1, 0)],
     "a manually reclaimed machine": [(1, 0, 1)],

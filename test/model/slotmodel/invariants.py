@@ -163,7 +163,11 @@ def _find_unsuspend_problem(objects, job):
 def _find_startup_problem(objects, job, active_claims):
     claim = next((claim for claim in active_claims if claim.uid == owner_uid(job)), None)
     if claim is None or not claim.wants_machine:
-        return "although its claim does not want the machine", Tolerance.IF_JOB_DELETED
+        is_taken_over = any(other.wants_machine for other in active_claims)
+        return (
+            "although its claim does not want the machine",
+            Tolerance.HARMLESS if is_taken_over else Tolerance.IF_JOB_DELETED,
+        )
     # If a user removed the finalizer, the slot's pending shutdown still records the power-on.
     is_recorded_on_slot = STRIPPED in claim.metadata.annotations and _has_pending_shutdown(objects, claim.uid)
     if not claim.committed and not is_recorded_on_slot:

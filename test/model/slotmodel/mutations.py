@@ -152,6 +152,12 @@ def _ignore_reclaim_in_decisions(patch):
         _remove_from(guards, name, guards.reclaimed)(patch)
 
 
+def _forget_that_machine_was_running(patch):
+    """Let the claim time out, and remove the guard that keeps the machine on after that."""
+    patch.setattr(pause, "_may_have_been_powered_on", lambda *_: True)
+    _remove_from(guards, "SHUTDOWN_GUARDS", guards.claim_failed_while_running)(patch)
+
+
 def _ignore_claim_uid_in_uncached_check(patch):
     def first_blocker(inputs):
         claim = inputs.snapshot.owning_claim
@@ -286,8 +292,8 @@ def _end_foreign_claims(patch):
 
 
 MUTATIONS = {
-    "a claim that found its machine running has no timeout": Mutation(
-        _override(pause, "_may_have_been_powered_on", lambda *_: True),
+    "a claim that found its machine running never powers it off by failing": Mutation(
+        _forget_that_machine_was_running,
         CORDONED,
         intents=0,
         faults=0,
@@ -548,7 +554,7 @@ MUTATIONS = {
     ),
     "the kill switch removes the machine": Mutation(
         _remove_schedule_rule(ScheduleAction.REMOVE_FOR_KILL_SWITCH),
-        SCHEDULED,
+        SCHEDULED_WITH_POD,
         intents=1,
         faults=0,
         expected_violation="though the kill switch is on",
@@ -616,7 +622,7 @@ MUTATIONS = {
         expected_violation="no claim requests",
     ),
     "a schedule keeps a claim that was forced outside its window": Mutation(
-        _override(slot_backend, "_ignores_schedule", lambda _: False),
+        _override(slot_backend, "ignores_schedule", lambda _: False),
         WINDOW_OPENS,
         intents=2,
         faults=0,

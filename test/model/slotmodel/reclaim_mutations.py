@@ -30,6 +30,7 @@ OWNED = "an owner's machine"
 OFF = "an owner's machine that is off"
 IN_USE = "an owner's machine in use"
 SCHEDULED = "an owner's machine on schedule"
+SCHEDULED_WITH_POD = "an owner's machine on schedule with a pod"
 OWNED_AND_RECLAIMED = "an owner's machine that is reclaimed"
 RECLAIMED = "a manually reclaimed machine"
 JUST_RETURNED = "an owner's machine that has just returned"
@@ -126,7 +127,7 @@ RECLAIM_MUTATIONS = {
         _keep_handled_requests, OWNED, intents=1, faults=0, expected_violation="stays on its node"
     ),
     "a schedule is disabled only once for each request": Mutation(
-        _ignore_disabled_annotation, SCHEDULED, intents=2, faults=0, expected_violation="a second time"
+        _ignore_disabled_annotation, SCHEDULED_WITH_POD, intents=2, faults=0, expected_violation="a second time"
     ),
     "re-enabling a schedule does not end a manual reclaim": Mutation(
         _auto_return(was_reenabled), SCHEDULED, intents=2, faults=0, expected_violation="a manual reclaim ends"

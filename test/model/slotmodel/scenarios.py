@@ -45,7 +45,6 @@ def _ready():
         nodeName="n",
         jobName="a-startup",
         startedAt=timestamp_ago(OLDEST),
-        powerRequestedAt=timestamp_ago(OLDEST),
         readyAt=timestamp_ago(OLDEST),
         conditions=[{"type": "Ready", "status": "True"}, {"type": "MachineCommitted", "status": "True"}],
     )
@@ -283,6 +282,7 @@ STARTS = {
     "an owner's machine outside its window": lambda: _owned(_off_outside_window()),
     "an owner's machine in use": lambda: _owned(_in_use()),
     "an owner's machine on schedule": lambda: _owned(_on_schedule()),
+    "an owner's machine on schedule with a pod": lambda: workload.with_pod(_owned(_on_schedule())),
     "an owner's machine that is reclaimed": _just_reclaimed,
     "an owner's machine that has just returned": _just_returned,
     "a manually reclaimed machine": lambda: owner.with_reclaim(_ready()),
