@@ -40,7 +40,7 @@ def test_default_install_is_idempotent_accepts_samples_and_uninstalls(kubeconfig
     assert set(first.values()) == {"created"}
     again = apply_results(kubectl("apply", "-k", DEFAULT, kubeconfig=kubeconfig))
     assert again.keys() == first.keys()
-    assert set(again.values()) == {"unchanged"}
+    assert {name: result for name, result in again.items() if result != "unchanged"} == {}
     samples = str(ROOT / "config" / "samples")
     kubectl("apply", "-n", "homelab-pools", "-k", samples, kubeconfig=kubeconfig)
     listed = kubectl("get", "groups.infra.homecluster.dev", "-A", "-o", "name", kubeconfig=kubeconfig)

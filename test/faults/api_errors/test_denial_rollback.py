@@ -132,8 +132,8 @@ def test_denied_unsuspend_fails_claim_at_deadline_with_server_message(cluster, d
 
 @pytest.mark.requirement("FIELD-157")
 @pytest.mark.parametrize("restarted", [False, True])
-def test_drain_ends_at_timeout_when_listing_pods_is_denied(cluster, deny_requests, restarted):
-    cluster.apply_group(drain={"timeout": "120s"})
+def test_forced_drain_ends_at_timeout_when_listing_pods_is_denied(cluster, deny_requests, restarted):
+    cluster.apply_group(drain={"timeout": "120s", "onTimeout": "Force"})
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()
     deny_requests(lambda method, path, _: (method, path) == ("GET", "/api/v1/pods"))

@@ -432,14 +432,36 @@ def test_driver_killed_between_sequence_steps_does_not_leave_machine_on(cluster,
     assert job_commands(cluster) == ["on", "off"]
 
 
-def test_powered_on_machine_that_never_joins_is_reported_as_possibly_hung(redfish_cluster):
+@pytest.mark.parametrize("seconds_until_unclaim", [1, pytest.param(60, marks=pytest.mark.matrix)])
+def test_powered_on_machine_that_never_joins_is_reported_as_possibly_hung(redfish_cluster, seconds_until_unclaim):
     redfish_cluster.make_unbootable("m")
     redfish_cluster.call_in_loop(redfish_cluster.simulated_machine("m").press_button)
     redfish_cluster.run(5)
     claim = redfish_cluster.create_claim()
     redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=600)
     assert "already on. The machine may be hung" in redfish_cluster.refetch(claim).status.message
+    redfish_cluster.run(60)
+    assert redfish_cluster.condition(redfish_cluster.slot(), "NeedsHuman").reason == "LeftRunning"
+    assert job_commands(redfish_cluster) == [], "the operator did not power the machine on"
+
+    # Follow the condition's advice: claim the machine, then release that claim.
+    manual = redfish_cluster.create_manual_claim("again")
+    redfish_cluster.run(seconds_until_unclaim)
+    redfish_cluster.delete_claim(manual, "DeletedByHand")
     redfish_cluster.until("off", lambda: is_off_and_idle(redfish_cluster), within=600)
+    assert not redfish_cluster.condition(redfish_cluster.slot(), "NeedsHuman")
+
+
+@pytest.mark.slow
+def test_hung_machine_that_the_operator_powered_on_is_powered_off(redfish_cluster):
+    claim = redfish_cluster.claim_and_wait_until_ready()
+    redfish_cluster.set_behaviour("m", kubelet_hung=True)
+    redfish_cluster.until("gone", lambda: redfish_cluster.reason(claim) == "MachineGone", within=1200, step=30)
+    redfish_cluster.run(30)
+    claim = redfish_cluster.create_claim()
+    redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=600, step=10)
+    assert "already on. The machine may be hung" in redfish_cluster.refetch(claim).status.message
+    redfish_cluster.until("off", lambda: redfish_cluster.power() == "off", within=600, step=10)
 
 
 @pytest.mark.slow

@@ -4,6 +4,8 @@ Reproduces bug reports of other projects. See "Locks", "Cordons" and "Blocked dr
 docs/contributing/requirements/field-reports.md.
 """
 
+from datetime import timedelta
+
 import pytest
 from virtual.third_parties import add_foreign_lock
 
@@ -124,6 +126,9 @@ def test_lasting_manual_cordon_fails_the_boot_and_is_kept(cluster):
     claim = cluster.create_claim()
     cluster.until("Node registered", lambda: cluster.node() is not None)
     cordon(cluster)
+    cluster.run(300)
+    assert cluster.phase(claim) == "booting", "a cordon pauses the timeouts for 24 hours"
+    cluster.restart().clock.now = lambda: cluster.time.now() + timedelta(hours=24)
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=300)
     assert "cordon" in cluster.refetch(claim).status.message
     cluster.until("off", lambda: cluster.power() == "off")

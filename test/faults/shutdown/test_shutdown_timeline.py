@@ -251,7 +251,9 @@ class TestDrain:
         freeze = {"since": "2026-03-04T09:01:05Z", "until": "2026-03-04T09:01:20Z"}
         cluster.annotate(cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: json.dumps(freeze)})
         run_to(cluster, 6)
-        assert shutdown_record(cluster)["drainSince"] == "2026-03-04T09:01:20Z"
+        assert shutdown_record(cluster)["drainSince"] > freeze["until"], "the pause is stored, so it survives a crash"
+        run_to(cluster, 21)
+        assert shutdown_record(cluster)["drainSince"] == freeze["until"]
         run_to(cluster, 31)
         assert event_times(cluster, "ShutdownStarted") == [30]
 

@@ -30,6 +30,7 @@ def test_slot_and_schedule_are_ready_before_during_and_after_window(cluster):
     assert states_at("09:05") == ("False MachineNotReady", "False Progressing", "False")
     assert [state(claim) for claim in cluster.claims()] == ["False StartupJobCreated"]
     assert states_at("09:10") == ("True MachineReady", "True InIntendedState", "True")
+    cluster.create_pod("work")  # An empty node would get no grace period.
     cluster.client.patch(CoreNode, "node-m", None, MergePatch({"spec": {"unschedulable": True}}))
     assert states_at("09:12") == ("True NodeNotReady", "True InIntendedState", "False")
     assert states_at("09:21")[0] == "True GracePeriodActive"

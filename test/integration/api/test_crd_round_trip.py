@@ -153,6 +153,7 @@ FULL_OBJECTS = [
             drain=Drain(timeout=timedelta(seconds=90.5), on_timeout=OnDrainTimeout.FORCE),
             adopt_running_machines=True,
             node_objects="Keep",
+            manual_power_on={"keepFor": "2h"},
         ),
         status=GroupStatus(
             manager_away=[{"from": TIMESTAMP, "until": TIMESTAMP}],

@@ -46,12 +46,19 @@ def test_severity_depends_on_status_and_reason(types, kind, status, reason, expe
     assert types.severity(new_condition(kind, status, reason)) is expected
 
 
-@pytest.mark.parametrize("file", ["prometheus/rules.yaml", "components/grafana/homelab-autoscaler.json"])
-def test_alerts_and_dashboard_select_only_conditions_that_can_be_problems(file):
+@pytest.mark.parametrize(
+    ("file", "lasting_notices"),
+    [
+        # A paused startup is normal during an upgrade, so `doctor` passes. Its alert fires only after an hour.
+        ("prometheus/rules.yaml", {SlotCondition.STARTUP_PAUSED}),
+        ("components/grafana/homelab-autoscaler.json", set()),
+    ],
+)
+def test_alerts_and_dashboard_select_only_conditions_that_can_be_problems(file, lasting_notices):
     text = (Path(__file__).parents[3] / "config" / file).read_text()
     selectors = re.findall(r'slot_condition\{[^}]*condition=~?\\?"([\w|]+)', text)
     kinds = {SlotCondition(name) for selector in selectors for name in selector.split("|")}
     assert kinds
     assert {
         kind for kind in kinds if kind.polarity is not Polarity.PROBLEM_IF_TRUE and not kind.problem_reasons
-    } == set()
+    } == lasting_notices
