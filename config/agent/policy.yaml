@@ -11,6 +11,9 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     - apiGroups:
       - ''
@@ -21,6 +24,7 @@ spec:
       resources:
       - nodes
       - nodes/*
+      scope: '*'
   matchConditions:
   - name: is-agent
     expression: request.userInfo.username == 'system:serviceaccount:homelab-autoscaler-agent:reclaim-agent'

@@ -10,6 +10,9 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     - apiGroups:
       - infra.homecluster.dev
@@ -20,6 +23,7 @@ spec:
       - UPDATE
       resources:
       - nodes
+      scope: '*'
   matchConditions:
   - name: not-the-manager
     expression: request.userInfo.username != 'system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler'

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_autoscaler.install.roles import AGENT, MANAGER, InstallNamespaces, agent_roles
+from homelab_autoscaler.install.roles import AGENT, MANAGER, InstallNamespaces, agent_roles, policy_match
 from homelab_autoscaler.reclaim.config_map import AGENT_LABELS
 
 if TYPE_CHECKING:
@@ -90,11 +90,9 @@ def agent_policy() -> list[JsonObject]:
     allowed_keys = ", ".join(f"'{key}'" for key in AGENT_ANNOTATIONS)
     spec = {
         "failurePolicy": "Fail",
-        "matchConstraints": {
-            "resourceRules": [
-                {"apiGroups": [""], "apiVersions": ["*"], "operations": ["*"], "resources": ["nodes", "nodes/*"]}
-            ]
-        },
+        "matchConstraints": policy_match(
+            {"apiGroups": [""], "apiVersions": ["*"], "operations": ["*"], "resources": ["nodes", "nodes/*"]}
+        ),
         "matchConditions": [
             {
                 "name": "is-agent",

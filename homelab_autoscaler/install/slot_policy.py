@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.install.roles import MANAGER, InstallNamespaces
+from homelab_autoscaler.install.roles import MANAGER, InstallNamespaces, policy_match
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
@@ -35,7 +35,7 @@ def slot_policy(install: InstallNamespaces) -> list[JsonObject]:
     operator = f"system:serviceaccount:{install.manager}:{MANAGER}"
     policy = {
         "failurePolicy": "Fail",
-        "matchConstraints": {"resourceRules": [rule]},
+        "matchConstraints": policy_match(rule),
         "matchConditions": [{"name": "not-the-manager", "expression": f"request.userInfo.username != '{operator}'"}],
         "variables": [
             {

@@ -22,7 +22,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces
+from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces, policy_match
 from homelab_autoscaler.power.request import COMMAND, PROBE_COMMAND
 
 if TYPE_CHECKING:
@@ -283,7 +283,7 @@ def _uses_host_network(spec: str) -> JsonObject:
 
 def _match_resources(group: str, resources: list[str], operations: Sequence[str] = ("CREATE", "UPDATE")) -> JsonObject:
     rule = {"apiGroups": [group], "apiVersions": ["*"], "operations": list(operations), "resources": resources}
-    return {"failurePolicy": "Fail", "matchConstraints": {"resourceRules": [rule]}}
+    return {"failurePolicy": "Fail", "matchConstraints": policy_match(rule)}
 
 
 def _policy_and_binding(
@@ -299,9 +299,9 @@ def _policy_and_binding(
     `spec` is the policy's spec. `param_ref` and `object_selector` set the binding's fields of the same names.
     """
     name_requirement = {"key": "kubernetes.io/metadata.name", "operator": "In", "values": list(namespaces)}
-    match_resources: JsonObject = {"namespaceSelector": {"matchExpressions": [name_requirement]}}
-    if object_selector:
-        match_resources["objectSelector"] = object_selector
+    match_resources = policy_match(
+        namespaceSelector={"matchExpressions": [name_requirement]}, objectSelector=object_selector or {}
+    )
     binding: JsonObject = {"policyName": name}
     if param_ref:
         binding["paramRef"] = param_ref

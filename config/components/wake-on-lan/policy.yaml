@@ -10,6 +10,9 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     - apiGroups:
       - ''
@@ -21,6 +24,7 @@ spec:
       resources:
       - pods
       - pods/ephemeralcontainers
+      scope: '*'
   matchConditions:
   - name: spec-changed
     expression: request.operation != 'UPDATE' || object.spec != oldObject.spec
@@ -104,12 +108,14 @@ metadata:
 spec:
   policyName: homelab-autoscaler-pool-pods
   matchResources:
+    matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
       - key: kubernetes.io/metadata.name
         operator: In
         values:
         - homelab-pools
+    objectSelector: {}
   validationActions:
   - Deny
 ---
@@ -122,6 +128,9 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     - apiGroups:
       - ''
@@ -133,6 +142,7 @@ spec:
       resources:
       - pods
       - pods/ephemeralcontainers
+      scope: '*'
   matchConditions:
   - name: spec-changed
     expression: request.operation != 'UPDATE' || object.spec != oldObject.spec
@@ -190,12 +200,14 @@ metadata:
 spec:
   policyName: homelab-autoscaler-wake-pods
   matchResources:
+    matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
       - key: kubernetes.io/metadata.name
         operator: In
         values:
         - homelab-pools
+    objectSelector: {}
   validationActions:
   - Deny
 ---
@@ -211,6 +223,9 @@ spec:
     kind: Deployment
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     - apiGroups:
       - ''
@@ -220,6 +235,7 @@ spec:
       - CREATE
       resources:
       - pods
+      scope: '*'
   matchConditions:
   - name: uses-host-network
     expression: has(object.spec.hostNetwork) && object.spec.hostNetwork
@@ -243,6 +259,7 @@ spec:
     namespace: homelab-autoscaler-system
     parameterNotFoundAction: Deny
   matchResources:
+    matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
       - key: kubernetes.io/metadata.name
@@ -264,6 +281,9 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     - apiGroups:
       - batch
@@ -274,6 +294,7 @@ spec:
       - UPDATE
       resources:
       - jobs
+      scope: '*'
   matchConditions:
   - name: uses-host-network
     expression: has(object.spec.template.spec.hostNetwork) && object.spec.template.spec.hostNetwork
@@ -292,12 +313,14 @@ metadata:
 spec:
   policyName: homelab-autoscaler-wake-jobs
   matchResources:
+    matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
       - key: kubernetes.io/metadata.name
         operator: In
         values:
         - homelab-pools
+    objectSelector: {}
   validationActions:
   - Deny
 ---
@@ -310,6 +333,9 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
     - apiGroups:
       - ''
@@ -322,6 +348,7 @@ spec:
       - pods/exec
       - pods/portforward
       - pods/proxy
+      scope: '*'
   validations:
   - expression: 'false'
     message: exec, attach, port-forward and proxy are disabled in this namespace, because its pods can use hostNetwork
@@ -337,11 +364,13 @@ metadata:
 spec:
   policyName: homelab-autoscaler-pool-connections
   matchResources:
+    matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
       - key: kubernetes.io/metadata.name
         operator: In
         values:
         - homelab-pools
+    objectSelector: {}
   validationActions:
   - Deny

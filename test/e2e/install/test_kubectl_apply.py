@@ -50,6 +50,12 @@ def test_default_install_is_idempotent_accepts_samples_and_uninstalls(kubeconfig
     assert "homelab-autoscaler" not in left.stdout
 
 
+def test_optional_admission_policies_are_unchanged_by_second_apply(kubeconfig):
+    files = [f"--filename={ROOT}/config/{name}/policy.yaml" for name in ("agent", "components/wake-on-lan")]
+    kubectl("apply", *files, kubeconfig=kubeconfig)
+    assert set(apply_results(kubectl("apply", *files, kubeconfig=kubeconfig)).values()) == {"unchanged"}
+
+
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-8")
 @pytest.mark.parametrize("component", COMPONENTS)

@@ -6,6 +6,7 @@ the agent full permissions to test the policy alone.
 
 import copy
 import json
+from importlib.metadata import version
 
 import pytest
 import yaml
@@ -13,7 +14,7 @@ from installed.cluster import ROOT, kubectl
 from sandbox_helpers.raw_http import RawHttpClient
 
 from homelab_api import names
-from homelab_autoscaler.install.agent import AGENT_ANNOTATIONS, AGENT_POLICY_NAME, agent_objects
+from homelab_autoscaler.install.agent import AGENT_ANNOTATIONS, AGENT_POLICY_NAME, IMAGE, agent_objects
 from homelab_autoscaler.install.roles import AGENT, InstallNamespaces
 from homelab_autoscaler.runtime.testing import eventually
 
@@ -197,6 +198,6 @@ def test_pod_bound_token_is_limited_to_the_pods_node(agents, admin, http):
 
 def test_older_kernels_overlay_matches_generated_manifests():
     printed = kubectl("kustomize", str(ROOT / "config" / "agent-older-kernels")).stdout
-    expected = agent_objects(InstallNamespaces(), older_kernels=True)
+    expected = agent_objects(InstallNamespaces(), f"{IMAGE}:{version('homelab-autoscaler')}", older_kernels=True)
     key = lambda body: (body["kind"], body["metadata"].get("namespace", ""), body["metadata"]["name"])  # noqa: E731
     assert sorted(yaml.safe_load_all(printed), key=key) == sorted(expected, key=key)

@@ -238,6 +238,9 @@ spec:
     - expression: 'request.userInfo.username == ''system:serviceaccount:homelab-autoscaler-agent:reclaim-agent'''
       name: is-agent
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups:
           - ''
@@ -248,6 +251,7 @@ spec:
         resources:
           - nodes
           - 'nodes/*'
+        scope: '*'
   validations:
     - expression: 'request.operation == ''UPDATE'''
       message: 'the agent cannot create or delete nodes'

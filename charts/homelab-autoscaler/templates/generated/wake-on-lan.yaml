@@ -15,6 +15,9 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups:
           - ''
@@ -27,6 +30,7 @@ spec:
           - pods/exec
           - pods/portforward
           - pods/proxy
+        scope: '*'
   validations:
     - expression: 'false'
       message: 'exec, attach, port-forward and proxy are disabled in this namespace, because its pods can use hostNetwork (Helm value wakeOnLan.enabled). Use kubectl logs instead'
@@ -51,6 +55,9 @@ spec:
     - expression: 'request.operation != ''UPDATE'' || object.spec != oldObject.spec'
       name: spec-changed
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups:
           - ''
@@ -62,6 +69,7 @@ spec:
         resources:
           - pods
           - pods/ephemeralcontainers
+        scope: '*'
   validations:
     - expression: '!(has(object.spec.hostPID) && object.spec.hostPID) && !(has(object.spec.hostIPC) && object.spec.hostIPC)'
       message: 'pods in this namespace must meet Pod Security restricted, which requires no hostPID and no hostIPC'
@@ -139,6 +147,9 @@ spec:
     - expression: 'has(object.spec.hostNetwork) && object.spec.hostNetwork'
       name: uses-host-network
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups:
           - ''
@@ -148,6 +159,7 @@ spec:
           - CREATE
         resources:
           - pods
+        scope: '*'
   paramKind:
     apiVersion: apps/v1
     kind: Deployment
@@ -175,6 +187,9 @@ spec:
     - expression: 'has(object.spec.template.spec.hostNetwork) && object.spec.template.spec.hostNetwork'
       name: uses-host-network
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups:
           - batch
@@ -185,6 +200,7 @@ spec:
           - UPDATE
         resources:
           - jobs
+        scope: '*'
   validations:
     - expression: 'request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'' || request.operation == ''UPDATE'' && object.spec.template == oldObject.spec.template'
       message: 'only the operator can create or change Jobs that use hostNetwork in this namespace'
@@ -211,6 +227,9 @@ spec:
     - expression: 'has(object.spec.hostNetwork) && object.spec.hostNetwork'
       name: uses-host-network
   matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
     resourceRules:
       - apiGroups:
           - ''
@@ -222,6 +241,7 @@ spec:
         resources:
           - pods
           - pods/ephemeralcontainers
+        scope: '*'
   validations:
     - expression: 'request.operation == ''CREATE'''
       message: 'only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod cannot be modified'
@@ -266,12 +286,14 @@ metadata:
     helm.sh/resource-policy: keep
 spec:
   matchResources:
+    matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
         - key: kubernetes.io/metadata.name
           operator: In
           values:
             - '{{ .Values.pools.namespace }}'
+    objectSelector: {}
   policyName: homelab-autoscaler-pool-connections
   validationActions:
     - Deny
@@ -291,12 +313,14 @@ metadata:
     helm.sh/resource-policy: keep
 spec:
   matchResources:
+    matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
         - key: kubernetes.io/metadata.name
           operator: In
           values:
             - '{{ .Values.pools.namespace }}'
+    objectSelector: {}
   policyName: homelab-autoscaler-pool-pods
   validationActions:
     - Deny
@@ -316,6 +340,7 @@ metadata:
     helm.sh/resource-policy: keep
 spec:
   matchResources:
+    matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
         - key: kubernetes.io/metadata.name
@@ -348,12 +373,14 @@ metadata:
     helm.sh/resource-policy: keep
 spec:
   matchResources:
+    matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
         - key: kubernetes.io/metadata.name
           operator: In
           values:
             - '{{ .Values.pools.namespace }}'
+    objectSelector: {}
   policyName: homelab-autoscaler-wake-jobs
   validationActions:
     - Deny
@@ -373,12 +400,14 @@ metadata:
     helm.sh/resource-policy: keep
 spec:
   matchResources:
+    matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
         - key: kubernetes.io/metadata.name
           operator: In
           values:
             - '{{ .Values.pools.namespace }}'
+    objectSelector: {}
   policyName: homelab-autoscaler-wake-pods
   validationActions:
     - Deny
