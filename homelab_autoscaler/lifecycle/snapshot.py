@@ -393,8 +393,9 @@ class SlotSnapshot:
         command. A manual power-on ends the wait.
         """
         ended, record = self.shutdown_ended_at(), self.power_on_record
+        powered_on_at = record.since if record and record.is_manual else None
         # The record names a boot once a shutdown has begun, which orders two events in the same second.
-        if record and record.is_manual and not record.boot and ended and record.since and record.since >= ended:
+        if record and ended and powered_on_at and (powered_on_at > ended if record.boot else powered_on_at >= ended):
             return None
         if record is not None and record.lease_renewed_at:
             ended = _latest(ended, self._unless_in_future(record.since))  # Leave time for the next renewal.

@@ -203,7 +203,7 @@ def test_kept_node_is_uncordoned_and_untainted_on_next_boot(cluster):
 
 
 @pytest.mark.slow
-def test_running_kubelet_without_node_fails_one_boot_then_recovers(cluster):
+def test_running_kubelet_without_node_fails_one_boot_and_recovers_when_user_deletes_claim(cluster):
     cluster.add_machine(on=True)
     cluster.until("Node registered", lambda: cluster.node() is not None)
     cluster.kill_operator()
@@ -212,6 +212,10 @@ def test_running_kubelet_without_node_fails_one_boot_then_recovers(cluster):
     claim = cluster.create_claim()
     cluster.until("failed", lambda: cluster.phase(claim) == "failed", within=900)
     assert "did not register" in cluster.refetch(claim).status.message
+    cluster.run(60)
+    assert cluster.condition(cluster.slot(), SlotCondition.NEEDS_HUMAN).reason == "LeftRunning"
+    assert cluster.power() == "up", "the operator did not power the machine on"
+    cluster.delete_claim(claim, "DeletedByHand")
     cluster.until("off", lambda: cluster.power() == "off", within=300)
     cluster.run_autoscaler(1, 300)
     assert cluster.power() == "up"

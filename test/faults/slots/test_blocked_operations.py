@@ -192,6 +192,7 @@ def test_flapping_machine_is_powered_off_at_most_six_times_per_hour(cluster):
         cluster.run(5)
     began = cluster.seconds
     assert job_commands(cluster).count("off") == 6
+    assert "ShutdownAborted" not in cluster.reasons("m")
     assert cluster.reasons("m").count("PowerFlapping") >= 1
     cluster.until("the seventh power-off", lambda: job_commands(cluster).count("off") == 7, step=10)
     assert cluster.seconds - began >= 1500, "half an hour after the sixth"
