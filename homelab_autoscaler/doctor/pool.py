@@ -161,7 +161,10 @@ def check_node_objects(state: DoctorState) -> Iterator[Finding]:
             fix = "A storage system may delete the node's volumes. Set spec.nodeObjects of the Group to Auto."
             yield check.warning(sentence, subject, fix=fix)
         elif reason == StorageReason.UNKNOWN:
-            fix = "Check that the operator may list PersistentVolumes and get CSINodes, or set spec.nodeObjects."
+            fix = (
+                "The operator checks again while the machine is on. It needs permission to list PersistentVolumes and "
+                "get CSINodes. To decide yourself, set spec.nodeObjects of the Group."
+            )
             yield check.warning(sentence, subject, fix=fix)
         else:
             yield check.passed(sentence, subject)

@@ -53,6 +53,7 @@ _DRIVER_STARTUP_TIME: Final = timedelta(minutes=10)
 _VOLUME_LIST_MAX_AGE: Final = 60.0
 """Seconds for which all slots share one list of PersistentVolumes. A deletion always uses a new list."""
 _MAX_DETAIL_LENGTH: Final = 400
+_KEPT: Final = "the Node object is kept while the machine is off, because "
 
 
 class StorageReason(StrEnum):
@@ -107,26 +108,26 @@ class NodeRetention:
             return False
         if _policy(snapshot) is NodeObjects.DELETE:
             return True
-        return StorageFinding.read(snapshot.slot) is None and self._inspect(node, max_list_age=0) is None
+        return _stored_finding(snapshot.slot) is None and self._inspect(snapshot.slot, node, max_list_age=0) is None
 
     def assess(self, snapshot: SlotSnapshot) -> tuple[StorageFinding | None, Condition]:
         """Return the finding to store on the slot, and the slot's `NodeKept` condition.
 
         A running machine is inspected whatever the pool's setting is, because that can change while the machine is off.
         """
-        stored = finding = StorageFinding.read(snapshot.slot)
+        stored = finding = _stored_finding(snapshot.slot)
         node = snapshot.node
         if node is not None and _is_own_node(snapshot) and not snapshot.shutdown_record.in_progress:
             if snapshot.power is PowerState.ON:
-                current = self._inspect(node, _VOLUME_LIST_MAX_AGE)
+                current = self._inspect(snapshot.slot, node, _VOLUME_LIST_MAX_AGE)
                 stored = finding = current if _replaces(current, stored, snapshot) else stored
             elif stored is None and _policy(snapshot) is NodeObjects.AUTO and _configured_reason(snapshot) is None:
-                finding = self._inspect(node, _VOLUME_LIST_MAX_AGE)
+                finding = self._inspect(snapshot.slot, node, _VOLUME_LIST_MAX_AGE)
                 # Storing the finding ends the reads for a machine that is off. A failed read is repeated instead.
                 stored = None if finding is None or finding.reason is StorageReason.UNKNOWN else finding
         return stored, _condition(snapshot, finding)
 
-    def _inspect(self, node: CoreNode, max_list_age: float) -> StorageFinding | None:
+    def _inspect(self, slot: Node, node: CoreNode, max_list_age: float) -> StorageFinding | None:
         """Return the current finding. The driver comes first, because it is the only sign that a shutdown removes."""
         errors = []
         reason, detail = StorageReason.UNKNOWN, ""
@@ -142,6 +143,8 @@ class NodeRetention:
                 reason, detail = StorageReason.VOLUME, f"PersistentVolume {volume} is pinned to the node"
         except ApiError as error:
             errors.append(f"PersistentVolumes cannot be listed: {error.message}")
+        if _is_down_since_before_slot(node, slot):
+            errors.append("its CSI drivers are unknown until the machine has booted")
         if not detail and errors:
             detail = f"the node may have local storage, and {errors[0]}"
         return StorageFinding(reason, sanitize_message(detail, _MAX_DETAIL_LENGTH)) if detail else None
@@ -168,6 +171,24 @@ class NodeRetention:
             volumes = self._volumes
         pinned = (volume.name for volume in volumes if any(_pins(term, node) for term in volume.node_terms))
         return min(pinned, default=None)
+
+
+def _stored_finding(slot: Node) -> StorageFinding | None:
+    """Return the slot's stored finding. `kubectl replace` removes the annotation, but not the `NodeKept` condition."""
+    reported = (
+        StorageFinding(StorageReason.DRIVER, sanitize_message(entry.message.removeprefix(_KEPT), _MAX_DETAIL_LENGTH))
+        for entry in slot.status.conditions
+        if (entry.type, entry.reason) == (SlotCondition.NODE_KEPT, StorageReason.DRIVER)
+    )
+    return StorageFinding.read(slot) or next(reported, None)
+
+
+def _is_down_since_before_slot(node: CoreNode, slot: Node) -> bool:
+    """Return whether the Node stopped being Ready before the slot was created, so its drivers were never inspected."""
+    ready, created_at = node.condition("Ready"), slot.metadata.creation_timestamp
+    if ready is None or ready.status == "True" or ready.last_transition_time is None or created_at is None:
+        return False
+    return ready.last_transition_time < created_at
 
 
 def _may_identify_node(label_key: str) -> bool:
@@ -235,8 +256,7 @@ def _condition(snapshot: SlotSnapshot, finding: StorageFinding | None) -> Condit
         kept = finding.reason, finding.detail
     if kept is not None:
         reason, clause = kept
-        message = f"the Node object is kept while the machine is off, because {clause}"
-        return new_condition(SlotCondition.NODE_KEPT, True, reason, message)
+        return new_condition(SlotCondition.NODE_KEPT, True, reason, _KEPT + clause)
     if _policy(snapshot) is NodeObjects.AUTO:
         reason, clause = "NoLocalStorage", "no node-local storage has been found"
     elif finding is None or finding.reason is StorageReason.UNKNOWN:

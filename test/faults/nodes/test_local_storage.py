@@ -5,6 +5,7 @@ from virtual.denials import RBAC_DENIAL, RequestDenier, RequestPattern
 
 from homelab_api import names
 from homelab_api.core import CoreNode, CSINode, PersistentVolume, VolumeAttachment
+from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -143,6 +144,39 @@ def test_volume_that_appears_during_drain_keeps_node_until_it_is_deleted(cluster
     cluster.client.delete(PersistentVolume, "data")
     power_off(cluster, claim)
     assert outcome(cluster) == DELETED
+
+
+def replace_slot(cluster):
+    """Remove all annotations, as `kubectl replace` does."""
+    cluster.annotate(cluster.slot(), dict.fromkeys(cluster.slot().metadata.annotations))
+
+
+def recreate_slot(cluster):
+    cluster.client.delete(Node, "m", "lab")
+    cluster.until("deleted", lambda: cluster.slot() is None)
+    cluster.client.create_json(Node, cluster.slot_body("m"), "lab")
+
+
+@pytest.mark.requirement("STORAGE-12")
+@pytest.mark.parametrize(("change", "reason"), [(replace_slot, "StorageDriver"), (recreate_slot, "StorageUnknown")])
+def test_node_with_driver_survives_loss_of_stored_answer(cluster, change, reason):
+    claim = boot(cluster)
+    add_driver(cluster)
+    uid = cluster.node().uid
+    power_off(cluster, claim, lambda: remove_driver(cluster))
+    change(cluster)
+    cluster.run(5)
+    assert outcome(cluster) == (True, reason)
+    boot(cluster)
+    assert cluster.node().uid == uid
+
+
+@pytest.mark.requirement("STORAGE-12")
+def test_node_with_driver_survives_replacement_of_slot_during_drain(cluster):
+    claim = boot(cluster)
+    add_driver(cluster)
+    power_off(cluster, claim, lambda: (remove_driver(cluster), replace_slot(cluster)))
+    assert outcome(cluster) == (True, "StorageDriver")
 
 
 @pytest.mark.slow
