@@ -150,6 +150,14 @@ spec:
             summary: Machine {{ $labels.slot }} stays on because its drain is blocked
             description: A PodDisruptionBudget is a common cause. Run "homelab-autoscaler explain {{ $labels.slot }}" to see what blocks the drain and how to force it.
             runbook_url: docs/reference/reasons.md#drainblocked
+        - alert: HomelabAutoscalerRemovalBlocked
+          expr: max by (schedule) (homelab_autoscaler_schedule_removal_blocked) == 1
+          for: 1h
+          labels: {severity: warning}
+          annotations:
+            summary: The Cluster API machine of ScheduledMachine {{ $labels.schedule }} cannot be removed
+            description: A PodDisruptionBudget is a common cause. The ScheduledMachine's MachineReady condition shows what blocks the removal.
+            runbook_url: docs/guides/monitoring.md#removalblocked
         - alert: HomelabAutoscalerStartupPaused
           expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="StartupPaused"}) == 1
           for: 1h

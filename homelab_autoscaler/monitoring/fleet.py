@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from prometheus_client.registry import Collector
 
+from homelab_api.fivespot.v1alpha1 import MachineCondition, MachineReason
 from homelab_api.v2alpha1 import Call, SlotCondition, SlotPhase
 from homelab_autoscaler.lifecycle.node.powered_off import is_suspended
 from homelab_autoscaler.lifecycle.power_status.wording import POWER_REASONS
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
     from prometheus_client import Metric
 
     from homelab_api.core import CoreNode
+    from homelab_api.fivespot.v1alpha1 import ScheduledMachine
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
     from homelab_autoscaler.monitoring.energy import LabeledSlot
 
@@ -54,6 +56,7 @@ class PoolLabel:
 
 
 _SLOT_CONDITION_TYPES = frozenset(SlotCondition)
+_REMOVAL_BLOCKED_REASONS = frozenset({MachineReason.DRAIN_TIMED_OUT, MachineReason.DELETION_STUCK})
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,6 +78,7 @@ class FleetSnapshot:
     leader_period: tuple[datetime, datetime] | None = None
     nodes: Sequence[CoreNode] = ()
     nodes_without_agent: Sequence[str] = ()
+    schedules: Sequence[ScheduledMachine] = ()
 
 
 class FleetCollector(Collector):
@@ -102,6 +106,7 @@ class FleetCollector(Collector):
             ("node",),
             (((node,), 1) for node in fleet.nodes_without_agent),
         )
+        yield _removal_blocked_metric(fleet.schedules)
 
 
 def _state_metrics(slots: Sequence[LabeledSlot]) -> Iterator[Metric]:
@@ -145,6 +150,20 @@ def _powered_off_metric(slots: Sequence[LabeledSlot], nodes: Sequence[CoreNode])
             ((*slot_labels, slot.spec.kubernetes_node_name), 1)
             for slot_labels, slot in slots
             if slot.spec.kubernetes_node_name in powered_off
+        ),
+    )
+
+
+def _removal_blocked_metric(schedules: Sequence[ScheduledMachine]) -> Metric:
+    return _gauge(  # Prometheus would rename a label called `namespace`.
+        "schedule_removal_blocked",
+        "1 for each ScheduledMachine (NAMESPACE/NAME) whose Cluster API machine cannot be drained or deleted",
+        ("schedule",),
+        (
+            ((f"{schedule.namespace}/{schedule.name}",), 1)
+            for schedule in schedules
+            for condition in schedule.status.conditions
+            if condition.type == MachineCondition.MACHINE_READY and condition.reason in _REMOVAL_BLOCKED_REASONS
         ),
     )
 

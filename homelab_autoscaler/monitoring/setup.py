@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from homelab_api.core import CoreNode, Job
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.monitoring.activity import ActivityMetrics, ActivityRecorder
 from homelab_autoscaler.monitoring.fleet import FleetCollector, FleetSnapshot, PoolLabel
@@ -31,6 +32,7 @@ def add_machine_metrics(manager: Manager, namespace: str | None, nodes_without_a
     claims = cache.require_informer(NodeClaim)
     nodes = cache.require_informer(CoreNode)
     jobs = cache.require_informer(Job)
+    schedules = cache.require_informer(ScheduledMachine)
 
     def read_fleet() -> FleetSnapshot:
         if not manager.leadership.is_leader():
@@ -48,6 +50,7 @@ def add_machine_metrics(manager: Manager, namespace: str | None, nodes_without_a
             leader_period,
             nodes.lister.list(),
             tuple(nodes_without_agent),
+            schedules.lister.list(),
         )
 
     recorder = ActivityRecorder(

@@ -71,6 +71,9 @@ CASES = {
     **{name: slot_case(name, 15) for name in ("PowerUnknown", "InvalidSlot", "UnknownGroup", "RequestDenied")},
     **{name: slot_case(name, 5) for name in ("WrongMachine", "Protected")},
     "DrainBlocked": slot_case("DrainBlocked", 60),
+    "RemovalBlocked": manager_case(
+        'homelab_autoscaler_schedule_removal_blocked{schedule="lab/web"}', 60, {"schedule": "lab/web"}, "1x90", "1x30"
+    ),
     "StartupPaused": slot_case("StartupPaused", 60),
     "PoweredOff": manager_case(
         'homelab_autoscaler_node_powered_off{group="pool",slot="m",node="node-m"}',

@@ -11,6 +11,7 @@ import orjson
 import pytest
 from capi.backend_harness import scheduled_machine_body
 from capi.cluster import CapiCluster
+from virtual.metrics import MetricsProbe
 from virtual.operator import OperatorKilled
 from virtual.request_hooks import RequestHook
 
@@ -39,6 +40,20 @@ def test_status_records_last_scheduled_time(cluster):
     begun = cluster.time.now()
     cluster.start_machine()
     assert cluster.scheduled_machine("web").status.last_scheduled_time == begun
+
+
+def test_drain_that_outlasts_its_timeout_is_exported_for_the_alert(cluster):
+    cluster.start_machine(gracefulShutdownTimeout="0s", nodeDrainTimeout="10s")
+    metrics = MetricsProbe(cluster)
+    cluster.create_pod("database", "web")
+    cluster.create_pdb("database", {"app": "database"})
+    cluster.client.delete(ScheduledMachine, "web", "lab")
+    cluster.run(5)
+    assert metrics["schedule_removal_blocked"] == {}
+    cluster.run(10)
+    assert metrics["schedule_removal_blocked"] == {"lab/web": 1}
+    cluster.client.delete(Pod, "database", "lab")
+    cluster.until("the drain has finished", lambda: not metrics["schedule_removal_blocked"], within=60)
 
 
 @pytest.mark.requirement("RECLAIM-11")

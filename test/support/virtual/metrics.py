@@ -3,6 +3,7 @@
 from prometheus_client import CollectorRegistry
 
 from homelab_api.core import CoreNode, Job
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
 from homelab_autoscaler.monitoring.activity import ActivityMetrics, ActivityRecorder
 from homelab_autoscaler.monitoring.fleet import FleetCollector, FleetSnapshot, PoolLabel
@@ -14,7 +15,7 @@ class MetricsProbe:
     def __init__(self, cluster, *, is_leader=True):
         operator = cluster.operator
         groups, slots, claims, jobs = map(operator.cache.lister, (Group, Node, NodeClaim, Job))
-        nodes = operator.cache.lister(CoreNode)
+        nodes, schedules = map(operator.cache.lister, (CoreNode, ScheduledMachine))
         activity = ActivityMetrics()
         observer = ActivityRecorder(
             activity=activity,
@@ -35,7 +36,11 @@ class MetricsProbe:
         self.registry = CollectorRegistry()
         self.registry.register(activity)
         self.registry.register(
-            FleetCollector(lambda: FleetSnapshot(groups.list(), slots.list(), claims.list(), nodes=nodes.list()))
+            FleetCollector(
+                lambda: FleetSnapshot(
+                    groups.list(), slots.list(), claims.list(), nodes=nodes.list(), schedules=schedules.list()
+                )
+            )
         )
 
     def samples(self):

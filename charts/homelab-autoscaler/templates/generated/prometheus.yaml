@@ -196,6 +196,15 @@ spec:
           for: '1h'
           labels:
             severity: warning
+        - alert: HomelabAutoscalerRemovalBlocked
+          annotations:
+            description: 'A PodDisruptionBudget is a common cause. The ScheduledMachine''s MachineReady condition shows what blocks the removal.'
+            runbook_url: 'docs/guides/monitoring.md#removalblocked'
+            summary: 'The Cluster API machine of ScheduledMachine {{ "{{" }} $labels.schedule }} cannot be removed'
+          expr: 'max by (schedule) (homelab_autoscaler_schedule_removal_blocked) == 1'
+          for: '1h'
+          labels:
+            severity: warning
         - alert: HomelabAutoscalerStartupPaused
           annotations:
             description: 'The machine is powered off 24 hours after the cordon. Finish the upgrade or maintenance, then uncordon the node.'
