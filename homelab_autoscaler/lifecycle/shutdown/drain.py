@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.conditions import new_condition
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import OnDrainTimeout, SlotCondition
+from homelab_autoscaler.claim.transitions import demands_power_off
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.patches import (
     drain_patch_with_fallbacks,
@@ -245,10 +246,9 @@ class ShutdownDrainer:
             node, error = self._nodes.try_apply(node, patch)
             if error is None:
                 if was_uncordoned and node.spec.unschedulable:
-                    message = (
-                        f"node {node.name} was uncordoned during its drain, so the operator cordoned it again. To keep "
-                        f"the machine on, run `homelab-autoscaler claim {snapshot.slot.name}`"
-                    )
+                    message = f"node {node.name} was uncordoned during its drain, so the operator cordoned it again"
+                    if snapshot.owning_claim is None or not demands_power_off(snapshot.owning_claim):
+                        message += f". To keep the machine on, run `homelab-autoscaler claim {snapshot.slot.name}`"
                     self._recorder.event(snapshot.slot, "Warning", events.CORDON_RESTORED, message)
                 break  # The fallbacks are only for denials.
             first_error = first_error or error

@@ -248,6 +248,20 @@ def test_uncordon_during_drain_is_reverted_and_reported(cluster):
     assert_shutdown_completes(cluster, claim)
 
 
+@pytest.mark.parametrize(("end_reason", "suggests_claim"), [("NodeDeleted", True), ("DeletedByHand", False)])
+def test_restored_cordon_suggests_a_claim_only_if_that_stops_the_drain(cluster, end_reason, suggests_claim):
+    cluster.add_machine(boot_seconds=3)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.create_pod("app")
+    cluster.create_pdb("app", {"app": "app"})
+    cluster.delete_claim(claim, end_reason)
+    cluster.run(2)
+    uncordon(cluster)
+    cluster.run(3)
+    (event,) = [entry for entry in cluster.reported if entry.reason == "CordonRestored"]
+    assert ("homelab-autoscaler claim" in event.message) is suggests_claim
+
+
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-151")
 def test_repeatedly_removing_drain_markers_does_not_extend_timeout(cluster):
