@@ -70,8 +70,11 @@ class DenialReporter:
 
     def report(self, key: DenialKey) -> float | None:
         """Update the conditions and events of a slot and its claim. Return seconds until a retry, or None."""
-        denials = self._denials.visible_denials(key)
         slot = self._slots.get(key.name, key.namespace)
+        if slot is not None and slot.metadata.creation_timestamp is not None:
+            # Older denials belong to a deleted slot of the same name.
+            self._denials.forget_before(key, slot.metadata.creation_timestamp)
+        denials = self._denials.visible_denials(key)
         owning_claim = find_owning_claim(self._claims.by_index(INDEX_SLOT, f"{key.namespace}/{key.name}"))
         claim = claim_if_responsible(owning_claim)  # None if the owning claim is finished with the machine.
         if denials or key in self._published:  # With no denials left, the call only resets `_published`.

@@ -307,6 +307,11 @@ class ApiDenials:
             )
         self.on_change(denial_key)
 
+    def forget_before(self, denial_key: DenialKey, at: datetime) -> None:
+        """Remove the key's denials that began before `at`."""
+        if denial_key in self._by_key:
+            self._remove_matching(denial_key, lambda _, denial: denial.since < at)
+
     def _remove_matching(self, denial_key: DenialKey, predicate: Callable[[_RequestKey, ApiDenial], bool]) -> None:
         with self._lock:
             denials = self._by_key.get(denial_key, {})
