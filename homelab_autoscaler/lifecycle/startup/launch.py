@@ -16,6 +16,7 @@ from homelab_api.conditions import new_condition
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimCondition, ClaimPhase, NodeClaim, PowerState, Reason
 from homelab_autoscaler.claim.deadlines import awaits_startup_retry
+from homelab_autoscaler.claim.manual_request import is_open_ended
 from homelab_autoscaler.lifecycle import conditions, events, power_on
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect
 from homelab_autoscaler.lifecycle.jobs.client import JobNameConflictError
@@ -240,9 +241,23 @@ def is_stale_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) ->
 
     The heartbeat must have stopped, because a running kubelet does not register again.
     """
-    if snapshot.power is PowerState.ON or not deps.node_deleter.may_delete_before_boot(snapshot, node):
+    if snapshot.power is PowerState.ON or _may_keep_running(snapshot):
+        return False
+    if not deps.node_deleter.may_delete_before_boot(snapshot, node):
         return False
     return deps.heartbeats.read(node, verify_lease=True) is Heartbeat.STOPPED
+
+
+def _may_keep_running(snapshot: SlotSnapshot) -> bool:
+    """Return whether the machine may only be disconnected, and would not be powered off if its claim fails.
+
+    Without that power cycle, its kubelet would never register a deleted Node again.
+    """
+    claim, record = snapshot.owning_claim, snapshot.power_on_record
+    if record is not None and record.is_manual:
+        return True
+    is_renewal = claim is not None and claim.is_successor and is_open_ended(claim)
+    return is_renewal and not snapshot.shutdown_succeeded_since_boot
 
 
 def _try_delete_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:

@@ -75,6 +75,18 @@ def test_machine_that_returns_after_a_power_cut_is_claimed_and_never_powered_off
     assert job_commands(cluster) == ["on"]
 
 
+@pytest.mark.requirement("HANDOVER-10", "STORAGE-4")
+def test_machine_rejoins_after_a_network_partition_that_outlasts_its_claim(cluster):
+    cluster.add_machine(boot_seconds=3)
+    first = cluster.claim_and_wait_until_ready(call=Call.MANUAL)
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.until("the renewal tried a startup", lambda: job_commands(cluster) == ["on", "on"], step=30)
+    assert cluster.reason(first) == "MachineGone"
+    cluster.set_behaviour("m", kubelet_hung=False)
+    cluster.until("ready", lambda: [claim.phase for claim in active(cluster)] == ["ready"], within=90)
+    assert job_commands(cluster) == ["on", "on"]
+
+
 @pytest.mark.requirement("HANDOVER-9", "HANDOVER-12")
 def test_renewals_back_off_keep_counting_and_are_reported(cluster, capsys):
     exhaust(cluster)

@@ -253,6 +253,23 @@ def test_claim_keeps_waiting_while_machine_reboots(cluster, call, boot_seconds, 
     cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=90)
 
 
+@pytest.mark.requirement("STORAGE-4")
+def test_waiting_machine_keeps_its_node_and_cordon_during_a_long_network_partition(cluster):
+    start_machine_without_slot(cluster)
+    claim = create_slot_and_claim(cluster)
+    cluster.run(30)
+    node_uid = cluster.node().uid
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.until("a startup was tried", cluster.commands, step=30)
+    cluster.set_behaviour("m", kubelet_hung=False)
+    cluster.run(30)
+    node = cluster.node()
+    assert node is not None
+    assert (node.uid, node.spec.unschedulable) == (node_uid, True)
+    set_cordon(cluster, cordoned=False)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=90)
+
+
 @pytest.mark.requirement("PAUSE-8")
 @pytest.mark.matrix
 @pytest.mark.parametrize("not_ready_first", [True, False])
