@@ -112,10 +112,8 @@ def _power_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
     elif ready is not None and ready.status == "False":
         # Only a running kubelet writes Ready=False. Once it stops, the node lifecycle controller writes Unknown.
         yield Obstacle(ObstacleKind.KUBELET_ALIVE, "its kubelet is still sending heartbeats")
-    elif inputs.node is not None and has_foreign_cordon(inputs.node) and inputs.slot.keeps_node(inputs.group):
-        # The cordon would outlast the boot, so the machine could not accept pods.
-        message = f"its node is cordoned. To use the machine, run `kubectl uncordon {inputs.node.name}`"
-        yield Obstacle(ObstacleKind.CORDONED, message)
+    elif cordon := find_cordon_obstacle(inputs.slot, inputs.group, inputs.node):
+        yield cordon
     if any(not job.finished for job in inputs.jobs):
         yield Obstacle(ObstacleKind.JOB_RUNNING, "one of its Jobs is still running")
     if any(has_pending_shutdown(claim, inputs) for claim in inputs.claims):
@@ -123,6 +121,14 @@ def _power_obstacles(inputs: AvailabilityInput) -> Iterator[Obstacle]:
     if find_orphaned_shutdown(inputs.slot, inputs.claims, inputs.jobs) is not None:
         message = "it may still be on from a claim that no longer exists"
         yield Obstacle(ObstacleKind.SHUTDOWN_PENDING, message)
+
+
+def find_cordon_obstacle(slot: Node, group: Group | None, node: CoreNode | None) -> Obstacle | None:
+    """Return an obstacle if a foreign cordon would outlast the boot, so that the machine could not accept pods."""
+    if node is None or not has_foreign_cordon(node) or not slot.keeps_node(group):
+        return None
+    message = f"its node is cordoned. To use the machine, run `kubectl uncordon {node.name}`"
+    return Obstacle(ObstacleKind.CORDONED, message)
 
 
 def has_pending_shutdown(claim: NodeClaim, inputs: AvailabilityInput) -> bool:

@@ -25,15 +25,16 @@ from homelab_api.v2alpha1 import (
     SlotCondition,
 )
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
+from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.manual_request import carries_request, find_claim_to_renew
 from homelab_autoscaler.claim.sources import ADOPTION, source_of
 from homelab_autoscaler.claim.transitions import can_hand_over
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.display_status import display_status
 from homelab_autoscaler.lifecycle.guard_types import GuardInput, OperatorState
-from homelab_autoscaler.lifecycle.guards import powered_on_by_owner, protected_node
+from homelab_autoscaler.lifecycle.guards import kept_on, powered_on_by_owner, protected_node
 from homelab_autoscaler.lifecycle.node.patches import has_grace_cordon
-from homelab_autoscaler.lifecycle.pause import cordon_pause_end
+from homelab_autoscaler.lifecycle.pause import cordon_pause_end, found_machine_running
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
     claim_drain_timeout,
@@ -42,6 +43,8 @@ from homelab_autoscaler.lifecycle.shutdown.drain_policy import (
 )
 from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
+from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
+from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.views.explain_details import blocking_message, detail_lines
 from homelab_autoscaler.views.models import Action, Deadline, Explanation, Line
@@ -155,7 +158,7 @@ def _summary(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings) 
         DisplayStatus.OFF: f"is off because {unclaimed}.",
         DisplayStatus.PENDING: (
             f"is claimed and was already on. {not_ready or 'The operator is checking that its node can accept pods.'}"
-            if is_on
+            if is_on or found_machine_running(snapshot)
             else f"is waiting to be powered on because {requested}. {blocker}"
         ),
         DisplayStatus.BOOTING: f"is booting because {requested}. {_describe_boot(snapshot)}",
@@ -214,13 +217,16 @@ def _next_step(snapshot: SlotSnapshot, status: DisplayStatus, closed_schedule: C
     stays_off = "It stays off until Cluster Autoscaler, a schedule or a user claims it."
     if snapshot.slot.spec.paused:
         stays_off = "It stays off. Its slot is paused (spec.paused), so it is not offered for new claims."
+    elif cordon := find_cordon_obstacle(snapshot.slot, snapshot.group, snapshot.node):
+        stays_off = f"It stays off and is not offered for new claims, because {cordon.message}."
     elif closed_schedule is not None:
         stays_off = _sentence(closed_schedule.message)
     stays_on = _describe_end_of_claim(snapshot)
     becomes_ready = "It becomes Ready as soon as its node can accept pods."
+    is_running = snapshot.power is PowerState.ON or found_machine_running(snapshot)
     return {
         DisplayStatus.OFF: stays_off,
-        DisplayStatus.PENDING: becomes_ready if snapshot.power is PowerState.ON else "The operator powers it on.",
+        DisplayStatus.PENDING: becomes_ready if is_running else "The operator powers it on.",
         DisplayStatus.BOOTING: becomes_ready,
         DisplayStatus.READY: stays_on,
         DisplayStatus.CORDONED: (
@@ -270,13 +276,8 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
     if is_booting and claim is not None and claim.spec.deadline_at:
         yield Deadline(claim.spec.deadline_at, "The claim fails if the node is not ready by then.")
     if claim is not None and claim.wants_machine and claim.spec.expires_at:
-        expires_at = claim.spec.expires_at
-        is_frozen_then = freeze is not None and (freeze.until is None or freeze.until > expires_at)
-        inputs = GuardInput(Operation.SHUTDOWN_NODE, snapshot, settings, OperatorState(), claim.uid)
-        if is_frozen_then or protected_node(inputs) or powered_on_by_owner(inputs):
-            yield Deadline(expires_at, "The claim expires. The machine stays on while its shutdown is blocked.")
-        else:
-            yield Deadline(expires_at, "The claim expires, and the machine is drained and powered off.")
+        at_expiry = replace(snapshot, now=max(snapshot.now, claim.spec.expires_at))
+        yield Deadline(claim.spec.expires_at, _describe_expiry(at_expiry, claim.uid, settings))
     drain_spec, drain_start = effective_drain_spec(snapshot), current_drain_start(snapshot)
     if status is DisplayStatus.DRAINING and drain_start and not snapshot.is_recorded_as_owners:
         field = "drain.timeout of the pool" if claim_drain_timeout(snapshot) is None else "drainTimeout of the claim"
@@ -289,6 +290,17 @@ def _deadlines(snapshot: SlotSnapshot, status: DisplayStatus, settings: Settings
     backoff_until = exhausted_until(last_claim, settings) if is_exhausted(last_claim, snapshot.now, settings) else None
     if backoff_until and (claim is None or claim.phase is not ClaimPhase.READY):
         yield Deadline(backoff_until, "The backoff after its failed boots ends, and it is offered for claims again.")
+
+
+def _describe_expiry(at_expiry: SlotSnapshot, claim_uid: str, settings: Settings) -> str:
+    """Return what happens when the claim expires. `at_expiry` is the snapshot with its time advanced to the expiry."""
+    is_scheduled = SlotSchedules(ScheduleStateCache()).is_claim_due(at_expiry.schedules, at_expiry.now)
+    if is_scheduled and not at_expiry.slot.spec.paused:
+        return "The claim expires. The machine stays on, because its schedule requests it then."
+    inputs = GuardInput(Operation.SHUTDOWN_NODE, at_expiry, settings, OperatorState(), claim_uid)
+    if at_expiry.freeze is not None or any(guard(inputs) for guard in (kept_on, protected_node, powered_on_by_owner)):
+        return "The claim expires. The machine stays on while its shutdown is blocked."
+    return "The claim expires, and the machine is drained and powered off."
 
 
 def _actions(

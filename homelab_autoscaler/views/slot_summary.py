@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import ClaimPhase, DisplayStatus, Group, Node, NodeClaim, SlotCondition
+from homelab_autoscaler.claim.availability import find_cordon_obstacle
 from homelab_autoscaler.claim.manual_request import find_claim_to_renew
 from homelab_autoscaler.claim.sources import ADOPTION, source_of
 from homelab_autoscaler.lifecycle.conditions import STILL_REQUESTED
@@ -146,6 +147,8 @@ def _blocking_reason(slot: Node, claim: NodeClaim | None) -> str:
 def _off_reason(machine: MachineObjects, slot_schedules: SlotSchedules) -> str:
     if machine.slot.spec.paused:
         return "paused, so it is not offered for claims"
+    if cordon := find_cordon_obstacle(machine.slot, machine.group, machine.node):
+        return f"not offered for claims, because {cordon.message}"
     closed_schedule = slot_schedules.find_closed(machine.schedules, machine.at)
     if closed_schedule is not None:
         return closed_schedule.message

@@ -14,6 +14,8 @@ from homelab_api.v2alpha1 import Call, Group, Node, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as explain_command
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.views.slot_summary import summarize_slots
+from homelab_autoscaler.views.snapshot import read_pool_snapshot
 
 pytestmark = pytest.mark.faults
 
@@ -156,3 +158,45 @@ def test_expiry_announces_no_shutdown_that_a_guard_would_block(cluster, explain,
     else:
         patch_node(cluster, {"metadata": {"labels": {"node-role.kubernetes.io/control-plane": ""}}})
     assert "The claim expires. The machine stays on" in " ".join(explain("m").split())
+
+
+def test_expiry_announces_no_shutdown_inside_a_window_of_the_schedule(cluster, explain):
+    cluster.claim_and_wait_until_ready(call=Call.MANUAL, expires_at=cluster.clock.now() + timedelta(hours=1))
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "11:00"}]})
+    assert "The machine stays on, because its schedule requests it then" in explain("m")
+    cluster.apply_schedule(mode="OnDemand")
+    assert "The claim expires, and the machine is drained" in explain("m")
+
+
+def test_expiry_announces_no_shutdown_while_a_manual_power_on_keeps_the_machine_on(cluster, explain):
+    cluster.apply_group(manualPowerOn={"keepFor": "2h"})
+    cluster.press_power_button()
+    cluster.until("ready", lambda: [claim.phase for claim in cluster.claims()] == ["ready"], step=10)
+    assert "The claim expires, and the machine is drained" in explain("m")
+    cluster.apply_group(manualPowerOn={"keepFor": "3h"})
+    assert "The claim expires. The machine stays on" in explain("m")
+
+
+def test_claim_that_waits_for_a_reboot_announces_no_power_on(cluster, explain):
+    cluster.add_machine("up", on=True, create_slot=False, boot_seconds=5.0)
+    cluster.run(15)
+    cluster.client.patch(CoreNode, "node-up", None, MergePatch({"spec": {"unschedulable": True}}))
+    cluster.apply_group(adoptRunningMachines=True)
+    cluster.client.create_json(Node, cluster.slot_body("up"), "lab")
+    cluster.run(15)
+    cluster.set_behaviour("up", kubelet_hung=True)
+    cluster.run(90)
+    explanation = json.loads(explain("up", "-o", "json"))
+    assert explanation["summary"].startswith("up is claimed and was already on. Node node-up has no heartbeat")
+    assert explanation["next"] == "It becomes Ready as soon as its node can accept pods."
+
+
+def test_machine_that_is_off_and_not_offered_because_of_a_cordon_shows_the_fix(cluster, explain):
+    cluster.apply_group(nodeObjects="Keep")
+    claim = cluster.claim_and_wait_until_ready()
+    patch_node(cluster, {"spec": {"unschedulable": True}})
+    cluster.delete_claim(claim)
+    cluster.until("off", lambda: cluster.slot().status.display_status == "Off", step=10)
+    (row,) = summarize_slots(read_pool_snapshot(cluster.client, "lab", cluster.clock))
+    assert "kubectl uncordon node-m" in row.reason
+    assert "kubectl uncordon node-m" in explain("m")
