@@ -115,7 +115,11 @@ class StartupThrottle:
         if circuit is None:
             return []
         with self._lock:
-            waiting = [entry.request for entry in self._queue.values() if entry.request.circuit == circuit.name]
+            requests = [entry.request for entry in self._queue.values()]
+        # The claim's own entry may still be in the queue, and must not take the place of a startup that waits.
+        waiting = [
+            request for request in requests if request.circuit == circuit.name and request.claim_uid != claim.uid
+        ]
         return [Request(*request.slot) for request in sorted(waiting, key=_queue_order)[: circuit.max_booting]]
 
     def limit_mismatch_conditions(self, slot: Node) -> list[Condition]:

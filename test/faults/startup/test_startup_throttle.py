@@ -13,7 +13,7 @@ from virtual.cluster import NAMESPACE
 from virtual.operator import OperatorKilled
 
 from homelab_api.core import Job
-from homelab_api.v2alpha1 import ClaimCondition, Node, SlotCondition
+from homelab_api.v2alpha1 import Call, ClaimCondition, Node, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
 
 pytestmark = pytest.mark.faults
@@ -268,6 +268,19 @@ def test_finished_claim_does_not_cost_its_slot_the_place_in_the_queue_after_rest
     cluster.client.patch_status(finished, {"phase": "failed", "reason": "Superseded"})
     cluster.start()
     assert wait_until_all_ready(cluster, claims, limit=1) == ["b", "a"]
+
+
+def test_claim_of_running_machine_does_not_delay_the_next_boot_after_restart(cluster):
+    add_machines(cluster, names=("a",), boot_seconds=3)
+    cluster.kill_operator()
+    add_machines(cluster, names=("b",), boot_seconds=3, on=True)
+    cluster.run(10)
+    cluster.create_claim("b", Call.ADOPT)
+    cluster.run(1)
+    cluster.create_claim("a")
+    cluster.start()
+    cluster.run(2)
+    assert cluster.commands("a") == ["on"]
 
 
 def test_queued_claims_boot_oldest_first_without_delay_after_restart(cluster):
