@@ -99,7 +99,8 @@ def _has_resumed(deps: ControllerDependencies, snapshot: SlotSnapshot, record: P
     Any other renewal proves nothing. The machine may be slow to shut down, or may have ignored the command.
     """
     if not record.lease_renewed_at:
-        return deps.heartbeats.renewed_after_pause(snapshot.node_name)
+        ready = snapshot.node_ready_condition
+        return deps.heartbeats.renewed_after_pause(snapshot.node_name, ready.last_transition_time if ready else None)
     renewed_at = deps.heartbeats.last_renewal(snapshot.node_name)
     return renewed_at is not None and renewed_at.isoformat() != record.lease_renewed_at
 

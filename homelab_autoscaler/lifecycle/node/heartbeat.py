@@ -211,10 +211,11 @@ class HeartbeatTracker:
         lease = self._get_lease(name)
         return lease.spec.renew_time if lease else None
 
-    def renewed_after_pause(self, name: str) -> bool:
+    def renewed_after_pause(self, name: str, ready_since: datetime | None) -> bool:
         """Read a Node's Lease and return whether its kubelet has resumed after a pause. Call every `poll_seconds`.
 
         The pause is the difference between two consecutive renewals, so an offset of the machine's clock does no harm.
+        Time before `ready_since`, when the kubelet last made the Node Ready, belongs to an earlier sleep.
         """
         renewed_at, now = self.last_renewal(name), self._clock.monotonic()
         if renewed_at is None:
@@ -225,7 +226,8 @@ class HeartbeatTracker:
                 key: read for key, read in self._renewals.items() if now - read[1] < 2 * self.poll_seconds
             }
             previous, _ = self._renewals.get(name, (renewed_at, now))
-            has_paused = (renewed_at - previous).total_seconds() > _PAUSE_FRACTION * self._heartbeat_timeout
+            pause = renewed_at - max(previous, ready_since or previous)
+            has_paused = pause.total_seconds() > _PAUSE_FRACTION * self._heartbeat_timeout
             # Keep the result until the caller has stored it and stops asking.
             self._renewals[name] = (previous if has_paused else renewed_at, now)
         return has_paused

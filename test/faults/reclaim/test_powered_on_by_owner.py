@@ -289,6 +289,19 @@ def test_power_on_while_operator_is_down_is_reclaimed(cluster, method, suspends,
     assert job_commands(cluster) == ["on", "off"]
 
 
+@pytest.mark.requirement("OWNER-7")
+def test_suspend_directly_after_a_resume_is_not_taken_for_a_wake(cluster):
+    cluster.apply_group(nodeObjects="Keep")
+    shut_down_workstation(cluster, "script", boot_seconds=3, suspends=True)
+    cluster.run(200)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.run(6)  # The first Lease renewal after the resume then arrives during the shutdown.
+    cluster.delete_claim(claim)
+    cluster.run(20)
+    assert cluster.power() == "off"
+    assert cluster.get(NodeReclaim, "m") is None
+
+
 @pytest.mark.slow
 @pytest.mark.requirement("OWNER-7")
 def test_shutdown_is_retried_if_workstation_ignores_it(cluster):
