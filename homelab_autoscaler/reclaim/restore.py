@@ -52,6 +52,24 @@ def end_reclaim(client: Client, reclaim: NodeReclaim) -> None:
         client.delete(NodeReclaim, reclaim.name, reclaim.namespace, uid=reclaim.uid)
 
 
+def return_annotations(snapshot: SlotSnapshot, since: datetime, grace: timedelta) -> dict[str, str]:
+    """Return the annotations that the slot still needs for a return that started at `since`.
+
+    There is no grace period if the machine is confirmed off, or if the operator ends a PowerButton reclaim. Only a
+    user's deletion of the NodeReclaim allows the operator to power off a machine that it did not power on.
+    """
+    until, reclaim = format_time(since + grace), snapshot.reclaim
+    already_set = snapshot.slot.metadata.annotations.get(names.ANNOTATION_RETURN_UNTIL) == until
+    is_automatic = reclaim is not None and names.ANNOTATION_ENDED_BY_OPERATOR in reclaim.metadata.annotations
+    stays_with_owner = reclaim is not None and is_automatic and reclaim.spec.source is ReclaimSource.POWER_BUTTON
+    if already_set or stays_with_owner or snapshot.decision_input().off_confirmed:
+        return {}
+    annotations = {names.ANNOTATION_RETURN_UNTIL: until}
+    if reclaim is not None and not is_automatic:
+        annotations |= PowerOnRecord(PowerOnState.BY_OPERATOR, since).changes_to(snapshot.slot)
+    return annotations
+
+
 class Restorer:
     """Lets returned machines rejoin their pool.
 
@@ -72,21 +90,10 @@ class Restorer:
     def restore(self, snapshot: SlotSnapshot, since: datetime) -> None:
         """Apply the remaining writes of a return that started at `since`.
 
-        There is no grace period if the machine is confirmed off, or if the operator ends a PowerButton reclaim. Only a
-        user's deletion of the NodeReclaim allows the operator to power off a machine that it did not power on.
-
         Raises:
             ApiError: A write failed, for example because the slot or the node has changed since it was read.
         """
-        until = format_time(since + self._grace)
-        already_set = snapshot.slot.metadata.annotations.get(names.ANNOTATION_RETURN_UNTIL) == until
-        reclaim = snapshot.reclaim
-        is_automatic = reclaim is not None and names.ANNOTATION_ENDED_BY_OPERATOR in reclaim.metadata.annotations
-        stays_with_owner = reclaim is not None and is_automatic and reclaim.spec.source is ReclaimSource.POWER_BUTTON
-        if not already_set and not stays_with_owner and not snapshot.decision_input().off_confirmed:
-            annotations = {names.ANNOTATION_RETURN_UNTIL: until}
-            if reclaim is not None and not is_automatic:
-                annotations |= PowerOnRecord(PowerOnState.BY_OPERATOR, since).changes_to(snapshot.slot)
+        if annotations := return_annotations(snapshot, since, self._grace):
             metadata = {"resourceVersion": snapshot.slot.metadata.resource_version, "annotations": annotations}
             self._client.patch(Node, snapshot.slot.name, snapshot.slot.namespace, MergePatch({"metadata": metadata}))
         for job in snapshot.unfinished_jobs(names.JOB_TYPE_RECLAIM):

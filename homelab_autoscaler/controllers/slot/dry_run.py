@@ -7,6 +7,7 @@ copy of the snapshot. Every decision is made by the function that makes it in a 
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import timedelta
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from homelab_api import names
@@ -18,7 +19,7 @@ from homelab_autoscaler.controllers.claim.active import attempt_number, find_fai
 from homelab_autoscaler.controllers.slot.next_claim import due_request
 from homelab_autoscaler.controllers.slot.result import StepResult
 from homelab_autoscaler.controllers.slot.status import check_config, copy_waits_to_claim, publish_if_changed
-from homelab_autoscaler.lifecycle import conditions, events, guards
+from homelab_autoscaler.lifecycle import conditions, events, guards, power_on
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
 from homelab_autoscaler.lifecycle.node.memory import restore_patch
 from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
@@ -26,11 +27,14 @@ from homelab_autoscaler.lifecycle.pause import cordon_pause_end, unusable_node_w
 from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.lifecycle.startup.launch import is_stale_node
 from homelab_autoscaler.phase import Operation, RuleName, can_finalize_claim, matching_rule, next_event
+from homelab_autoscaler.reclaim.restore import return_annotations
 from homelab_autoscaler.schedule.backend.slot import find_claim_blocker, plan_return
+from homelab_autoscaler.slot import pending_shutdown
 from homelab_autoscaler.slot.freeze import FreezeCause
 from homelab_autoscaler.slot.job_identity import is_requested_by
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
     from datetime import datetime
 
     from homelab_api.core import Job
@@ -88,6 +92,7 @@ class _Prediction:
 
     def describe(self) -> str:
         """Return the planned actions as a phrase that follows "would", or "" if there are none."""
+        self._record_power_on()
         if restore_patch(self._snapshot):
             self._actions.append(f"restore the labels, taints and annotations of node {self._snapshot.node_name}")
         if self._snapshot.is_reclaimed:
@@ -119,9 +124,15 @@ class _Prediction:
             self._recheck(return_at)
             return
         self._actions.append(f"end the reclaim of machine {name}")
-        returned = replace(snapshot, reclaim=None)
-        # Without a claim, the machine only stays on for its grace period.
-        if self._deps.schedules.due_request(returned) or any(claim.wants_machine for claim in returned.claims):
+        if (returned_at := snapshot.reclaim.metadata.deletion_timestamp) is not None:
+            self._annotate(
+                return_annotations(snapshot, returned_at, timedelta(seconds=self._deps.settings.return_grace))
+            )
+        returned = replace(self._snapshot, reclaim=None)
+        has_request = self._deps.schedules.due_request(returned) or any(c.wants_machine for c in returned.claims)
+        self._recheck(returned.return_grace_until)
+        # Without a claim, nothing else happens until the grace period is over.
+        if has_request or (returned_at is not None and returned.return_grace_until is None):
             self._snapshot = returned
 
     def _follow_claim(self, claim: NodeClaim) -> None:
@@ -167,6 +178,7 @@ class _Prediction:
             self._actions.append(f"finish claim {claim.name}, whose machine is off")
             finished = _with_status(claim, phase=ClaimPhase.COMPLETED) if claim.active else claim
             self._put(_with_metadata(finished, {}, finalizers=[]))
+            self._annotate(pending_shutdown.removed_annotation(snapshot.slot))
         elif matching_rule(inputs).name is not RuleName.UNCLAIMED_OFF:
             return
         if node is not None and not node.deleting and snapshot.shutdown_succeeded_since_boot and not self._keeps_node:
@@ -244,6 +256,13 @@ class _Prediction:
         if snapshot.node is not None and not self._keeps_node:
             self._actions.append(f"delete the Node object {snapshot.node_name}")
 
+    def _record_power_on(self) -> None:
+        record = power_on.current_record(self._snapshot, self._deps.settings)
+        self._annotate(record.changes_to(self._snapshot.slot))
+
+    def _annotate(self, annotations: Mapping[str, str | None]) -> None:
+        self._snapshot = replace(self._snapshot, slot=_with_metadata(self._snapshot.slot, annotations))
+
     def _put(self, claim: NodeClaim) -> None:
         others = (other for other in self._snapshot.claims if other.uid != claim.uid)
         self._snapshot = replace(self._snapshot, claims=(*others, claim))
@@ -274,6 +293,7 @@ def _with_status(claim: NodeClaim, **fields: object) -> NodeClaim:
     return claim.model_copy(update={"status": claim.status.model_copy(update=fields)})
 
 
-def _with_metadata(obj: T, annotations: dict[str, str], **fields: object) -> T:
-    update = {"annotations": obj.metadata.annotations | annotations, **fields}
+def _with_metadata(obj: T, annotations: Mapping[str, str | None], **fields: object) -> T:
+    merged = {**obj.metadata.annotations, **annotations}
+    update = {"annotations": {key: value for key, value in merged.items() if value is not None}, **fields}
     return obj.model_copy(update={"metadata": obj.metadata.model_copy(update=update)})

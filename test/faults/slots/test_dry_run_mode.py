@@ -330,6 +330,12 @@ def owner_returns_machine(cluster):
     return "would end the reclaim of machine m;", lambda: cluster.get(NodeReclaim, "m") is None
 
 
+def return_grace_is_over(cluster):
+    owner_returns_machine(cluster)
+    cluster.run(cluster.settings.return_grace)
+    return "end the reclaim of machine m, then drain node node-m and power off", lambda: cluster.power() == "off"
+
+
 def machine_is_off(cluster):
     cluster.delete_claim(start_claim(cluster))
     cluster.until("off", lambda: cluster.power() == "off")
@@ -372,6 +378,7 @@ def node_has_lost_its_labels(cluster):
         user_powers_on,
         frozen_pool_adopts,
         owner_returns_machine,
+        return_grace_is_over,
         machine_is_off,
         node_is_kept,
         node_has_lost_its_labels,
@@ -391,3 +398,29 @@ def test_dry_run_changes_no_claim_and_predicts_the_real_run(cluster, prepare):
     assert not has_happened()
     restart_in_normal_mode(cluster)
     cluster.until("the predicted action", has_happened, within=300)
+
+
+@pytest.mark.requirement("PAUSE-9")
+def test_dry_run_predicts_reclaim_of_woken_machine_whose_node_is_not_ready(cluster):
+    restart_in_normal_mode(cluster)
+    cluster.apply_group(nodeObjects="Keep")
+    cluster.delete_claim(start_claim(cluster, WORKSTATION))
+    cluster.until("off", lambda: is_off_and_idle(cluster, expect_node_deleted=False), step=10)
+    restart_in_dry_run(cluster)
+    cluster.press_power_button()
+    cluster.until("the kubelet has started", lambda: cluster.node().condition("Ready").status == "False")
+    assert "leave machine m on" in dry_run_message(cluster, cluster.slot())
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("PAUSE-9")
+def test_dry_run_predicts_no_shutdown_of_lost_machine(cluster):
+    restart_in_normal_mode(cluster)
+    claim = start_claim(cluster)
+    cluster.press_power_button()
+    RequestHook(cluster, lambda _method, _target, body: b'"failed"' in body, kills_operator=True)
+    cluster.until("failed", lambda: cluster.phase(claim) == "failed", step=60)
+    restart_in_dry_run(cluster)
+    cluster.run(1)
+    message = dry_run_message(cluster, cluster.slot())
+    assert message.startswith(f"would finish claim {claim.name}, whose machine is off;")
