@@ -194,7 +194,8 @@ class VirtualPool(PoolClient):
     def _restart_if_killed(self) -> None:
         if self._cluster.is_operator_dead():
             self._cluster.run(RESTART_SECONDS)
-            self._cluster.restart()
+            self._cluster.kill_operator()
+            self._cluster.predict_and_start()
 
     def _sample_target(self, *, settled: bool) -> None:
         if self._cluster.is_operator_dead():

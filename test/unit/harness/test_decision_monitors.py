@@ -221,6 +221,7 @@ def test_pod_powered_off_without_eviction_is_detected(history, is_violation):
     valid={
         "announced and done": suspended_shutdown(WOULD_POWER_OFF).unsuspend("m-shutdown-1"),
         "announced as delayed": suspended_shutdown(f"{WOULD_POWER_OFF} (delayed: the pool is frozen)"),
+        "user interferes": suspended_shutdown(WOULD_POWER_OFF).put("slot", "m", by="", spec={"paused": True}),
         "done later": suspended_shutdown("").wait(10).unsuspend("m-shutdown-1"),
     },
 )

@@ -591,7 +591,7 @@ def test_every_monitor_has_violation_scenario():
     shown = {monitor for monitor, _ in VIOLATIONS.values()} | {NoSecretLeaks}
     in_decision_tests = {"S12", "S13", "S14", "S15", "S16", "S17", "R6"}
     assert shown == {monitor for monitor in MONITORS if monitor.guarantee not in in_decision_tests}
-    assert {monitor.guarantee for monitor in MONITORS} | {"S17"} == {
+    assert {monitor.guarantee for monitor in MONITORS} == {
         f"{letter}{number}"
         for letter, count in zip("SLHR", (17, 5, 4, 6), strict=True)
         for number in range(1, count + 1)

@@ -59,6 +59,7 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     NoPowerCycleWhileRequested,
     NoCommandWithoutReason,
     NoPodPoweredOffUnevicted,
+    DryRunPredictsRealRun,
     BecomesIdle,
     ReadyOrEndedInTime,
     DeletionsComplete,
@@ -75,7 +76,6 @@ MONITORS: Final[tuple[type[Monitor], ...]] = (
     ReclaimRequestsProcessed,
     NoReclaimWithoutPowerButton,
 )
-NOT_YET_IN_FAULT_PLANS: Final = (DryRunPredictsRealRun,)
 
 
 def check(history: RunHistory, monitor_types: Sequence[type[Monitor]] = MONITORS) -> list[str]:

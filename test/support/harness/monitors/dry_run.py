@@ -7,8 +7,9 @@ from collections import defaultdict
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-from harness.monitors.base import Monitor, job_slot, job_type, unsuspended_job
-from harness.monitors.ground_truth import node_of
+from harness.monitors.base import Monitor, annotations, conditions, job_slot, job_type, unsuspended_job
+from harness.monitors.claims import is_starting
+from harness.monitors.ground_truth import is_by_operator, node_of
 from harness.record import ObjectChange
 from homelab_api import names
 
@@ -29,6 +30,7 @@ _PHRASES: Final = {
 """The phrase with which a dry run announces each action."""
 _AFTER_DRAIN: Final = frozenset({"power off", "leave on"})
 """These actions begin with a drain, which can take any time."""
+_INPUT_KINDS: Final = frozenset({"slot", "claim", "reclaim", "group", "schedule"})
 _IMMEDIATELY: Final = timedelta(seconds=0.2)
 """An action that begins this soon after the start follows from the state that the dry run saw."""
 _SOON: Final = timedelta(seconds=5)
@@ -36,36 +38,49 @@ _SOON: Final = timedelta(seconds=5)
 
 
 class DryRunPredictsRealRun(Monitor):
-    """A real operator does what a dry run announced in the same state, and does nothing that it did not announce."""
+    """A real operator does what a dry run announced in the same state, and does nothing that it did not announce.
+
+    The comparison ends when another client changes an input. It is skipped if a claim is past its deadline, because a
+    dry run gives that claim more time and predicts the real run that follows.
+    """
 
     guarantee = "S17"
 
     def __init__(self) -> None:
         self._actions: dict[str, list[tuple[datetime, str]]] = defaultdict(list)
         self._draining: set[Prediction] = set()
+        self._disturbed_after: dict[Prediction, timedelta] = {}
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
-        if not state.history.predictions or not isinstance(entry, ObjectChange) or not state.author(entry):
+        recent = [item for item in state.history.predictions if timedelta() <= entry.at - item.at <= _SOON]
+        if not recent or not isinstance(entry, ObjectChange):
             return iter(())
-        for slot, action in _actions(entry, state):
-            self._actions[slot].append((entry.at, action))
-        recent = (item for item in state.history.predictions if timedelta() <= entry.at - item.at <= _SOON)
-        self._draining.update(item for item in recent if _is_draining(node_of(item.slot, state)))
+        by_operator = is_by_operator(entry, state)
+        if by_operator:
+            for slot, action in _actions(entry, state):
+                self._actions[slot].append((entry.at, action))
+            self._draining.update(item for item in recent if _is_draining(node_of(item.slot, state)))
+        if _misses_deadline(entry) or (_changes_input(entry) and not by_operator):
+            for item in recent:
+                self._disturbed_after.setdefault(item, entry.at - item.at)
         return iter(())
 
     def end(self, state: ReplayState) -> Iterator[str]:
         for prediction in state.history.predictions:
-            announced = {action for action, phrase in _PHRASES.items() if re.search(phrase, prediction.text)}
             said = f'at {prediction.at:%H:%M:%S}, a dry run reported "{prediction.text}" for {prediction.slot}'
-            begun = self._done_within(_IMMEDIATELY, prediction)
-            if announced & _AFTER_DRAIN:
-                begun.discard("drain")
-            for action in sorted(begun - announced):
-                yield f"{said}, but the real run began to {action}"
+            yield from (f"{said}, but the real run {difference}" for difference in self._differences(prediction))
+
+    def _differences(self, prediction: Prediction) -> Iterator[str]:
+        announced = {action for action, phrase in _PHRASES.items() if re.search(phrase, prediction.text)}
+        undisturbed = self._disturbed_after.get(prediction, timedelta.max)
+        if undisturbed > _IMMEDIATELY:
+            expected = announced | ({"drain"} if announced & _AFTER_DRAIN else set())
+            yield from (
+                f"began to {action}" for action in sorted(self._done_within(_IMMEDIATELY, prediction) - expected)
+            )
+        if undisturbed > _SOON and "(delayed" not in prediction.text:
             done = self._done_within(_SOON, prediction) | (_AFTER_DRAIN if prediction in self._draining else set())
-            if "(delayed" not in prediction.text:
-                for action in sorted(announced - done):
-                    yield f"{said}, but the real run did not {action}"
+            yield from (f"did not {action}" for action in sorted(announced - done))
 
     def _done_within(self, limit: timedelta, prediction: Prediction) -> set[str]:
         return {action for at, action in self._actions[prediction.slot] if timedelta() <= at - prediction.at <= limit}
@@ -86,6 +101,19 @@ def _actions(entry: ObjectChange, state: ReplayState) -> Iterator[tuple[str, str
         yield body["spec"]["slotRef"]["name"], "adopt"
     elif entry.kind == "reclaim" and entry.created and body["spec"].get("source") == "PowerButton":
         yield entry.name, "leave on"
+
+
+def _changes_input(entry: ObjectChange) -> bool:
+    if entry.kind != "node":
+        return entry.kind in _INPUT_KINDS
+    # Kubernetes adds a taint after each cordon. That must not end the comparison.
+    before, after = ((conditions(node or {}).get("Ready"), annotations(node)) for node in (entry.before, entry.after))
+    return before != after
+
+
+def _misses_deadline(entry: ObjectChange) -> bool:
+    was_starting = entry.kind == "claim" and entry.before is not None and is_starting(entry.before)
+    return was_starting and ((entry.after or {}).get("status") or {}).get("reason") == "DeadlineExceeded"
 
 
 def _is_draining(node: JsonObject | None) -> bool:

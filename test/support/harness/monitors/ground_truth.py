@@ -127,7 +127,7 @@ class GroundTruthMonitor(Monitor):
                 facts.skipped_until = None
         elif not requests_machine(entry.before):
             return
-        elif _starts_deletion(entry) and not _is_by_operator(entry, state):
+        elif _starts_deletion(entry) and not is_by_operator(entry, state):
             by_user = annotations(claim).get(names.ANNOTATION_END_REASON) not in _AUTOSCALER_REASONS
             facts.power_off_ordered |= by_user
             window = self._windows.for_slot(slot, entry.at, state)
@@ -152,7 +152,7 @@ class GroundTruthMonitor(Monitor):
         facts = self.facts[entry.name]
         facts.was_used, facts.open_ended_claim_lost = True, False
         if _starts_deletion(entry) and entry.before is not None:
-            ends_by_itself = entry.before["spec"].get("source") == "PowerButton" and _is_by_operator(entry, state)
+            ends_by_itself = entry.before["spec"].get("source") == "PowerButton" and is_by_operator(entry, state)
             facts.returned |= not ends_by_itself and state.is_on(entry.name)
 
     def has_owner(self, slot: str, state: ReplayState) -> bool:
@@ -241,5 +241,6 @@ def _starts_deletion(entry: ObjectChange) -> bool:
     return not was_deleting and (entry.after is None or is_deleting(entry.after))
 
 
-def _is_by_operator(deletion: ObjectChange, state: ReplayState) -> bool:
-    return bool(state.author(deletion)) or (deletion.deleted and deleted_by_operator(deletion.uid, state))
+def is_by_operator(change: ObjectChange, state: ReplayState) -> bool:
+    """Return whether the operator made a change, which may be a deletion."""
+    return bool(state.author(change)) or (change.deleted and deleted_by_operator(change.uid, state))

@@ -87,7 +87,7 @@ class BoundedCommands(Monitor):
     guarantee = "S6"
 
     def __init__(self) -> None:
-        self._shutdowns: dict[str, list[datetime]] = {}
+        self._shutdowns: dict[str, dict[str, datetime]] = {}
         self._claim_count = 0
 
     def observe(self, entry: RecordEntry, state: ReplayState) -> Iterator[str]:
@@ -102,8 +102,11 @@ class BoundedCommands(Monitor):
                     yield f"claim {claim['metadata']['name']} boots with attempt {attempt}"
         if job is not None and job_type(job) == names.JOB_TYPE_SHUTDOWN:
             window = timedelta(seconds=settings.flapping_window)
-            recent = [at for at in self._shutdowns.get(job_slot(job), []) if at > entry.at - window]
-            self._shutdowns[job_slot(job)] = [*recent, entry.at]
+            # A Job that was stopped before it ran is created again with the same name, and counts once.
+            shutdowns = self._shutdowns.setdefault(job_slot(job), {})
+            shutdowns.pop(job["metadata"]["name"], None)
+            recent = [at for at in shutdowns.values() if at > entry.at - window]
+            shutdowns[job["metadata"]["name"]] = entry.at
             in_pause = bool(recent) and entry.at < recent[-1] + timedelta(seconds=settings.flapping_pause)
             if len(recent) >= settings.flapping_limit and in_pause:
                 yield f"slot {job_slot(job)} was asked to stop {len(recent) + 1} times within {window}"

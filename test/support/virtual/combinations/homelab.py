@@ -142,7 +142,8 @@ class Homelab:
         )
         with contextlib.suppress(SlotUnavailableError):
             ClaimFactory(cluster.client, cluster.clock, cluster.settings).create(slot, request, read_at=None)
-            machine.claimed_without_end = duration is None and self.schedule(machine) is None
+            may_end = duration or self.schedule(machine) or self._is_reclaimed(machine)
+            machine.claimed_without_end = not may_end
             return f"a user claims it {f'for {duration}' if duration else 'without an end'}"
         return ""
 
@@ -385,6 +386,11 @@ class Homelab:
         if node is None or node.spec.unschedulable or node.spec.taints:
             return False
         return self.cluster.power(machine) == "up" and self.cluster.condition(node, "Ready") is not None
+
+    def _is_reclaimed(self, machine: Machine) -> bool:
+        node = self.cluster.node(machine.name)
+        is_requested = node is not None and names.ANNOTATION_RECLAIM_REQUESTED in node.metadata.annotations
+        return is_requested or self.node_reclaim(machine) is not None
 
     def _annotate_group(self, freeze: str | None) -> None:
         self.cluster.annotate(self.cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: freeze})

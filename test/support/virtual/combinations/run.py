@@ -79,9 +79,7 @@ def run_seed(seed: int) -> SeedResult:
             if cluster.operator is not None:
                 cluster.operator.bugs.clear()
         history = cluster.history(ended_at=None if failures else cluster.time.now())
-    checked = [
-        monitor for monitor in (*monitors.MONITORS, *monitors.NOT_YET_IN_FAULT_PLANS) if monitor not in _TIME_LIMITS
-    ]
+    checked = [monitor for monitor in monitors.MONITORS if monitor not in _TIME_LIMITS]
     violations = [*monitors.replay(history, checked), *failures]
     return SeedResult([line for _, line in violations], format_timeline(history, scenario.homelab.log, violations))
 
