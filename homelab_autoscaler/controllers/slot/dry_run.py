@@ -21,9 +21,11 @@ from homelab_autoscaler.controllers.slot.result import StepResult
 from homelab_autoscaler.controllers.slot.status import check_config, copy_waits_to_claim, publish_if_changed
 from homelab_autoscaler.lifecycle import conditions, events, guards, power_on
 from homelab_autoscaler.lifecycle.guard_types import Blocked, Effect, GuardInput
+from homelab_autoscaler.lifecycle.jobs.pods import RunStatus
 from homelab_autoscaler.lifecycle.node.memory import restore_patch
 from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.pause import cordon_pause_end, unusable_node_wait
+from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.lifecycle.snapshot_readers import effective_schedule
 from homelab_autoscaler.lifecycle.startup.launch import is_stale_node
 from homelab_autoscaler.phase import Operation, RuleName, can_finalize_claim, matching_rule, next_event
@@ -146,6 +148,8 @@ class _Prediction:
         if (failure := find_failure(deps, snapshot, claim)) is not None:
             self._actions.append(f"fail claim {claim.name} ({failure.reason})")
             self._put(_with_status(claim, phase=ClaimPhase.FAILED, reason=failure.reason, finished_at=snapshot.now))
+        elif claim.is_starting_up and (job := snapshot.unrecorded_startup_job) is not None:
+            self._follow_failed_startup(claim, job)
         elif is_expired(claim, snapshot.now):
             self._release(claim, Reason.EXPIRED, "it has expired")
         elif claim.wants_machine and (objection := deps.schedules.objection_to(snapshot, claim)):
@@ -157,6 +161,15 @@ class _Prediction:
                 self._note_delay(f"the schedule's grace period lasts until {format_time(grace_end)}", grace_end)
         else:
             self._recheck(claim.spec.expires_at)
+
+    def _follow_failed_startup(self, claim: NodeClaim, job: Job) -> None:
+        now = self._snapshot.now
+        self._actions.append(f"fail claim {claim.name} (Job {job.name} has failed)")
+        failed = _with_status(claim, phase=ClaimPhase.FAILED, reason=Reason.STARTUP_JOB_FAILED, finished_at=now)
+        if self._deps.pods.run_status(job, job_ended_at(job) or now, now) is RunStatus.NEVER_RAN:
+            failed = _with_metadata(failed, {}, finalizers=[])  # The Job sent nothing, so no shutdown follows.
+            self._annotate(pending_shutdown.removed_annotation(self._snapshot.slot))
+        self._put(failed)
 
     def _release(self, claim: NodeClaim, reason: Reason, cause: str) -> None:
         snapshot = self._snapshot

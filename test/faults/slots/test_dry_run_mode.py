@@ -300,6 +300,14 @@ def startup_job_is_suspended(cluster):
     return "would power on machine m", lambda: ready_calls(cluster)
 
 
+def startup_job_has_failed(cluster):
+    cluster.add_machine(**FAST)
+    cluster.set_power_script("on", "m", seconds=5, code=1, commands_sent=0)
+    cluster.create_claim()
+    cluster.run(1)
+    return "has failed), then power off machine m", lambda: job_commands(cluster) == ["off"]
+
+
 def owner_powers_on(cluster):
     press_button_while_operator_is_down(cluster, WORKSTATION)
     return "leave machine m on", lambda: cluster.get(NodeReclaim, "m") and job_commands(cluster) == []
@@ -374,6 +382,7 @@ def node_has_lost_its_labels(cluster):
         claim_is_superseded,
         slot_is_deleted,
         startup_job_is_suspended,
+        startup_job_has_failed,
         owner_powers_on,
         user_powers_on,
         frozen_pool_adopts,
