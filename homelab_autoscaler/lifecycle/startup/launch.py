@@ -249,15 +249,17 @@ def is_stale_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) ->
 
 
 def _may_keep_running(snapshot: SlotSnapshot) -> bool:
-    """Return whether the machine may only be disconnected, and would not be powered off if its claim fails.
+    """Return whether the machine may only be disconnected, and must not need a power cycle to rejoin the cluster.
 
-    Without that power cycle, its kubelet would never register a deleted Node again.
+    A running kubelet never registers a deleted Node again.
     """
     claim, record = snapshot.owning_claim, snapshot.power_on_record
     if record is not None and record.is_manual:
         return True
     is_renewal = claim is not None and claim.is_successor and is_open_ended(claim)
-    return is_renewal and not snapshot.shutdown_succeeded_since_boot
+    last = snapshot.slot.status.last_claim
+    owner_may_be_working = snapshot.is_reclaimable and last is not None and last.reason is Reason.MACHINE_GONE
+    return (is_renewal or owner_may_be_working) and not snapshot.shutdown_succeeded_since_boot
 
 
 def _try_delete_node(deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode) -> bool:

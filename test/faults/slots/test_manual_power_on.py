@@ -213,3 +213,17 @@ def test_failed_claim_leaves_machine_on_until_user_deletes_it(cluster):
     assert job_commands(cluster) == []
     cluster.client.delete(NodeClaim, claim.name, NAMESPACE)
     wait_until_off(cluster, within=30)
+
+
+@pytest.mark.requirement("STORAGE-4")
+def test_owners_machine_rejoins_without_a_power_cycle_after_a_long_network_partition(cluster):
+    cluster.add_machine(boot_seconds=3, slot={"killIfCommands": ["game"]})
+    cluster.press_power_button()
+    cluster.run(30)
+    cluster.apply_schedule(schedule={"windows": [{"from": "09:01", "to": "11:00"}]})
+    cluster.advance_to("09:02")
+    cluster.set_behaviour("m", kubelet_hung=True)
+    cluster.until("the next claim tried a startup", lambda: job_commands(cluster), step=30)
+    cluster.set_behaviour("m", kubelet_hung=False)
+    cluster.until("ready", lambda: any(claim.phase == "ready" for claim in cluster.claims()), step=10)
+    assert job_commands(cluster) == ["on"]
