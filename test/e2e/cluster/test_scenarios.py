@@ -10,6 +10,7 @@ from environments.pool import CLAIMS, GROUPS, JOBS, RECLAIMS, SLOTS
 from installed.claims import claim_body
 
 from homelab_api import names
+from homelab_api.meta import format_time
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 from kube_sandbox.apimachinery.objects import condition_is, uid
 
@@ -201,7 +202,8 @@ def test_failed_startup_fails_claim_and_powers_machine_off(pool, cluster, machin
     machine = machines[0]
     pool.define(machine, startupPodSpec=pool.script(machine, "on", code=1))
 
-    pool.create_claim(machine)
+    # A manual claim without an end would be renewed, and keep the machine on.
+    pool.create_claim(machine, expiresAt=format_time(datetime.now(UTC) + timedelta(hours=1)))
 
     (claim,) = cluster.until("the claim fails", lambda: pool.claims(machine, "failed"))
     assert claim["status"]["reason"] == "StartupJobFailed"

@@ -102,8 +102,8 @@ class E2EPool:
             lambda: self.slot(machine)["status"].get("observedGeneration") == generation,
         )
 
-    def create_claim(self, machine: Machine, suffix: str = "by-hand") -> None:
-        self._cluster.create(CLAIMS, claim_body(f"{machine.name}-{suffix}", machine.name, group=GROUP))
+    def create_claim(self, machine: Machine, suffix: str = "by-hand", **spec: str) -> None:
+        self._cluster.create(CLAIMS, claim_body(f"{machine.name}-{suffix}", machine.name, group=GROUP, **spec))
 
     def delete_claim(self, machine: Machine) -> None:
         for claim in self.claims(machine):
