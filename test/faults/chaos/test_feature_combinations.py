@@ -11,11 +11,16 @@ pytestmark = pytest.mark.faults
 
 
 @pytest.mark.requirement("FAULT-144")
-@pytest.mark.parametrize("seed", [0, 1, 2])
+@pytest.mark.parametrize("seed", range(48))
 @pytest.mark.matrix(short=3)
 def test_combined_features_keep_every_guarantee(seed):
     result = run_seed(seed)
     assert not result.violations, result.timeline
+
+
+@pytest.mark.slow
+def test_same_seed_gives_same_timeline():
+    assert run_seed(1).timeline == run_seed(1).timeline
 
 
 def replace_shutdown_guard(monkeypatch, guard, replacement):
@@ -42,3 +47,23 @@ def skip_adoption_in_freeze(monkeypatch):
         return blocked and (guards.powered_on_by_owner(inputs) or blocked)
 
     replace_shutdown_guard(monkeypatch, guards.frozen, guard)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("FAULT-136")
+@pytest.mark.parametrize(
+    ("mutate", "guarantee", "seeds"),
+    [
+        (ignore_owner_when_claim_ends, "S13", (0, 4)),
+        (never_hand_over_to_schedule, "S14", (3,)),
+        (skip_adoption_in_freeze, "R6", (101,)),
+    ],
+    ids=["owner", "handover", "adoption"],
+)
+def test_random_scenarios_detect_removed_safeguard(monkeypatch, mutate, guarantee, seeds):
+    """If the scenarios have changed, run more seeds with the mutation and pin those that detect it."""
+    mutate(monkeypatch)
+    seed = next((seed for seed in seeds if guarantee in run_seed(seed).guarantees), None)
+    assert seed is not None
+    monkeypatch.undo()
+    assert run_seed(seed).violations == []
