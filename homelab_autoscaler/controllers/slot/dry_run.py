@@ -132,9 +132,7 @@ class _Prediction:
             )
         returned = replace(self._snapshot, reclaim=None)
         has_request = self._deps.schedules.due_request(returned) or any(c.wants_machine for c in returned.claims)
-        self._recheck(returned.return_grace_until)
-        # Without a claim, nothing else happens until the grace period is over.
-        if has_request or (returned_at is not None and returned.return_grace_until is None):
+        if has_request or returned_at is not None:
             self._snapshot = returned
 
     def _follow_claim(self, claim: NodeClaim) -> None:

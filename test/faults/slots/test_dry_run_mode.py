@@ -335,7 +335,7 @@ def owner_returns_machine(cluster):
     cluster.run(20)
     cluster.kill_operator()
     cluster.client.delete(NodeReclaim, "m", "lab")
-    return "would end the reclaim of machine m;", lambda: cluster.get(NodeReclaim, "m") is None
+    return "would end the reclaim of machine m, then drain", lambda: cluster.get(NodeReclaim, "m") is None
 
 
 def return_grace_is_over(cluster):
