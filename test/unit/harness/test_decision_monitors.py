@@ -67,6 +67,10 @@ def reclaim_for_owner(history):
     return history.put("reclaim", "m", spec={"slotRef": {"name": "m"}, "source": "PowerButton"})
 
 
+def returned():
+    return reclaim_for_owner(press_button(with_owner())).delete("reclaim", "m", by="")
+
+
 def freeze(history, seconds):
     return history.put("group", "pool", by="", annotations={names.ANNOTATION_FREEZE: timestamp_after(seconds)})
 
@@ -127,6 +131,7 @@ def test_power_off_after_failed_claim_is_detected(history, is_violation):
         ),
         "schedule with the owner is deleted": shut_down(press_button(in_window(**OWNER)).delete("schedule", "hours")),
         "woken after a user's delete": shut_down(press_button(shut_down(unclaim(boot(with_owner())))), "m-shutdown-2"),
+        "powered on after the return grace": shut_down(press_button(returned().power("off").wait(600))),
         "operator ends the reclaim": shut_down(reclaim_for_owner(press_button(with_owner())).delete("reclaim", "m")),
     },
     valid={
@@ -135,7 +140,8 @@ def test_power_off_after_failed_claim_is_detected(history, is_violation):
         "rebooted during the claim": shut_down(release(press_button(boot(with_owner()).power("off")))),
         "user deletes the claim": shut_down(unclaim(use(press_button(with_owner()).claim("c")))),
         "kill switch": shut_down(press_button(in_window(killSwitch=True, **OWNER))),
-        "owner returns it": shut_down(reclaim_for_owner(press_button(with_owner())).delete("reclaim", "m", by="")),
+        "owner returns it": shut_down(returned()),
+        "restarted in the return grace": shut_down(press_button(returned().power("off"))),
     },
 )
 def test_power_off_under_owner_is_detected(history, is_violation):

@@ -49,7 +49,7 @@ class NoPowerOffForFailedClaim(GroundTruthMonitor):
         if not _powers_off(entry, state) or self.is_power_off_ordered(entry.machine, state):
             return
         facts = self.facts[entry.machine]
-        if facts.failed_while_running and not facts.powered_on_by_operator and not facts.returned:
+        if facts.failed_while_running and not facts.powered_on_by_operator and not facts.returned_at:
             yield f"{entry.sender} powered {entry.machine} off after its claim failed, but no Job had powered it on"
 
 
@@ -65,7 +65,7 @@ class NoPowerOffUnderOwner(GroundTruthMonitor):
         if not _powers_off(entry, state) or self.is_power_off_ordered(entry.machine, state):
             return
         facts = self.facts[entry.machine]
-        if self.has_owner(entry.machine, state) and not facts.powered_on_by_operator and not facts.returned:
+        if self.has_owner(entry.machine, state) and not facts.powered_on_by_operator and not facts.returned_at:
             yield f"{entry.sender} powered {entry.machine} off although its owner powered it on"
 
 

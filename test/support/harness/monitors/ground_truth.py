@@ -50,7 +50,7 @@ class MachineFacts:
         button_pressed: The machine's current run did not begin with a command from a Job.
         shutdown_sent: A Job sent `off` after the last `on` from a Job.
         had_owner: A ScheduledMachine that has since been deleted gave the machine an owner during this run.
-        returned: The owner returned the machine to its pool during this run.
+        returned_at: When the owner returned the machine to its pool, if that applies to this run.
         power_off_ordered: A user deleted the last claim or the slot, or used the kill switch.
         was_used: The slot has had a claim or a reclaim.
         failed_startup: The last claim failed before it was ready.
@@ -63,7 +63,7 @@ class MachineFacts:
     button_pressed: bool = True
     shutdown_sent: bool = False
     had_owner: bool = False
-    returned: bool = False
+    returned_at: datetime | None = None
     power_off_ordered: bool = False
     was_used: bool = False
     failed_startup: bool = False
@@ -91,7 +91,7 @@ class GroundTruthMonitor(Monitor):
         elif isinstance(entry, PowerChange):
             if entry.power == "off":
                 facts = self.facts[entry.machine]
-                facts.had_owner = facts.returned = facts.failed_while_running = False
+                facts.had_owner = facts.failed_while_running = False
         elif entry.kind == "claim":
             self._on_claim(entry, state)
         elif entry.kind == "schedule":
@@ -111,6 +111,10 @@ class GroundTruthMonitor(Monitor):
             facts.button_pressed &= not starts_machine
         elif starts_machine:
             facts.button_pressed = True
+            # In the grace period of a return, this looks like a reboot.
+            grace = timedelta(seconds=state.history.settings.return_grace)
+            if facts.returned_at is not None and (facts.shutdown_sent or entry.at > facts.returned_at + grace):
+                facts.returned_at = None
             # To the operator, powering a claimed machine off and on looks like a reboot.
             if facts.shutdown_sent or not any(is_committed(claim) for claim in state.claims(entry.machine)):
                 facts.powered_on_by_operator = facts.power_off_ordered = facts.failed_startup = False
@@ -153,7 +157,8 @@ class GroundTruthMonitor(Monitor):
         facts.was_used, facts.open_ended_claim_lost = True, False
         if _starts_deletion(entry) and entry.before is not None:
             ends_by_itself = entry.before["spec"].get("source") == "PowerButton" and is_by_operator(entry, state)
-            facts.returned |= not ends_by_itself and state.is_on(entry.name)
+            if not ends_by_itself and state.is_on(entry.name):
+                facts.returned_at, facts.shutdown_sent = entry.at, False
 
     def has_owner(self, slot: str, state: ReplayState) -> bool:
         """Return whether the slot or its schedule sets `killIfCommands`."""
