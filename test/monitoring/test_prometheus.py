@@ -171,7 +171,9 @@ def test_metrics_docs_match_exported_metrics(demo):
     assert {name for name, *_ in rows} == exported.keys()
     for name, kind, labels, meaning in rows:
         assert (exported[name].type, exported[name].documentation) == (kind, meaning)
-        assert exported[name].samples or not labels.startswith("`group`"), f"the day has no series of {name}"
+        # The demo keeps no Node objects.
+        needs_series = labels.startswith("`group`") and not name.endswith("_node_powered_off")
+        assert exported[name].samples or not needs_series, f"the day has no series of {name}"
         for sample in exported[name].samples:
             assert sample.labels.keys() - {"le"} == set(re.findall(r"`(\w+)`", labels)), name
 

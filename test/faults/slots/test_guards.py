@@ -143,7 +143,8 @@ def check_no_longer_requested(cluster, operation):
         if operation == "startup":
             cluster.delete_claim(cluster.claims()[0])
         else:
-            cluster.create_manual_claim("newer")
+            # The guard `still_requested` would also block the Job for a manual claim without an end.
+            cluster.create_manual_claim("newer", expiresAt="2099-01-01T00:00:00Z")
 
     trigger = prepare_operation(cluster, operation)
     expect_uncached_check_to_block(cluster, operation, trigger, reverse_request)
