@@ -409,6 +409,7 @@ class TestVolumesAndNodeObject:
     @pytest.mark.slow
     def test_node_with_a_finalizer_is_reported_once_and_does_not_hold_the_claim(self, cluster):
         claim = start_machine(cluster)
+        cluster.apply_group(nodeObjects="Delete")
         change_node(cluster, metadata={"finalizers": ["example.org/keep"]})
         trigger_shutdown(cluster, claim)
         cluster.until("the claim is gone", lambda: cluster.phase(claim) == "gone", within=120)
