@@ -38,13 +38,6 @@ def reopen_window(cluster):
     cluster.apply_schedule(schedule={"windows": [{"from": "09:00", "to": "12:00"}]})
 
 
-def force_delete_schedule(cluster):
-    cluster.kill_operator()
-    cluster.client.patch(ScheduledMachine, "hours", NAMESPACE, MergePatch({"metadata": {"finalizers": None}}))
-    cluster.client.delete(ScheduledMachine, "hours", NAMESPACE)
-    cluster.start()
-
-
 def protect(cluster):
     patch_node(cluster, metadata={"labels": {"node-role.kubernetes.io/control-plane": ""}})
 
@@ -63,7 +56,7 @@ def test_node_is_cordoned_at_once_and_powered_off_when_its_last_pod_is_gone(clus
 
 @pytest.mark.matrix
 @pytest.mark.requirement("DRAIN-12")
-@pytest.mark.parametrize("change", [reopen_window, force_delete_schedule, protect])
+@pytest.mark.parametrize("change", [reopen_window, protect])
 def test_cordon_is_removed_if_the_machine_stays_after_all(cluster, change):
     close_window(cluster)
     assert cluster.node().spec.unschedulable
@@ -90,3 +83,13 @@ def test_frozen_node_is_cordoned_only_after_the_freeze(cluster):
     assert not cluster.node().spec.unschedulable
     cluster.run((until - cluster.time.now()).total_seconds() + 2)
     assert cluster.node().spec.unschedulable
+
+
+def test_force_deleting_the_schedule_ends_the_grace_period_with_a_shutdown(cluster):
+    close_window(cluster)
+    cluster.kill_operator()
+    cluster.client.patch(ScheduledMachine, "hours", NAMESPACE, MergePatch({"metadata": {"finalizers": None}}))
+    cluster.client.delete(ScheduledMachine, "hours", NAMESPACE)
+    cluster.start()
+    cluster.until("the claim is gone", lambda: not cluster.claims(), within=120)
+    assert cluster.commands() == ["on", "off"]
