@@ -85,10 +85,12 @@ nav:
           - guides/kustomize.md
           - guides/migrate-to-helm.md
           - guides/image.md
-          - guides/security.md
           - guides/maintenance.md
           - guides/upgrade.md
           - guides/uninstall.md
+  - Security:
+      - security/threat-model.md
+      - security/hardening.md
   - Troubleshooting:
       - troubleshooting/index.md
       - troubleshooting/machine-does-not-wake.md

@@ -89,7 +89,7 @@ def test_a_release_powers_machines_rolls_back_and_blocks_unsafe_uninstall(helm, 
         # Install. An upgrade that would delete the CRDs is rejected.
         release = releases.install(CHART, MANAGER, values | {"crds": {"keep": False}}, create_namespace=True, **WAIT)
         assert release["notes"].strip().endswith("homelab-autoscaler init")
-        (label,) = documented_commands("guides/security.md", "kubectl")
+        (label,) = documented_commands("security/hardening.md", "kubectl")
         world.shell(f"{label}; kubectl wait crd --all --for=condition=Established --timeout=80s")
         without_crds = values | {"crds": {"enabled": False}}
         with pytest.raises(helm.HelmError, match="would delete the CRDs"):

@@ -1,6 +1,6 @@
 """Forged status fields, malformed annotations and hostile text from a node.
 
-Writing a status needs its own RBAC permission (see docs/guides/security.md). Power decisions rely on which claims,
+Writing a status needs its own RBAC permission (see docs/security/hardening.md). Power decisions rely on which claims,
 nodes and
 Jobs exist. A forged status can therefore make a boot fail, but cannot keep a machine powered on.
 """
