@@ -76,8 +76,8 @@ test: $(TEST_ENV) ## Run the short test suite; use this before each commit
 
 .PHONY: test-all
 test-all: ## Run all suites that need no container engine (needs root and micromamba)
-	@for suite in test test-slow test-exhaustive test-cluster test-partners test-chart test-web-ui test-monitoring \
-		test-kinds test-runtime test-newest-python; do $(MAKE) --no-print-directory $$suite || exit; done
+	@for suite in test test-slow test-exhaustive test-cluster test-partners test-chart test-security test-web-ui \
+		test-monitoring test-kinds test-runtime test-newest-python; do $(MAKE) --no-print-directory $$suite || exit; done
 
 .PHONY: e2e
 e2e: $(TEST_ENV) $(if $(filter --publish,$(ARGS)),test-publish-tools) ## Run the end-to-end tests on kind with Docker or Podman (OFFLINE=1: without a registry, needs root)
@@ -191,6 +191,11 @@ test-chart: real-server helm $(INSTALLED)-chart ## Test the Helm charts on the s
 	@command -v lua5.1 >/dev/null || $(call apt,lua5.1)
 	@env -u KUBEBUILDER_ASSETS $(CHART_TESTS) test/chart -k 'not test_a_release_adopts and not test_health_checks'
 	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(CHART_TESTS) test/chart -k 'test_a_release or test_health_checks'
+
+.PHONY: test-security
+test-security: real-server ## Test what each actor of the threat model can do, on a real API server (needs micromamba)
+	@KUBEBUILDER_ASSETS=$${KUBEBUILDER_ASSETS:-$(REAL)/bin} $(BIN)/python -m pytest -m security test/security \
+		$(if $(CI),--suite=short) $(ARGS)
 
 .PHONY: test-web-ui
 test-web-ui: $(TEST_ENV) $(INSTALLED)-browser ## Test the web UI (installs Chromium; SCREENSHOTS=docs/images updates the screenshots)

@@ -35,10 +35,9 @@ class AttachedCluster:
 
     def start(self) -> None:
         """Start everything. Machines can be added once this returns."""
-        plane = self._stack.enter_context(real_control_plane(self._assets))
-        self._plane = plane
+        self.plane = self._stack.enter_context(real_control_plane(self._assets))
         self._stack.enter_context(self._loop)
-        attached = AttachedSimulators(read_kubeconfig(plane.kubeconfig), self._options)
+        attached = AttachedSimulators(read_kubeconfig(self.plane.kubeconfig), self._options)
         self._simulators = self._loop.call(attached.__aenter__())
         self._stack.callback(lambda: self._loop.call(attached.__aexit__()))
 
@@ -52,11 +51,11 @@ class AttachedCluster:
 
     def write_kubeconfig(self, _path: Path) -> Path:
         """Return the path of the existing administrator kubeconfig."""
-        return self._plane.kubeconfig
+        return self.plane.kubeconfig
 
     def kubeconfig_of(self, user: str, groups: tuple[str, ...], namespace: str) -> Path:
         """Return the path of a kubeconfig for `user`."""
-        return self._plane.kubeconfig_of(user, groups, namespace)
+        return self.plane.kubeconfig_of(user, groups, namespace)
 
     def stop(self) -> None:
         """Stop everything."""

@@ -196,9 +196,9 @@ class InstalledCluster(HarnessCluster):
         path.write_bytes(orjson.dumps(content))
         return str(path)
 
-    def client_for(self, user: str) -> Client:
+    def client_for(self, user: str, groups: tuple[str, ...] = ()) -> Client:
         """Return a client that authenticates as `user`. It is closed with the cluster."""
-        client = Client(load_config(self.kubeconfig_of(user)), SystemClock())
+        client = Client(load_config(self.kubeconfig_of(user, groups)), SystemClock())
         self._clients.append(client)
         return client
 
