@@ -15,7 +15,11 @@ from typing import TYPE_CHECKING
 
 import yaml
 
-from homelab_autoscaler.install.agent import agent_daemon_set, agent_namespace_and_service_account, agent_policy
+from homelab_autoscaler.install.agent import agent_daemon_set, agent_namespace_and_service_account
+from homelab_autoscaler.install.policies import default_policies
+from homelab_autoscaler.install.policies.agent import agent_policies
+from homelab_autoscaler.install.policies.builder import policy_manifests
+from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_policies
 from homelab_autoscaler.install.roles import (
     InstallNamespaces,
     agent_roles,
@@ -25,8 +29,6 @@ from homelab_autoscaler.install.roles import (
     pool_roles,
     web_ui_roles,
 )
-from homelab_autoscaler.install.slot_policy import slot_policy
-from homelab_autoscaler.install.wake_on_lan import wake_on_lan_policies
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
@@ -41,8 +43,7 @@ AGENT_HEADER = (
     "# That file explains the design.\n"
 )
 AUTOSCALER_HEADER = AGENT_HEADER.replace("agent.py", "roles.py")
-SLOT_POLICY_HEADER = AGENT_HEADER.replace("agent.py", "slot_policy.py")
-WAKE_HEADER = AGENT_HEADER.replace("agent.py", "wake_on_lan.py")
+POLICY_HEADER = AGENT_HEADER.replace("agent.py", "policies").replace("That file", "That package")
 
 
 class _NoAliasDumper(yaml.SafeDumper):
@@ -65,17 +66,19 @@ def rendered() -> dict[Path, str]:
     }
     agent = {
         CONFIG / "agent" / "account.yaml": agent_namespace_and_service_account(),
-        CONFIG / "agent" / "policy.yaml": agent_policy(),
         CONFIG / "agent" / "daemon_set.yaml": [agent_daemon_set()],
     }
-    wake = {CONFIG / "components" / "wake-on-lan" / "policy.yaml": wake_on_lan_policies(InstallNamespaces())}
+    policies = {
+        CONFIG / "rbac" / "policies.yaml": default_policies(InstallNamespaces()),
+        CONFIG / "agent" / "policy.yaml": agent_policies(),
+        CONFIG / "components" / "wake-on-lan" / "policy.yaml": wake_on_lan_policies(InstallNamespaces()),
+    }
     autoscaler = {CONFIG / "components" / "cluster-autoscaler" / "role.yaml": autoscaler_roles(InstallNamespaces())}
     return (
         _dump_files(HEADER, files)
         | _dump_files(AUTOSCALER_HEADER, autoscaler)
         | _dump_files(AGENT_HEADER, agent)
-        | _dump_files(SLOT_POLICY_HEADER, {CONFIG / "rbac" / "slot_policy.yaml": slot_policy(InstallNamespaces())})
-        | _dump_files(WAKE_HEADER, wake)
+        | _dump_files(POLICY_HEADER, {path: policy_manifests(listed) for path, listed in policies.items()})
     )
 
 

@@ -1,5 +1,5 @@
-# Generated from homelab_autoscaler/install/agent.py by hack/generate_rbac.py. Do not edit.
-# That file explains the design.
+# Generated from homelab_autoscaler/install/policies by hack/generate_rbac.py. Do not edit.
+# That package explains the design.
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -32,12 +32,10 @@ spec:
   - name: nodes
     expression: 'has(request.userInfo.extra) && ''authentication.kubernetes.io/node-name'' in request.userInfo.extra
       ? request.userInfo.extra[''authentication.kubernetes.io/node-name''] : []'
-  - name: allowed
-    expression: '[''5spot.finos.org/reclaim-requested'', ''5spot.finos.org/reclaim-reason'', ''5spot.finos.org/reclaim-requested-at'']'
   - name: before
-    expression: 'has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {}'
+    expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
   - name: after
-    expression: 'has(object.metadata.annotations) ? object.metadata.annotations : {}'
+    expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
   validations:
   - expression: request.operation == 'UPDATE'
     message: the agent cannot create or delete nodes
@@ -45,8 +43,9 @@ spec:
   - expression: variables.nodes == [request.name]
     message: the agent can change only the node that its token is bound to
     reason: Forbidden
-  - expression: variables.after.all(key, key in variables.allowed || key in variables.before && variables.before[key]
-      == variables.after[key]) && variables.before.all(key, key in variables.allowed || key in variables.after)
+  - expression: (variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key])
+      + variables.before.filter(key, !(key in variables.after))).all(key, key in ['5spot.finos.org/reclaim-requested',
+      '5spot.finos.org/reclaim-reason', '5spot.finos.org/reclaim-requested-at'])
     message: the agent can change only the annotations 5spot.finos.org/reclaim-requested, 5spot.finos.org/reclaim-reason,
       5spot.finos.org/reclaim-requested-at
     reason: Forbidden

@@ -3,5 +3,5 @@ kind: Kustomization
 resources:
   - service_account.yaml
   - role.yaml
-  - slot_policy.yaml
+  - policies.yaml
   - user_roles.yaml

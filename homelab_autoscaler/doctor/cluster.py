@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.crd import definitions
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
 from homelab_autoscaler.doctor.state import INVALID_TEST_FIELD
-from homelab_autoscaler.install.slot_policy import SLOT_POLICY_NAME
+from homelab_autoscaler.install.policies.slots import SLOT_POLICY_NAME
 from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.views.snapshot import is_unreconciled
 

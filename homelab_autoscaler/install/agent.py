@@ -1,8 +1,6 @@
 """Manifests that install the reclaim agent, and a script that removes it.
 
-The agent is a pod on a user's workstation. RBAC can only grant it access to every field of every node, so a
-ValidatingAdmissionPolicy restricts it to three annotations on its own node. The policy needs the node name in the pod's
-token, which requires Kubernetes 1.30 or later. See docs/design/reclaim.md.
+The agent is a pod on a user's workstation. `policies/agent.py` restricts its token. See docs/design/reclaim.md.
 """
 
 from __future__ import annotations
@@ -10,7 +8,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_autoscaler.install.roles import AGENT, MANAGER, InstallNamespaces, agent_roles, policy_match
+from homelab_autoscaler.install.policies.agent import AGENT_ANNOTATIONS, agent_policies
+from homelab_autoscaler.install.policies.builder import policy_manifests
+from homelab_autoscaler.install.roles import AGENT, MANAGER, InstallNamespaces, agent_roles
 from homelab_autoscaler.reclaim.config_map import AGENT_LABELS
 
 if TYPE_CHECKING:
@@ -20,26 +20,7 @@ if TYPE_CHECKING:
 
 IMAGE: Final = MANAGER
 """The image name in the manifests. Kustomize replaces it with a full image reference."""
-AGENT_POLICY_NAME: Final = f"{MANAGER}-{AGENT}"
-"""The name of the ValidatingAdmissionPolicy and its binding."""
-AGENT_ANNOTATIONS: Final = (
-    names.ANNOTATION_RECLAIM_REQUESTED,
-    names.ANNOTATION_RECLAIM_REASON,
-    names.ANNOTATION_RECLAIM_REQUESTED_AT,
-)
-"""The only node annotations that an agent may change."""
 
-_ADMISSION_API_VERSION: Final = "admissionregistration.k8s.io/v1"
-_NODE_EXTRA_KEY: Final = "authentication.kubernetes.io/node-name"
-"""The key in `userInfo.extra` under which the API server reports the node of the pod that sent a request."""
-_PROTECTED_FIELDS: Final = (
-    "metadata.labels",
-    "metadata.finalizers",
-    "metadata.ownerReferences",
-    "metadata.generateName",
-    "spec",
-    "status",
-)
 _NONROOT_UID: Final = 65532
 _ALIVE_FILE: Final = "/run/reclaim-agent/alive"
 _ALIVE_MAX_AGE: Final = 150
@@ -61,7 +42,7 @@ def agent_objects(
     return [
         *agent_namespace_and_service_account(),
         *agent_roles(namespaces),
-        *agent_policy(),
+        *policy_manifests(agent_policies()),
         agent_daemon_set(image, older_kernels=older_kernels),
     ]
 
@@ -80,66 +61,6 @@ def agent_namespace_and_service_account() -> list[JsonObject]:
             "kind": "ServiceAccount",
             "metadata": {**_metadata(AGENT), "namespace": names.AGENT_NAMESPACE},
             "automountServiceAccountToken": False,
-        },
-    ]
-
-
-def agent_policy() -> list[JsonObject]:
-    """Return the policy and binding that restrict an agent to three annotations on its own node."""
-    token_nodes = f"request.userInfo.extra['{_NODE_EXTRA_KEY}']"
-    allowed_keys = ", ".join(f"'{key}'" for key in AGENT_ANNOTATIONS)
-    spec = {
-        "failurePolicy": "Fail",
-        "matchConstraints": policy_match(
-            {"apiGroups": [""], "apiVersions": ["*"], "operations": ["*"], "resources": ["nodes", "nodes/*"]}
-        ),
-        "matchConditions": [
-            {
-                "name": "is-agent",
-                "expression": f"request.userInfo.username == 'system:serviceaccount:{names.AGENT_NAMESPACE}:{AGENT}'",
-            }
-        ],
-        "variables": [
-            {
-                "name": "nodes",
-                "expression": (
-                    f"has(request.userInfo.extra) && '{_NODE_EXTRA_KEY}' in request.userInfo.extra ? {token_nodes} : []"
-                ),
-            },
-            {"name": "allowed", "expression": f"[{allowed_keys}]"},
-            {"name": "before", "expression": _annotations_cel("oldObject")},
-            {"name": "after", "expression": _annotations_cel("object")},
-        ],
-        "validations": [
-            _validation("request.operation == 'UPDATE'", "the agent cannot create or delete nodes"),
-            _validation(
-                "variables.nodes == [request.name]", "the agent can change only the node that its token is bound to"
-            ),
-            # Apart from the allowed keys, no annotation may be added, changed or removed.
-            _validation(
-                "variables.after.all(key, key in variables.allowed || "
-                "key in variables.before && variables.before[key] == variables.after[key])"
-                " && variables.before.all(key, key in variables.allowed || key in variables.after)",
-                f"the agent can change only the annotations {', '.join(AGENT_ANNOTATIONS)}",
-            ),
-            *(
-                _validation(_is_unchanged_cel(path), f"the agent cannot change {path} of its node")
-                for path in _PROTECTED_FIELDS
-            ),
-        ],
-    }
-    return [
-        {
-            "apiVersion": _ADMISSION_API_VERSION,
-            "kind": "ValidatingAdmissionPolicy",
-            "metadata": _metadata(AGENT_POLICY_NAME),
-            "spec": spec,
-        },
-        {
-            "apiVersion": _ADMISSION_API_VERSION,
-            "kind": "ValidatingAdmissionPolicyBinding",
-            "metadata": _metadata(AGENT_POLICY_NAME),
-            "spec": {"policyName": AGENT_POLICY_NAME, "validationActions": ["Deny"]},
         },
     ]
 
@@ -224,21 +145,6 @@ def agent_daemon_set(image: str = IMAGE, *, older_kernels: bool = False) -> Json
 
 def _metadata(name: str, **labels: str) -> JsonObject:
     return {"name": name, "labels": {**AGENT_LABELS, **labels}}
-
-
-def _validation(expression: str, message: str) -> JsonObject:
-    return {"expression": expression, "message": message, "reason": "Forbidden"}
-
-
-def _annotations_cel(obj: str) -> str:
-    """Return a CEL expression for the annotations of `object` or `oldObject`, or an empty map if there are none."""
-    return f"has({obj}.metadata.annotations) ? {obj}.metadata.annotations : {{}}"
-
-
-def _is_unchanged_cel(path: str) -> str:
-    """Return a CEL expression that is true if an optional field is unchanged."""
-    new, old = f"object.{path}", f"oldObject.{path}"
-    return f"has({new}) == has({old}) && (!has({new}) || {new} == {old})"
 
 
 _REQUESTED_NODES_TEMPLATE: Final = (

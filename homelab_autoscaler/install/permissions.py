@@ -223,7 +223,7 @@ AGENT_PERMISSIONS: Final = (
 """The agent's permissions.
 
 The agent may only change three annotations on its own Node. RBAC cannot express that, so the admission policy in
-`install/agent.py` enforces it.
+`policies/agent.py` enforces it.
 """
 
 WEB_UI_SERVICE: Final = "homelab-autoscaler-web-ui"

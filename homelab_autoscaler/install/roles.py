@@ -1,4 +1,4 @@
-"""Builds RBAC roles and bindings from lists of permissions, and the match rules of admission policies.
+"""Builds RBAC roles and bindings from lists of permissions.
 
 The lists for the operator and the agent are in `permissions.py`. The list for the optional bundled Cluster Autoscaler
 is in this module.
@@ -238,14 +238,3 @@ def _role_and_binding(
         "subjects": [subject],
     }
     return [role, binding]
-
-
-def policy_match(*rules: JsonObject, **selectors: JsonObject) -> JsonObject:
-    """Return the `matchConstraints` of an admission policy or the `matchResources` of its binding.
-
-    Both fields are replaced as a whole. Without the API server's defaults, every `kubectl apply` would report a change.
-    """
-    match: JsonObject = {"matchPolicy": "Equivalent", "namespaceSelector": {}, "objectSelector": {}, **selectors}
-    if rules:
-        match["resourceRules"] = [{**rule, "scope": "*"} for rule in rules]
-    return match

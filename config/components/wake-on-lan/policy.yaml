@@ -1,5 +1,5 @@
-# Generated from homelab_autoscaler/install/wake_on_lan.py by hack/generate_rbac.py. Do not edit.
-# That file explains the design.
+# Generated from homelab_autoscaler/install/policies by hack/generate_rbac.py. Do not edit.
+# That package explains the design.
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -30,16 +30,16 @@ spec:
     expression: request.operation != 'UPDATE' || object.spec != oldObject.spec
   variables:
   - name: containers
-    expression: 'object.spec.containers + (has(object.spec.initContainers) ? object.spec.initContainers : []) +
-      (has(object.spec.ephemeralContainers) ? object.spec.ephemeralContainers : [])'
+    expression: 'object.spec.containers + ((has(object.spec.initContainers) ? object.spec.initContainers : []))
+      + ((has(object.spec.ephemeralContainers) ? object.spec.ephemeralContainers : []))'
   - name: pod
-    expression: 'has(object.spec.securityContext) ? object.spec.securityContext : {}'
+    expression: '(has(object.spec.securityContext) ? object.spec.securityContext : {})'
   - name: each
-    expression: 'variables.containers.map(c, has(c.securityContext) ? c.securityContext : {})'
+    expression: 'variables.containers.map(c, (has(c.securityContext) ? c.securityContext : {}))'
   - name: all
     expression: variables.each + [variables.pod]
   - name: annotations
-    expression: 'has(object.metadata.annotations) ? object.metadata.annotations : {}'
+    expression: '(has(object.metadata.annotations) ? object.metadata.annotations : {})'
   validations:
   - expression: '!(has(object.spec.hostPID) && object.spec.hostPID) && !(has(object.spec.hostIPC) && object.spec.hostIPC)'
     message: pods in this namespace must meet Pod Security restricted, which requires no hostPID and no hostIPC
@@ -107,6 +107,8 @@ metadata:
     app.kubernetes.io/name: homelab-autoscaler
 spec:
   policyName: homelab-autoscaler-pool-pods
+  validationActions:
+  - Deny
   matchResources:
     matchPolicy: Equivalent
     namespaceSelector:
@@ -116,8 +118,6 @@ spec:
         values:
         - homelab-pools
     objectSelector: {}
-  validationActions:
-  - Deny
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -199,6 +199,8 @@ metadata:
     app.kubernetes.io/name: homelab-autoscaler
 spec:
   policyName: homelab-autoscaler-wake-pods
+  validationActions:
+  - Deny
   matchResources:
     matchPolicy: Equivalent
     namespaceSelector:
@@ -208,8 +210,6 @@ spec:
         values:
         - homelab-pools
     objectSelector: {}
-  validationActions:
-  - Deny
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -218,9 +218,6 @@ metadata:
   labels:
     app.kubernetes.io/name: homelab-autoscaler
 spec:
-  paramKind:
-    apiVersion: apps/v1
-    kind: Deployment
   failurePolicy: Fail
   matchConstraints:
     matchPolicy: Equivalent
@@ -245,6 +242,9 @@ spec:
     message: only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must use the image of the
       operator's Deployment or of its --driver-image flag
     reason: Forbidden
+  paramKind:
+    apiVersion: apps/v1
+    kind: Deployment
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -254,10 +254,8 @@ metadata:
     app.kubernetes.io/name: homelab-autoscaler
 spec:
   policyName: homelab-autoscaler-wake-image
-  paramRef:
-    name: homelab-autoscaler
-    namespace: homelab-autoscaler-system
-    parameterNotFoundAction: Deny
+  validationActions:
+  - Deny
   matchResources:
     matchPolicy: Equivalent
     namespaceSelector:
@@ -269,8 +267,10 @@ spec:
     objectSelector:
       matchLabels:
         type: startup
-  validationActions:
-  - Deny
+  paramRef:
+    name: homelab-autoscaler
+    namespace: homelab-autoscaler-system
+    parameterNotFoundAction: Deny
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -312,6 +312,8 @@ metadata:
     app.kubernetes.io/name: homelab-autoscaler
 spec:
   policyName: homelab-autoscaler-wake-jobs
+  validationActions:
+  - Deny
   matchResources:
     matchPolicy: Equivalent
     namespaceSelector:
@@ -321,8 +323,6 @@ spec:
         values:
         - homelab-pools
     objectSelector: {}
-  validationActions:
-  - Deny
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -363,6 +363,8 @@ metadata:
     app.kubernetes.io/name: homelab-autoscaler
 spec:
   policyName: homelab-autoscaler-pool-connections
+  validationActions:
+  - Deny
   matchResources:
     matchPolicy: Equivalent
     namespaceSelector:
@@ -372,5 +374,3 @@ spec:
         values:
         - homelab-pools
     objectSelector: {}
-  validationActions:
-  - Deny

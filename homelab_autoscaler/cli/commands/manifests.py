@@ -21,10 +21,10 @@ from homelab_autoscaler.cli.lookup import find_operator_nodes
 from homelab_autoscaler.cli.yaml_files import as_yaml, read_documents
 from homelab_autoscaler.install.agent import IMAGE, agent_objects, agent_teardown_script
 from homelab_autoscaler.install.migrate import OLD_VERSION, migrate_object
+from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_objects
 from homelab_autoscaler.install.pool import exclusion_reason, group_manifest, pool_warnings, slot_manifest, slot_name
 from homelab_autoscaler.install.power_method import PowerMethod
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces, manager_roles, pool_roles
-from homelab_autoscaler.install.wake_on_lan import wake_on_lan_objects
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

@@ -14,7 +14,8 @@ from installed.cluster import ROOT, kubectl
 from sandbox_helpers.raw_http import RawHttpClient
 
 from homelab_api import names
-from homelab_autoscaler.install.agent import AGENT_ANNOTATIONS, AGENT_POLICY_NAME, IMAGE, agent_objects
+from homelab_autoscaler.install.agent import IMAGE, agent_objects
+from homelab_autoscaler.install.policies.agent import AGENT_ANNOTATIONS, AGENT_POLICY_NAME
 from homelab_autoscaler.install.roles import AGENT, InstallNamespaces
 from homelab_autoscaler.runtime.testing import eventually
 

@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 
 from homelab_api import names
 from homelab_autoscaler.cli.commands.manifests import app
-from homelab_autoscaler.install.agent import AGENT_ANNOTATIONS
+from homelab_autoscaler.install.policies.agent import AGENT_ANNOTATIONS
 from homelab_autoscaler.install.roles import AGENT
 from kube_sandbox.testing.backends import control_plane_from_env as started
 

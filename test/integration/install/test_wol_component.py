@@ -6,8 +6,8 @@ import pytest
 import yaml
 from installed.cluster import ROOT, kubectl
 
+from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_objects
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces
-from homelab_autoscaler.install.wake_on_lan import wake_on_lan_objects
 
 
 @pytest.fixture(scope="module")

@@ -8,14 +8,14 @@ from doc_snippets import code_blocks, documented_commands
 from installed.cluster import OPERATOR_NAMESPACE, ROOT, InstalledCluster
 
 from homelab_api import names
-from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
-from homelab_autoscaler.install.wake_on_lan import (
+from homelab_autoscaler.install.policies.wake_on_lan import (
     CONNECTIONS_POLICY,
     POOL_PODS_POLICY,
     WAKE_IMAGE_POLICY,
     WAKE_JOBS_POLICY,
     WAKE_PODS_POLICY,
 )
+from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 
 POLICIES = {CONNECTIONS_POLICY, POOL_PODS_POLICY, WAKE_IMAGE_POLICY, WAKE_JOBS_POLICY, WAKE_PODS_POLICY}
 

@@ -8,8 +8,8 @@ from installed.cluster import OPERATOR_NAMESPACE, InstalledCluster
 
 from homelab_api import names
 from homelab_api.core import Job
+from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_objects
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces
-from homelab_autoscaler.install.wake_on_lan import wake_on_lan_objects
 
 pytestmark = [pytest.mark.timeout(300), pytest.mark.slow]
 MAC = "52:54:00:12:34:56"

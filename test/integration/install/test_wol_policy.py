@@ -15,8 +15,7 @@ from installed.cluster import kubectl
 from sandbox_helpers.raw_http import RawHttpClient
 
 from homelab_api import names
-from homelab_autoscaler.install.roles import MANAGER, InstallNamespaces
-from homelab_autoscaler.install.wake_on_lan import (
+from homelab_autoscaler.install.policies.wake_on_lan import (
     CONNECTIONS_POLICY,
     POOL_PODS_POLICY,
     WAKE_IMAGE_POLICY,
@@ -24,6 +23,7 @@ from homelab_autoscaler.install.wake_on_lan import (
     WAKE_PODS_POLICY,
     wake_on_lan_objects,
 )
+from homelab_autoscaler.install.roles import MANAGER, InstallNamespaces
 from homelab_autoscaler.lifecycle.jobs.command import build_mac_lookup_command, build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job
 from homelab_autoscaler.power.request import Action

@@ -14,8 +14,8 @@ from installed.helm import CHART
 
 from environments.cluster import KubectlCluster
 from environments.config import Environment
+from homelab_autoscaler.install.policies.wake_on_lan import WAKE_IMAGE_POLICY
 from homelab_autoscaler.install.roles import MANAGER
-from homelab_autoscaler.install.wake_on_lan import WAKE_IMAGE_POLICY
 
 AUTOSCALER = "homelab-cluster-autoscaler"
 CONTAINER = "/spec/template/spec/containers/0"

@@ -8,13 +8,12 @@ import yaml
 from homelab_api import names
 from homelab_autoscaler.controllers.dependencies import ControllerOptions
 from homelab_autoscaler.install.agent import (
-    AGENT_ANNOTATIONS,
     agent_daemon_set,
     agent_objects,
-    agent_policy,
     agent_teardown_script,
 )
 from homelab_autoscaler.install.permissions import AGENT_PERMISSIONS, MANAGER_PERMISSIONS, PermissionScope
+from homelab_autoscaler.install.policies.agent import AGENT_ANNOTATIONS, agent_policies
 from homelab_autoscaler.install.roles import AGENT, MANAGER, InstallNamespaces, rbac_rules
 
 CONFIG = Path(__file__).parents[3] / "config"
@@ -102,7 +101,7 @@ def test_agent_runs_as_root_with_net_admin_on_older_kernels():
 
 
 def test_admission_policy_fails_closed_and_matches_only_the_agent():
-    policy, binding = agent_policy()
+    policy, binding = agent_policies()[0].manifests()
     (condition,) = policy["spec"]["matchConditions"]
     assert policy["spec"]["failurePolicy"] == "Fail"
     assert condition["expression"].endswith(f"== 'system:serviceaccount:{names.AGENT_NAMESPACE}:{AGENT}'")

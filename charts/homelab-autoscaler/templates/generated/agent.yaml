@@ -259,7 +259,7 @@ spec:
     - expression: 'variables.nodes == [request.name]'
       message: 'the agent can change only the node that its token is bound to'
       reason: Forbidden
-    - expression: 'variables.after.all(key, key in variables.allowed || key in variables.before && variables.before[key] == variables.after[key]) && variables.before.all(key, key in variables.allowed || key in variables.after)'
+    - expression: '(variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).all(key, key in [''5spot.finos.org/reclaim-requested'', ''5spot.finos.org/reclaim-reason'', ''5spot.finos.org/reclaim-requested-at''])'
       message: 'the agent can change only the annotations 5spot.finos.org/reclaim-requested, 5spot.finos.org/reclaim-reason, 5spot.finos.org/reclaim-requested-at'
       reason: Forbidden
     - expression: 'has(object.metadata.labels) == has(oldObject.metadata.labels) && (!has(object.metadata.labels) || object.metadata.labels == oldObject.metadata.labels)'
@@ -283,11 +283,9 @@ spec:
   variables:
     - expression: 'has(request.userInfo.extra) && ''authentication.kubernetes.io/node-name'' in request.userInfo.extra ? request.userInfo.extra[''authentication.kubernetes.io/node-name''] : []'
       name: nodes
-    - expression: '[''5spot.finos.org/reclaim-requested'', ''5spot.finos.org/reclaim-reason'', ''5spot.finos.org/reclaim-requested-at'']'
-      name: allowed
-    - expression: 'has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {}'
+    - expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
       name: before
-    - expression: 'has(object.metadata.annotations) ? object.metadata.annotations : {}'
+    - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
       name: after
 {{- end }}
 {{- if .Values.agent.enabled }}

@@ -486,7 +486,7 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConditions:
-    - expression: 'request.userInfo.username != ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'''
+    - expression: '!(request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'')'
       name: not-the-manager
   matchConstraints:
     matchPolicy: Equivalent
@@ -511,9 +511,9 @@ spec:
       message: 'only the operator can set or change the annotation infra.homecluster.dev/remembered-node. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
   variables:
-    - expression: 'oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {}'
+    - expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
       name: before
-    - expression: 'object != null && has(object.metadata.annotations) ? object.metadata.annotations : {}'
+    - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
       name: after
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -117,15 +117,15 @@ spec:
       message: 'pods in this namespace must meet Pod Security restricted, which requires no probes and no lifecycle hooks'
       reason: Forbidden
   variables:
-    - expression: 'object.spec.containers + (has(object.spec.initContainers) ? object.spec.initContainers : []) + (has(object.spec.ephemeralContainers) ? object.spec.ephemeralContainers : [])'
+    - expression: 'object.spec.containers + ((has(object.spec.initContainers) ? object.spec.initContainers : [])) + ((has(object.spec.ephemeralContainers) ? object.spec.ephemeralContainers : []))'
       name: containers
-    - expression: 'has(object.spec.securityContext) ? object.spec.securityContext : {}'
+    - expression: '(has(object.spec.securityContext) ? object.spec.securityContext : {})'
       name: pod
-    - expression: 'variables.containers.map(c, has(c.securityContext) ? c.securityContext : {})'
+    - expression: 'variables.containers.map(c, (has(c.securityContext) ? c.securityContext : {}))'
       name: each
     - expression: 'variables.each + [variables.pod]'
       name: all
-    - expression: 'has(object.metadata.annotations) ? object.metadata.annotations : {}'
+    - expression: '(has(object.metadata.annotations) ? object.metadata.annotations : {})'
       name: annotations
 {{- end }}
 {{- if .Values.wakeOnLan.enabled }}

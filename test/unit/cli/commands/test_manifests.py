@@ -7,8 +7,8 @@ from typer.testing import CliRunner
 from homelab_autoscaler.cli.commands.manifests import app
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.install.agent import agent_objects
+from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_objects
 from homelab_autoscaler.install.roles import InstallNamespaces, manager_roles, pool_roles
-from homelab_autoscaler.install.wake_on_lan import wake_on_lan_objects
 
 
 def run_manifests(*arguments):

@@ -22,7 +22,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces, policy_match
+from homelab_autoscaler.install.policies.builder import (
+    Policy,
+    is_operator,
+    or_default,
+    policy_manifests,
+    require,
+    resource_rule,
+)
+from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces
 from homelab_autoscaler.power.request import COMMAND, PROBE_COMMAND
 
 if TYPE_CHECKING:
@@ -41,14 +49,10 @@ WAKE_JOBS_POLICY: Final = f"{MANAGER}-wake-jobs"
 CONNECTIONS_POLICY: Final = f"{MANAGER}-pool-connections"
 """Denies exec, attach, port-forward and proxy requests to pods."""
 
-_ADMISSION_API_VERSION: Final = "admissionregistration.k8s.io/v1"
 _LABELS: Final = {"app.kubernetes.io/name": MANAGER}
 _JOB_CONTROLLER_USERS: Final = ("system:serviceaccount:kube-system:job-controller", "system:kube-controller-manager")
 """The users that create the pods of Jobs. The second applies if controllers have no separate ServiceAccounts."""
-_SPEC_CHANGED: Final = {
-    "name": "spec-changed",
-    "expression": "request.operation != 'UPDATE' || object.spec != oldObject.spec",
-}
+_SPEC_CHANGED: Final = {"spec-changed": "request.operation != 'UPDATE' || object.spec != oldObject.spec"}
 """Skips updates that change only metadata. Label and finalizer changes must succeed for any pod."""
 _ALLOWED_VOLUMES: Final = (
     "configMap",
@@ -71,63 +75,60 @@ def wake_on_lan_objects(install: InstallNamespaces, namespaces: Sequence[str] = 
         install: The installation's namespaces, which locate the operator.
         namespaces: The namespaces of the pools that use Wake-on-LAN.
     """
-    return [*wake_on_lan_policies(install, namespaces), *(_privileged_namespace(name) for name in namespaces)]
-
-
-def wake_on_lan_policies(
-    install: InstallNamespaces, namespaces: Sequence[str] = (POOLS_NAMESPACE,)
-) -> list[JsonObject]:
-    """Return the policies and their bindings. See `wake_on_lan_objects` for the arguments."""
-    pods = _match_resources(group="", resources=["pods", "pods/ephemeralcontainers"])
-    jobs = _match_resources(group="batch", resources=["jobs"])
-    connections = _match_resources(
-        group="", resources=["pods/attach", "pods/exec", "pods/portforward", "pods/proxy"], operations=["CONNECT"]
-    )
     return [
-        *_policy_and_binding(
-            POOL_PODS_POLICY, namespaces, {**pods, "matchConditions": [_SPEC_CHANGED], **_restricted_validations()}
+        *policy_manifests(wake_on_lan_policies(install, namespaces)),
+        *(_privileged_namespace(name) for name in namespaces),
+    ]
+
+
+def wake_on_lan_policies(install: InstallNamespaces, namespaces: Sequence[str] = (POOLS_NAMESPACE,)) -> list[Policy]:
+    """Return the policies. See `wake_on_lan_objects` for the arguments."""
+    pods = [resource_rule("", "pods", "pods/ephemeralcontainers")]
+    connections = ("pods/attach", "pods/exec", "pods/portforward", "pods/proxy")
+    return [
+        Policy(
+            name=POOL_PODS_POLICY,
+            namespaces=namespaces,
+            rules=pods,
+            conditions=_SPEC_CHANGED,
+            **_restricted_validations(),
         ),
-        *_policy_and_binding(
-            WAKE_PODS_POLICY,
-            namespaces,
-            {**pods, "matchConditions": [_SPEC_CHANGED, _uses_host_network("object.spec")], **_wake_pod_validations()},
+        Policy(
+            name=WAKE_PODS_POLICY,
+            namespaces=namespaces,
+            rules=pods,
+            conditions=_SPEC_CHANGED | _uses_host_network("object.spec"),
+            **_wake_pod_validations(),
         ),
-        *_policy_and_binding(
-            WAKE_IMAGE_POLICY,
-            namespaces,
-            {
-                "paramKind": {"apiVersion": "apps/v1", "kind": "Deployment"},
-                **_match_resources(group="", resources=["pods"], operations=["CREATE"]),
-                "matchConditions": [_uses_host_network("object.spec")],
-                "validations": [_image_validation()],
-            },
+        Policy(
+            name=WAKE_IMAGE_POLICY,
+            namespaces=namespaces,
+            rules=[resource_rule("", "pods", operations=["CREATE"])],
+            conditions=_uses_host_network("object.spec"),
+            validations=[_image_validation()],
             # If the Deployment is missing, every request that matches this binding is denied, regardless of
             # matchConditions. The selector therefore matches as few pods as possible.
-            param_ref={"name": MANAGER, "namespace": install.manager, "parameterNotFoundAction": "Deny"},
-            object_selector={"matchLabels": {names.LABEL_JOB_TYPE: names.JOB_TYPE_STARTUP}},
+            deployment=(install.manager, MANAGER),
+            object_labels={names.LABEL_JOB_TYPE: names.JOB_TYPE_STARTUP},
         ),
-        *_policy_and_binding(
-            WAKE_JOBS_POLICY,
-            namespaces,
-            {
-                **jobs,
-                "matchConditions": [_uses_host_network("object.spec.template.spec")],
-                "validations": [_job_creator_validation(install)],
-            },
+        Policy(
+            name=WAKE_JOBS_POLICY,
+            namespaces=namespaces,
+            rules=[resource_rule("batch", "jobs")],
+            conditions=_uses_host_network("object.spec.template.spec"),
+            validations=[_job_creator_validation(install)],
         ),
-        *_policy_and_binding(
-            CONNECTIONS_POLICY,
-            namespaces,
-            {
-                **connections,
-                "validations": [
-                    _validation(
-                        expression="false",
-                        message="exec, attach, port-forward and proxy are disabled in this namespace, because its pods "
-                        "can use hostNetwork (Helm value wakeOnLan.enabled). Use kubectl logs instead",
-                    )
-                ],
-            },
+        Policy(
+            name=CONNECTIONS_POLICY,
+            namespaces=namespaces,
+            rules=[resource_rule("", *connections, operations=["CONNECT"])],
+            validations=[
+                require(
+                    "false",
+                    "exec, attach, port-forward and proxy are disabled in this namespace, because its pods "
+                    "can use hostNetwork (Helm value wakeOnLan.enabled). Use kubectl logs instead",
+                )
+            ],
         ),
     ]
 
@@ -141,13 +142,13 @@ def _restricted_validations() -> JsonObject:
     variables = {
         "containers": (
             "object.spec.containers"
-            f" + ({_or_default('object.spec.initContainers', '[]')})"
-            f" + ({_or_default('object.spec.ephemeralContainers', '[]')})"
+            f" + ({or_default('object.spec.initContainers', '[]')})"
+            f" + ({or_default('object.spec.ephemeralContainers', '[]')})"
         ),
-        "pod": _or_default("object.spec.securityContext", "{}"),
-        "each": f"variables.containers.map(c, {_or_default('c.securityContext', '{}')})",
+        "pod": or_default("object.spec.securityContext", "{}"),
+        "each": f"variables.containers.map(c, {or_default('c.securityContext', '{}')})",
         "all": "variables.each + [variables.pod]",
-        "annotations": _or_default("object.metadata.annotations", "{}"),
+        "annotations": or_default("object.metadata.annotations", "{}"),
     }
     # Each key is the requirement as the error message states it, and each value is its CEL expression.
     rules = {
@@ -192,9 +193,9 @@ def _restricted_validations() -> JsonObject:
         "no probes and no lifecycle hooks": f"variables.containers.all(c, {has_no_hooks})",
     }
     return {
-        "variables": _variables(variables),
+        "variables": variables,
         "validations": [
-            _validation(rule, f"pods in this namespace must meet Pod Security restricted, which requires {requirement}")
+            require(rule, f"pods in this namespace must meet Pod Security restricted, which requires {requirement}")
             for requirement, rule in rules.items()
         ],
     }
@@ -244,14 +245,14 @@ def _wake_pod_validations() -> JsonObject:
         ),
     }
     return {
-        "variables": _variables(variables),
-        "validations": [_validation(rule, f"{_ONLY_WAKE_PODS} {requirement}") for requirement, rule in rules.items()],
+        "variables": variables,
+        "validations": [require(rule, f"{_ONLY_WAKE_PODS} {requirement}") for requirement, rule in rules.items()],
     }
 
 
 def _image_validation() -> JsonObject:
     """Return the validation that compares the pod's image with the operator's Deployment (the policy's params)."""
-    return _validation(
+    return require(
         "params.spec.template.spec.containers.exists(c, c.name == 'manager' && "
         "(c.image == object.spec.containers[0].image || has(c.args) && "
         "c.args.exists(flag, flag == '--driver-image=' + object.spec.containers[0].image)))",
@@ -265,58 +266,14 @@ def _job_creator_validation(install: InstallNamespaces) -> JsonObject:
     The whole template is protected, because its annotations hold the driver's instructions. Other users may still
     suspend or label the Job.
     """
-    return _validation(
-        f"request.userInfo.username == 'system:serviceaccount:{install.manager}:{MANAGER}'"
-        " || request.operation == 'UPDATE' && object.spec.template == oldObject.spec.template",
+    return require(
+        f"{is_operator(install)} || request.operation == 'UPDATE' && object.spec.template == oldObject.spec.template",
         "only the operator can create or change Jobs that use hostNetwork in this namespace",
     )
 
 
-def _or_default(field: str, default: str) -> str:
-    """Return a CEL expression for an optional field."""
-    return f"has({field}) ? {field} : {default}"
-
-
-def _uses_host_network(spec: str) -> JsonObject:
-    return {"name": "uses-host-network", "expression": f"has({spec}.hostNetwork) && {spec}.hostNetwork"}
-
-
-def _match_resources(group: str, resources: list[str], operations: Sequence[str] = ("CREATE", "UPDATE")) -> JsonObject:
-    rule = {"apiGroups": [group], "apiVersions": ["*"], "operations": list(operations), "resources": resources}
-    return {"failurePolicy": "Fail", "matchConstraints": policy_match(rule)}
-
-
-def _policy_and_binding(
-    name: str,
-    namespaces: Sequence[str],
-    spec: JsonObject,
-    *,
-    param_ref: JsonObject | None = None,
-    object_selector: JsonObject | None = None,
-) -> list[JsonObject]:
-    """Return a policy and its binding. The binding selects the namespaces by their immutable name label.
-
-    `spec` is the policy's spec. `param_ref` and `object_selector` set the binding's fields of the same names.
-    """
-    name_requirement = {"key": "kubernetes.io/metadata.name", "operator": "In", "values": list(namespaces)}
-    match_resources = policy_match(
-        namespaceSelector={"matchExpressions": [name_requirement]}, objectSelector=object_selector or {}
-    )
-    binding: JsonObject = {"policyName": name}
-    if param_ref:
-        binding["paramRef"] = param_ref
-    binding["matchResources"] = match_resources
-    binding["validationActions"] = ["Deny"]
-    metadata = {"name": name, "labels": _LABELS}
-    return [
-        {"apiVersion": _ADMISSION_API_VERSION, "kind": "ValidatingAdmissionPolicy", "metadata": metadata, "spec": spec},
-        {
-            "apiVersion": _ADMISSION_API_VERSION,
-            "kind": "ValidatingAdmissionPolicyBinding",
-            "metadata": metadata,
-            "spec": binding,
-        },
-    ]
+def _uses_host_network(spec: str) -> dict[str, str]:
+    return {"uses-host-network": f"has({spec}.hostNetwork) && {spec}.hostNetwork"}
 
 
 def _privileged_namespace(name: str) -> JsonObject:
@@ -324,11 +281,3 @@ def _privileged_namespace(name: str) -> JsonObject:
     levels = {"enforce": "privileged", "audit": "restricted", "warn": "restricted"}
     labels = {f"pod-security.kubernetes.io/{mode}": level for mode, level in levels.items()}
     return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {**_LABELS, **labels}}}
-
-
-def _variables(expressions: JsonObject) -> list[JsonObject]:
-    return [{"name": name, "expression": expression} for name, expression in expressions.items()]
-
-
-def _validation(expression: str, message: str) -> JsonObject:
-    return {"expression": expression, "message": message, "reason": "Forbidden"}

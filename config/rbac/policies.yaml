@@ -1,5 +1,5 @@
-# Generated from homelab_autoscaler/install/slot_policy.py by hack/generate_rbac.py. Do not edit.
-# That file explains the design.
+# Generated from homelab_autoscaler/install/policies by hack/generate_rbac.py. Do not edit.
+# That package explains the design.
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -26,12 +26,12 @@ spec:
       scope: '*'
   matchConditions:
   - name: not-the-manager
-    expression: request.userInfo.username != 'system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler'
+    expression: '!(request.userInfo.username == ''system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler'')'
   variables:
   - name: before
-    expression: 'oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {}'
+    expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
   - name: after
-    expression: 'object != null && has(object.metadata.annotations) ? object.metadata.annotations : {}'
+    expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
   validations:
   - expression: '!(''infra.homecluster.dev/manual-request'' in variables.after) || ''infra.homecluster.dev/manual-request''
       in variables.before && variables.before[''infra.homecluster.dev/manual-request''] == variables.after[''infra.homecluster.dev/manual-request'']'

@@ -1,0 +1,22 @@
+"""All ValidatingAdmissionPolicies. They enforce what RBAC cannot express, also while the operator is down.
+
+`default_policies` lists the policies of every installation. The generated manifests and `doctor` use that list.
+`agent.py` and `wake_on_lan.py` hold the policies of optional components. See docs/security/threat-model.md.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_autoscaler.install.policies.slots import slot_annotations_policy
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.install.policies.builder import Policy
+    from homelab_autoscaler.install.roles import InstallNamespaces
+
+
+def default_policies(install: InstallNamespaces) -> list[Policy]:
+    """Return the policies that every installation has."""
+    return [
+        slot_annotations_policy(install),
+    ]
