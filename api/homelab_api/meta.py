@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Annotated, Any, ClassVar, Self, TypeAlias
 
-from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, PlainSerializer
+from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, PlainSerializer
 from pydantic.alias_generators import to_camel
 
 from homelab_api.schema import Bounds, CelRule, ListType, OneOf
@@ -20,8 +20,13 @@ from homelab_api.schema import Bounds, CelRule, ListType, OneOf
 JsonObject: TypeAlias = dict[str, Any]
 
 _SECONDS_PER_UNIT = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "µs": 1e-6, "ns": 1e-9}
-_DURATION_PART = re.compile(r"(\d+(?:\.\d+)?|\.\d+)(ns|us|µs|ms|h|m|s)")
+_DURATION_PART = re.compile(r"([0-9]++(?:\.[0-9]++)?|\.[0-9]++)(ns|us|µs|ms|h|m|s)")
 """One number and its unit, such as `12m` or `1.5s`."""
+_DURATION = re.compile(f"(?:{_DURATION_PART.pattern})++")
+_MAX_DURATION_SECONDS = 2**63 // 10**9
+"""About 292 years, the longest duration in Go and therefore in Kubernetes and Cluster Autoscaler."""
+_MIN_TIME = datetime(1000, 1, 1, tzinfo=UTC)
+_MAX_TIME = datetime(9000, 1, 1, tzinfo=UTC)
 MAX_SCALAR_LENGTH = 64
 """The most characters that a duration, quantity, timestamp or number may have. Longer text is rejected unparsed."""
 
@@ -38,17 +43,14 @@ def parse_duration(text: str) -> timedelta:
     Raises:
         ValueError: The text is not a duration. A number without a unit is also rejected.
     """
-    # On long text the regular expression takes quadratic time, during which it blocks every other thread.
     if len(text) > MAX_SCALAR_LENGTH:
         raise ValueError(f'duration "{abbreviate(text)}" is too long: use a value such as "90s" or "12m10s"')
-    parts = _DURATION_PART.findall(text)
-    # `findall` skips what it cannot match, so check that the parts make up the whole text.
-    if not parts or "".join(number + unit for number, unit in parts) != text:
+    if not _DURATION.fullmatch(text):
         raise ValueError(f'duration "{text}" is invalid: use a number with a unit, such as "90s" or "12m10s"')
-    try:
-        return timedelta(seconds=sum(float(number) * _SECONDS_PER_UNIT[unit] for number, unit in parts))
-    except OverflowError as error:
-        raise ValueError(f'duration "{text}" is too large') from error
+    seconds = sum(float(number) * _SECONDS_PER_UNIT[unit] for number, unit in _DURATION_PART.findall(text))
+    if seconds > _MAX_DURATION_SECONDS:
+        raise ValueError(f'duration "{text}" is too large: use less than 292 years')
+    return timedelta(seconds=seconds)
 
 
 def format_duration(value: timedelta) -> str:
@@ -93,8 +95,16 @@ def format_micro_time(value: datetime) -> str:
     return value.astimezone(UTC).replace(tzinfo=None).isoformat(timespec="microseconds") + "Z"
 
 
-Time = Annotated[datetime, PlainSerializer(format_time, return_type=str, when_used="always")]
-MicroTime = Annotated[datetime, PlainSerializer(format_micro_time, return_type=str, when_used="always")]
+def _clamp_time(value: datetime) -> datetime:
+    """Keep a time far enough from the years 1 and 9999 that adding a duration or changing the zone cannot overflow."""
+    if value.tzinfo is None:
+        raise ValueError('the time has no time zone: use a value such as "2026-12-24T18:00:00Z"')
+    return min(max(value, _MIN_TIME), _MAX_TIME)
+
+
+_SafeTime = Annotated[datetime, AfterValidator(_clamp_time)]
+Time = Annotated[_SafeTime, PlainSerializer(format_time, return_type=str, when_used="always")]
+MicroTime = Annotated[_SafeTime, PlainSerializer(format_micro_time, return_type=str, when_used="always")]
 
 
 class KubeModel(BaseModel):

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import copy
 from functools import cache
-from typing import TYPE_CHECKING, Any, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Self, TypeVar
 
 from pydantic import BaseModel, ValidationError
 
-from homelab_api.meta import KubeModel, KubeObject
+from homelab_api.meta import KubeModel, KubeObject, abbreviate
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 T = TypeVar("T", bound=BaseModel)
+_MAX_PATH_LENGTH: Final = 256
 
 
 class Spec(KubeModel):
@@ -64,9 +65,9 @@ class TolerantObject(KubeObject):
         unreadable |= {f"spec.{path}": value for path, value in dropped.items()}
         if unreadable:
             path, value = next(iter(unreadable.items()))
-            shown = "…" if isinstance(value, dict | list) else str(value)
+            shown = "…" if isinstance(value, dict | list) else abbreviate(str(value))
             partial_spec_class = _partial_spec_class(models["spec"])
-            spec = partial_spec_class(**vars(spec), dropped_field=(path, shown))
+            spec = partial_spec_class(**vars(spec), dropped_field=(abbreviate(path, _MAX_PATH_LENGTH), shown))
         return super().from_json({**body, "spec": spec, "status": status})
 
     @classmethod
@@ -105,13 +106,16 @@ def _parse_partially(model: type[T], body: JsonObject) -> tuple[T, dict[str, obj
         try:
             return model.model_validate(remaining), dropped
         except ValidationError as error:
-            steps = _walk_path(remaining, error.errors()[0]["loc"])
-            if not steps:
+            walks = [_walk_path(remaining, entry["loc"]) for entry in error.errors(include_url=False)]
+            if not all(walks):
                 raise
-            # Drop the invalid value and try again. If a field is missing, the last step is the object that lacks it.
-            container, key = steps[-1]
-            path = ".".join(str(step) for _, step in steps)
-            dropped[path] = container.pop(key)
+        # Drop all invalid values at once, because one attempt for each would take quadratic time. If a field is
+        # missing, the last step is the object that lacks it.
+        invalid = {tuple(key for _, key in steps): steps[-1] for steps in walks}
+        dropped |= {".".join(map(str, path)): container[key] for path, (container, key) in invalid.items()}
+        for path in sorted(invalid, reverse=True):  # The last items of a list go first, so that indexes stay valid.
+            container, key = invalid[path]
+            del container[key]
 
 
 def _walk_path(value: Any, location: tuple[int | str, ...]) -> list[tuple[Any, int | str]]:

@@ -99,11 +99,6 @@ class Nullable:
 
 
 @dataclass(frozen=True, slots=True)
-class Unbounded:
-    """Removes the default length limit of a string, for compatibility with another project's CRD."""
-
-
-@dataclass(frozen=True, slots=True)
 class ExplicitDefault:
     """Emits the default even if it is a zero value, so that a printer column can show it."""
 
@@ -251,8 +246,8 @@ POSITIVE_DURATION: Final = CelRule(
 )
 
 
-def max_duration(limit: str) -> CelRule:
-    """Return a rule that limits a duration to at most `limit`, for example `24h`."""
+def max_duration(limit: str = "87600h") -> CelRule:
+    """Return a rule that limits a duration to at most `limit`, for example `24h`. The default is ten years."""
     return CelRule(
         f"type(self) != string || !{_IS_DURATION} || duration(self.replace('µ', 'u')) <= duration('{limit}')",
         f"too long: use at most {limit}",

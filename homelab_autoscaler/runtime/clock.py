@@ -6,12 +6,10 @@ used for all waits and durations inside the process.
 
 from __future__ import annotations
 
+import threading
 import time
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Protocol
-
-if TYPE_CHECKING:
-    import threading
+from typing import Protocol
 
 
 class Latch(Protocol):
@@ -58,7 +56,8 @@ class SystemClock(Clock):
         """Wait on a locked condition. Return False on timeout."""
         if timeout is not None and timeout <= 0:
             return False
-        return condition.wait(timeout)
+        # A time in an object can be thousands of years ahead, which is more than a lock accepts.
+        return condition.wait(None if timeout is None or timeout > threading.TIMEOUT_MAX else timeout)
 
     def sleep(self, seconds: float, stop: Latch | None = None) -> bool:
         """Sleep for `seconds` or until `stop` is set. Return True if `stop` ended the sleep."""

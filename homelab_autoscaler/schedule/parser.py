@@ -62,7 +62,7 @@ _OVERRIDE: Final = re.compile(
 )
 
 _MAX_PARTS: Final = 256
-"""Maximum number of days, hours or ranges in one list. The CRD has no limit, so this bounds the number of errors."""
+"""Maximum number of days, hours or ranges in one list, counting each part of an entry such as `mon,wed`."""
 _MAX_WINDOWS: Final = 64
 """Repeats the CRD's limit, because a request sent directly to the webhook has not been validated against the CRD."""
 

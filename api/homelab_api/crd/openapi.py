@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, Union, get_args, get_or
 
 from pydantic import BaseModel
 
-from homelab_api.meta import KubeModel, format_duration
+from homelab_api.meta import MAX_SCALAR_LENGTH, KubeModel, format_duration
 from homelab_api.schema import (
     DURATION_RULE,
     AnyObject,
@@ -30,7 +30,6 @@ from homelab_api.schema import (
     Nullable,
     OneOf,
     SchemaFrom,
-    Unbounded,
 )
 
 if TYPE_CHECKING:
@@ -49,7 +48,6 @@ _MARKERS: Final = (
     CelRule,
     SchemaFrom,
     ExplicitDefault,
-    Unbounded,
 )
 """The kinds of `Annotated[...]` metadata that affect the schema. Other metadata is ignored."""
 
@@ -163,8 +161,6 @@ def _value_schema(path: str, annotation: Any, markers: list[Any], *, defaults: b
                 schema.pop("maxLength", None)
             case Nullable():
                 schema["nullable"] = True
-            case Unbounded():
-                schema.pop("maxLength", None)
             case ListType():
                 schema["x-kubernetes-list-type"] = marker.kind
                 if marker.keys:
@@ -211,7 +207,7 @@ def _type_schema(path: str, annotation: Any, *, defaults: bool) -> JsonObject:  
     if annotation is str:
         return {"type": "string", "maxLength": _DEFAULT_MAX_LENGTH}
     if annotation is datetime:
-        return {"type": "string", "format": "date-time"}
+        return {"type": "string", "format": "date-time", "maxLength": MAX_SCALAR_LENGTH}
     if annotation is timedelta:
         # Users often forget the unit. With int-or-string, a bare number reaches the CEL rule, which explains the fix.
         return {"x-kubernetes-int-or-string": True, "maxLength": 32} | _validations([DURATION_RULE])

@@ -53,7 +53,7 @@ class OnDrainTimeout(StrEnum):
 class Drain(KubeModel):
     """How a node is drained before its machine is powered off."""
 
-    timeout: Duration = timedelta(minutes=5)
+    timeout: Annotated[Duration, max_duration()] = timedelta(minutes=5)
     """How long the pods have to leave the node before `onTimeout` applies."""
     on_timeout: OnDrainTimeout = OnDrainTimeout.WAIT
     """`Wait` keeps the machine on while pods remain. `Force` deletes them, even past a PodDisruptionBudget."""
@@ -91,11 +91,11 @@ class GroupSpec(Spec):
     """A machine with a utilization below this fraction may be powered off."""
     scale_down_gpu_utilization_threshold: Fraction | None = None
     """Like `scaleDownUtilizationThreshold`, for machines with GPUs."""
-    scale_down_unneeded_time: Duration | None = None
+    scale_down_unneeded_time: Annotated[Duration | None, max_duration()] = None
     """How long a machine must be unneeded before it is powered off."""
-    scale_down_unready_time: Duration | None = None
+    scale_down_unready_time: Annotated[Duration | None, max_duration()] = None
     """How long a machine must be unready before it is powered off."""
-    max_node_provision_time: Annotated[Duration | None, POSITIVE_DURATION] = None
+    max_node_provision_time: Annotated[Duration | None, POSITIVE_DURATION, max_duration()] = None
     """How long Cluster Autoscaler waits for a node.
 
     A value above 12m10s also extends the operator's own startup timeouts. Raise it for machines that boot slowly.

@@ -66,7 +66,7 @@ class NodeClaimSpec(Spec):
     """Deadline for the startup. Without a deadline, a startup that never begins blocks the slot indefinitely."""
     expires_at: Time | None = None
     """When a Manual or ManualPowerOn claim ends. If omitted, the claim lasts until it is deleted."""
-    max_node_provision_time: Annotated[Duration | None, POSITIVE_DURATION] = None
+    max_node_provision_time: Annotated[Duration | None, POSITIVE_DURATION, max_duration()] = None
     """The pool's `maxNodeProvisionTime` when the claim was created."""
     ttl_seconds_after_finished: Annotated[int, Bounds(minimum=120, maximum=31536000)] = 3600
     """Seconds for which the finished claim is kept."""

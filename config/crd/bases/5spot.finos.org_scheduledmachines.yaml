@@ -49,14 +49,18 @@ spec:
                     type: array
                     items:
                       type: string
+                      maxLength: 1024
                     x-kubernetes-list-type: atomic
+                    maxItems: 256
                   hoursOfDay:
                     description: Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list
                       several, separated by commas.
                     type: array
                     items:
                       type: string
+                      maxLength: 1024
                     x-kubernetes-list-type: atomic
+                    maxItems: 256
                   windows:
                     description: Time ranges with minute precision, in addition to `hoursOfDay`.
                     type: array
@@ -155,9 +159,11 @@ spec:
                   apiVersion:
                     description: API group and version, for example `infrastructure.cluster.x-k8s.io/v1beta1`.
                     type: string
+                    maxLength: 1024
                   kind:
                     description: Kind of the object.
                     type: string
+                    maxLength: 1024
                   spec:
                     description: Spec of the object, passed on unchanged.
                     type: object
@@ -173,9 +179,11 @@ spec:
                   apiVersion:
                     description: API group and version, for example `infrastructure.cluster.x-k8s.io/v1beta1`.
                     type: string
+                    maxLength: 1024
                   kind:
                     description: Kind of the object.
                     type: string
+                    maxLength: 1024
                   spec:
                     description: Spec of the object, passed on unchanged.
                     type: object
@@ -193,11 +201,15 @@ spec:
                     type: object
                     additionalProperties:
                       type: string
+                      maxLength: 1024
+                    maxProperties: 256
                   annotations:
                     description: Annotations to add to the Machine.
                     type: object
                     additionalProperties:
                       type: string
+                      maxLength: 262144
+                    maxProperties: 256
                 nullable: true
               priority:
                 description: Has no effect. Accepted for compatibility with 5-Spot manifests.
@@ -210,11 +222,13 @@ spec:
                 description: Grace period after the window closes. The node is cordoned, and its pods can finish
                   before the drain starts.
                 type: string
+                maxLength: 1024
                 default: 5m
               nodeDrainTimeout:
                 description: Timeout of the drain that follows the grace period. A pod that cannot be evicted can
                   keep the machine longer.
                 type: string
+                maxLength: 1024
                 default: 5m
               killSwitch:
                 description: Remove the machine immediately, without grace period or drain, and keep it out while
@@ -240,9 +254,11 @@ spec:
                     key:
                       description: Taint key.
                       type: string
+                      maxLength: 1024
                     value:
                       description: Taint value. An empty value is the same as none.
                       type: string
+                      maxLength: 1024
                       nullable: true
                     effect:
                       description: Effect on pods that do not tolerate the taint.
@@ -255,6 +271,7 @@ spec:
                   - key
                   - effect
                 x-kubernetes-list-type: atomic
+                maxItems: 256
             required:
             - schedule
             x-kubernetes-validations:
@@ -296,22 +313,27 @@ spec:
                 description: When the next window opens.
                 type: string
                 format: date-time
+                maxLength: 64
               nextCleanup:
                 description: When the current window closes. During a grace period, when the grace period ends.
                 type: string
                 format: date-time
+                maxLength: 64
               lastScheduledTime:
                 description: When the schedule last requested the machine.
                 type: string
                 format: date-time
+                maxLength: 64
               shutdownStartedAt:
                 description: When the current grace period started.
                 type: string
                 format: date-time
+                maxLength: 64
               skipUntil:
                 description: The machine is not claimed again before this time, because its claim was deleted manually.
                 type: string
                 format: date-time
+                maxLength: 64
               nodeRef:
                 description: The machine's node.
                 type: object
@@ -453,9 +475,11 @@ spec:
                     key:
                       description: Taint key.
                       type: string
+                      maxLength: 1024
                     value:
                       description: Taint value. An empty value is the same as none.
                       type: string
+                      maxLength: 1024
                       nullable: true
                     effect:
                       description: Effect on pods that do not tolerate the taint.
@@ -468,6 +492,7 @@ spec:
                   - key
                   - effect
                 x-kubernetes-list-type: atomic
+                maxItems: 256
               reclaim:
                 description: The most recent emergency reclaim.
                 type: object
@@ -496,6 +521,7 @@ spec:
                     description: When the reclaim was completed.
                     type: string
                     format: date-time
+                    maxLength: 64
                   disabledGeneration:
                     description: First generation observed after the reclaim disabled the schedule.
                     type: integer
@@ -504,6 +530,7 @@ spec:
                     description: When the schedule returned the machine to the cluster.
                     type: string
                     format: date-time
+                    maxLength: 64
                   returns:
                     description: Number of automatic returns in short succession. Each one increases the delay before
                       the next.
@@ -539,6 +566,7 @@ spec:
                       description: When `status` last changed.
                       type: string
                       format: date-time
+                      maxLength: 64
                     observedGeneration:
                       description: Generation of the spec that the condition describes.
                       type: integer

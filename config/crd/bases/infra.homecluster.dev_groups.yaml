@@ -78,6 +78,10 @@ spec:
                   message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
                   messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such
                     as 90s or 12m10s'''
+                - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                    || duration(self.replace('µ', 'u')) <= duration('87600h')
+                  message: 'too long: use at most 87600h'
+                  messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
               scaleDownUnreadyTime:
                 description: How long a machine must be unready before it is powered off.
                 x-kubernetes-int-or-string: true
@@ -87,6 +91,10 @@ spec:
                   message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
                   messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such
                     as 90s or 12m10s'''
+                - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                    || duration(self.replace('µ', 'u')) <= duration('87600h')
+                  message: 'too long: use at most 87600h'
+                  messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
               maxNodeProvisionTime:
                 description: 'How long Cluster Autoscaler waits for a node.
 
@@ -104,6 +112,10 @@ spec:
                   message: 'must be greater than zero: omit the field to use the default'
                   messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use
                     the default'''
+                - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                    || duration(self.replace('µ', 'u')) <= duration('87600h')
+                  message: 'too long: use at most 87600h'
+                  messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
               zeroOrMaxNodeScaling:
                 description: Cluster Autoscaler powers on either all machines of the pool or none.
                 type: boolean
@@ -370,6 +382,10 @@ spec:
                       message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
                       messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit,
                         such as 90s or 12m10s'''
+                    - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                        || duration(self.replace('µ', 'u')) <= duration('87600h')
+                      message: 'too long: use at most 87600h'
+                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
                     default: 5m0s
                   onTimeout:
                     description: '`Wait` keeps the machine on while pods remain. `Force` deletes them, even past
@@ -503,6 +519,7 @@ spec:
                 description: When the target size last changed.
                 type: string
                 format: date-time
+                maxLength: 64
               lastScaleAction:
                 description: Description of the last change of the target size.
                 type: string
@@ -518,10 +535,12 @@ spec:
                       description: When the operator was last seen running.
                       type: string
                       format: date-time
+                      maxLength: 64
                     until:
                       description: When the operator started again.
                       type: string
                       format: date-time
+                      maxLength: 64
                   required:
                   - from
                   - until
@@ -557,6 +576,7 @@ spec:
                       description: When `status` last changed.
                       type: string
                       format: date-time
+                      maxLength: 64
                     observedGeneration:
                       description: Generation of the spec that the condition describes.
                       type: integer

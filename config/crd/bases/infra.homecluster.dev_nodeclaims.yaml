@@ -90,16 +90,19 @@ spec:
                 description: When the machine was requested.
                 type: string
                 format: date-time
+                maxLength: 64
               deadlineAt:
                 description: Deadline for the startup. Without a deadline, a startup that never begins blocks the
                   slot indefinitely.
                 type: string
                 format: date-time
+                maxLength: 64
               expiresAt:
                 description: When a Manual or ManualPowerOn claim ends. If omitted, the claim lasts until it is
                   deleted.
                 type: string
                 format: date-time
+                maxLength: 64
               maxNodeProvisionTime:
                 description: The pool's `maxNodeProvisionTime` when the claim was created.
                 x-kubernetes-int-or-string: true
@@ -113,6 +116,10 @@ spec:
                   message: 'must be greater than zero: omit the field to use the default'
                   messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use
                     the default'''
+                - rule: type(self) != string || !self.matches('^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$')
+                    || duration(self.replace('µ', 'u')) <= duration('87600h')
+                  message: 'too long: use at most 87600h'
+                  messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
               ttlSecondsAfterFinished:
                 description: Seconds for which the finished claim is kept.
                 type: integer
@@ -217,6 +224,7 @@ spec:
                 description: When the last failed shutdown was counted.
                 type: string
                 format: date-time
+                maxLength: 64
               shutdownJobName:
                 description: Name of the last shutdown Job.
                 type: string
@@ -225,18 +233,22 @@ spec:
                 description: When the startup began.
                 type: string
                 format: date-time
+                maxLength: 64
               powerRequestedAt:
                 description: When power-on was requested.
                 type: string
                 format: date-time
+                maxLength: 64
               readyAt:
                 description: When the machine became ready.
                 type: string
                 format: date-time
+                maxLength: 64
               finishedAt:
                 description: When the claim ended.
                 type: string
                 format: date-time
+                maxLength: 64
               energy:
                 description: Energy used for the claim. Set when the claim ends. Absent if the claim never had the
                   machine.
@@ -289,6 +301,7 @@ spec:
                       description: When `status` last changed.
                       type: string
                       format: date-time
+                      maxLength: 64
                     observedGeneration:
                       description: Generation of the spec that the condition describes.
                       type: integer

@@ -79,6 +79,7 @@ spec:
                 description: Time of the request, by the machine's clock.
                 type: string
                 format: date-time
+                maxLength: 64
               source:
                 description: What triggered the reclaim.
                 type: string
@@ -138,6 +139,7 @@ spec:
                       description: When `status` last changed.
                       type: string
                       format: date-time
+                      maxLength: 64
                     observedGeneration:
                       description: Generation of the spec that the condition describes.
                       type: integer

@@ -3766,6 +3766,7 @@ spec:
                 description: When `displayStatus` last changed.
                 type: string
                 format: date-time
+                maxLength: 64
               displayStatusHistory:
                 description: Up to 64 recent changes of `displayStatus`, oldest first. The timeline in the web UI
                   shows them.
@@ -3777,6 +3778,7 @@ spec:
                       description: When the change was recorded.
                       type: string
                       format: date-time
+                      maxLength: 64
                     to:
                       description: New display status.
                       type: string
@@ -3896,18 +3898,22 @@ spec:
                     description: When the machine was requested.
                     type: string
                     format: date-time
+                    maxLength: 64
                   deadlineAt:
                     description: Startup deadline, if the machine never became ready.
                     type: string
                     format: date-time
+                    maxLength: 64
                   finishedAt:
                     description: When the claim ended.
                     type: string
                     format: date-time
+                    maxLength: 64
                   withdrawnAt:
                     description: When the claim was deleted. Absent if it ended without being deleted.
                     type: string
                     format: date-time
+                    maxLength: 64
                   reachedReady:
                     description: Whether the machine became ready.
                     type: boolean
@@ -3915,6 +3921,7 @@ spec:
                     description: When the count of consecutive failed startups last increased.
                     type: string
                     format: date-time
+                    maxLength: 64
                   energy:
                     description: Energy used for the claim.
                     type: object
@@ -3943,6 +3950,7 @@ spec:
                 description: When the phase last changed.
                 type: string
                 format: date-time
+                maxLength: 64
               previousPhase:
                 description: The previous phase.
                 type: string
@@ -3963,6 +3971,7 @@ spec:
                       description: When the change was recorded.
                       type: string
                       format: date-time
+                      maxLength: 64
                     from:
                       description: Previous phase. Absent for the slot's first phase.
                       type: string
@@ -4002,6 +4011,7 @@ spec:
                 items:
                   type: string
                   format: date-time
+                  maxLength: 64
                 x-kubernetes-list-type: atomic
                 maxItems: 4096
               activationsTotal:
@@ -4021,6 +4031,7 @@ spec:
                     description: Start of the record.
                     type: string
                     format: date-time
+                    maxLength: 64
                   open:
                     description: The interval since the last state change. It is not yet included in `days`.
                     type: object
@@ -4029,6 +4040,7 @@ spec:
                         description: Start of the interval.
                         type: string
                         format: date-time
+                        maxLength: 64
                       state:
                         description: State of the machine in the interval.
                         type: string
@@ -4139,10 +4151,12 @@ spec:
                         description: Start of the period.
                         type: string
                         format: date-time
+                        maxLength: 64
                       until:
                         description: End of the period.
                         type: string
                         format: date-time
+                        maxLength: 64
                       watts:
                         description: Estimated power, from the slot's `watts`.
                         type: integer
@@ -4165,6 +4179,7 @@ spec:
                         description: When the operator started counting.
                         type: string
                         format: date-time
+                        maxLength: 64
                       onSeconds:
                         description: Time that the machine was on.
                         type: integer
@@ -4225,6 +4240,7 @@ spec:
                       description: When `status` last changed.
                       type: string
                       format: date-time
+                      maxLength: 64
                     observedGeneration:
                       description: Generation of the spec that the condition describes.
                       type: integer

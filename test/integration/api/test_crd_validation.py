@@ -28,16 +28,16 @@ VALID_SPECS = {
 }
 EMBEDDED_OBJECT = {"apiVersion": "anything", "kind": "", "spec": {"any": {"thing": [1]}}}
 LOOSEST_FIVE_SPOT_SPEC = {
-    # The most malformed spec that the finos/5-spot CRD accepts. Our CRD must accept it too; the controller reports the
-    # errors.
-    "schedule": {"daysOfWeek": ["x" * 5000] * 70, "hoursOfDay": [""], "timezone": "Z" * 64},
+    # A malformed spec that the finos/5-spot CRD accepts. Our CRD must accept it too, because it is within the size
+    # limits. The controller reports the errors.
+    "schedule": {"daysOfWeek": ["x" * 1024] * 256, "hoursOfDay": [""], "timezone": "Z" * 64},
     "clusterName": "A" * 62 + ".",
     "bootstrapSpec": EMBEDDED_OBJECT,
     "infrastructureSpec": EMBEDDED_OBJECT,
     "machineTemplate": {"labels": dict.fromkeys(map(str, range(200)), "x" * 300), "annotations": {"a b": ""}},
     "priority": 255,
     "gracefulShutdownTimeout": "",
-    "nodeDrainTimeout": "soon" * 1000,
+    "nodeDrainTimeout": "soon" * 256,
     "killSwitch": True,
     "killIfCommands": [" " * 256] * 100,
     "nodeTaints": [{"key": "k" * 900, "value": None, "effect": "NoExecute"}] * 50,

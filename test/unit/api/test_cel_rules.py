@@ -1,5 +1,6 @@
 """Evaluate the CEL validation rules of the CRDs and check their error messages."""
 
+import re
 from typing import get_args
 
 import cel
@@ -107,7 +108,8 @@ def test_formatted_duration_passes_validation_and_round_trips(value):
 
 @given(st.text(alphabet="0123456789.hmsun -", max_size=12) | st.sampled_from(["1h1m", "1us", "1.5s"]))
 def test_every_accepted_duration_can_be_parsed(text):
-    if not violations(DURATION, text):
+    is_above_any_limit = re.search("[0-9]{7}[.0-9]*h", text)  # Each field also has a maximum.
+    if not violations(DURATION, text) and not is_above_any_limit:
         assert parse_duration(text).total_seconds() >= 0
 
 

@@ -16,33 +16,11 @@ from homelab_api.v2alpha1 import Group, GroupCondition, Node, SlotCondition
 ROOT = Path(__file__).resolve().parents[3]
 CONDITION = re.compile(r'\.status\.conditions\[\?\(@\.type=="(?P<kind>\w+)"\)\]\.(?P<field>\w+)')
 CONDITIONS = {Group: GroupCondition, Node: SlotCondition, ScheduledMachine: MachineCondition}
-UNBOUNDED_FIELDS = {
+NULLABLE_FIELDS = {
     f"ScheduledMachine.{path}"
-    for path in (
-        "spec.schedule.daysOfWeek",
-        "spec.schedule.daysOfWeek[]",
-        "spec.schedule.hoursOfDay",
-        "spec.schedule.hoursOfDay[]",
-        "spec.bootstrapSpec.apiVersion",
-        "spec.bootstrapSpec.kind",
-        "spec.infrastructureSpec.apiVersion",
-        "spec.infrastructureSpec.kind",
-        "spec.machineTemplate",
-        "spec.machineTemplate.labels",
-        "spec.machineTemplate.labels[*]",
-        "spec.machineTemplate.annotations",
-        "spec.machineTemplate.annotations[*]",
-        "spec.gracefulShutdownTimeout",
-        "spec.nodeDrainTimeout",
-        "spec.nodeTaints",
-        "spec.nodeTaints[].key",
-        "spec.nodeTaints[].value",
-        "status.appliedNodeTaints",
-        "status.appliedNodeTaints[].key",
-        "status.appliedNodeTaints[].value",
-    )
+    for path in ("spec.machineTemplate", "spec.nodeTaints[].value", "status.appliedNodeTaints[].value")
 }
-"""Fields that are unbounded or nullable for compatibility with finos/5-spot. See test_five_spot_schema.py."""
+"""Fields that are nullable for compatibility with finos/5-spot. See test_five_spot_schema.py."""
 
 
 def load_script(name):
@@ -121,35 +99,27 @@ def test_generated_yaml_matches_definitions():
 def test_every_string_list_and_map_is_bounded():
     for path, node in all_schemas():
         bounded = {
-            "string": {"maxLength", "enum", "format"},
+            "string": {"maxLength", "enum"},
             "array": {"maxItems"},
         }.get(node.get("type"), set())
         if node.get("x-kubernetes-int-or-string"):
             bounded = {"maxLength"}
         if "additionalProperties" in node:
             bounded = {"maxProperties"}
-        assert not bounded or bounded & node.keys() or path in UNBOUNDED_FIELDS, path
+        assert not bounded or bounded & node.keys(), path
 
 
-def test_no_cel_rule_reads_unbounded_value():
-    """The API server estimates a rule's cost from the bounds of the values it reads. `has()` is free."""
+def test_every_duration_has_a_maximum():
     for path, node in all_schemas():
-        assert path not in UNBOUNDED_FIELDS or "x-kubernetes-validations" not in node, path
-        below = {
-            re.split(r"[.\[]", loose.removeprefix(f"{path}."))[0]
-            for loose in UNBOUNDED_FIELDS
-            if loose.startswith(f"{path}.")
-        }
-        for rule in node.get("x-kubernetes-validations", []):
-            read = re.sub(r"has\((self|oldSelf)[.\w]+\)", "", rule["rule"])
-            assert not below & set(re.findall(r"\w+", read)), path
+        if node.get("x-kubernetes-int-or-string"):
+            assert any("<= duration(" in rule["rule"] for rule in node["x-kubernetes-validations"]), path
 
 
 def test_every_schema_is_structural():
     for path, node in all_schemas():
         assert ("type" in node) != bool(node.get("x-kubernetes-int-or-string")), path
         assert not {"$ref", "allOf", "anyOf", "oneOf", "not"} & node.keys(), path
-        assert "nullable" not in node or path in UNBOUNDED_FIELDS, path
+        assert "nullable" not in node or path in NULLABLE_FIELDS, path
 
 
 def test_every_list_has_list_type_and_required_map_keys():

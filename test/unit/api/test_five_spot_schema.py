@@ -1,20 +1,23 @@
-"""Our ScheduledMachine CRD accepts every spec that the CRD of finos/5-spot accepts.
+"""Our ScheduledMachine CRD accepts every spec that the CRD of finos/5-spot accepts, up to our size limits.
 
-`ACCEPTED` lists the type and the constraints of each field in the upstream schema.
+`ACCEPTED` lists the type and the constraints of each field in the upstream schema. Where upstream has no size
+limit, it lists the least that we promise.
 """
 
 import pytest
 
 from homelab_api.crd import definitions
 
-TEXT, ANY_TEXTS, OBJECT = {"type": "string"}, {"type": "array"}, {"type": "object"}
+TEXT = {"type": "string", "maxLength": 1024}
+LIST = {"type": "array", "maxItems": 256}
+OBJECT = {"type": "object", "maxProperties": 256}
 EMBEDDED = {"type": "object", "required": {"apiVersion", "kind", "spec"}}
 ACCEPTED = {
     "": {"type": "object", "required": {"schedule", "clusterName", "bootstrapSpec", "infrastructureSpec"}},
     "schedule": OBJECT,
-    "schedule.daysOfWeek": ANY_TEXTS,
+    "schedule.daysOfWeek": LIST,
     "schedule.daysOfWeek[]": TEXT,
-    "schedule.hoursOfDay": ANY_TEXTS,
+    "schedule.hoursOfDay": LIST,
     "schedule.hoursOfDay[]": TEXT,
     "schedule.timezone": {"type": "string", "maxLength": 64, "pattern": "^[A-Za-z][A-Za-z0-9_+\\-/]*$"},
     "schedule.enabled": {"type": "boolean"},
@@ -31,17 +34,17 @@ ACCEPTED = {
     "machineTemplate.labels": OBJECT,
     "machineTemplate.labels[*]": TEXT,
     "machineTemplate.annotations": OBJECT,
-    "machineTemplate.annotations[*]": TEXT,
+    "machineTemplate.annotations[*]": TEXT | {"maxLength": 256 * 1024},
     "priority": {"type": "integer", "minimum": 0, "maximum": 255},
     "gracefulShutdownTimeout": TEXT,
     "nodeDrainTimeout": TEXT,
     "killSwitch": {"type": "boolean"},
     "killIfCommands": {"type": "array", "maxItems": 100},
     "killIfCommands[]": {"type": "string", "minLength": 1, "maxLength": 256},
-    "nodeTaints": {"type": "array"},
+    "nodeTaints": LIST,
     "nodeTaints[]": {"type": "object", "required": {"key", "effect"}},
     "nodeTaints[].key": TEXT,
-    "nodeTaints[].value": {"type": "string", "nullable": True},
+    "nodeTaints[].value": TEXT | {"nullable": True},
     "nodeTaints[].effect": {"type": "string", "enum": {"NoSchedule", "PreferNoSchedule", "NoExecute"}},
 }
 DEFAULTS = {
@@ -128,12 +131,12 @@ def test_defaults_match_upstream():
     ("ours", "theirs", "word"),
     [
         ({"type": "string", "maxLength": 62}, {"type": "string", "maxLength": 63}, "maxLength"),
-        ({"type": "string", "maxLength": 1024}, TEXT, "maxLength"),
+        ({"type": "string", "maxLength": 1024}, {"type": "string"}, "maxLength"),
         ({"type": "string", "minLength": 1}, TEXT, "minLength"),
         ({"type": "string", "pattern": "^a"}, TEXT, "pattern"),
         ({"type": "string", "enum": ["a"]}, TEXT, "enum"),
         ({"type": "string"}, {"type": "string", "nullable": True}, "nullable"),
-        ({"type": "array", "x-kubernetes-list-type": "set"}, ANY_TEXTS, "x-kubernetes-list-type"),
+        ({"type": "array", "x-kubernetes-list-type": "set"}, LIST, "x-kubernetes-list-type"),
         ({"type": "object", "x-kubernetes-validations": []}, OBJECT, "x-kubernetes-validations"),
         ({"type": "object", "required": ["a"]}, OBJECT, "required"),
     ],

@@ -4,6 +4,7 @@ No test measures time. A parser that is not linear on these sizes runs into pyte
 """
 
 import json
+from datetime import UTC
 
 import pytest
 
@@ -166,6 +167,27 @@ def test_schedule_with_too_many_windows_gives_one_validation_error():
     schedule = {"windows": [{"days": ["," * 200], "from": "09:00", "to": "10:00"}] * 1_000}
     machine = ScheduledMachine.from_json({"metadata": {}, "spec": {"slotRef": {"name": "m"}, "schedule": schedule}})
     assert [fault.field for fault in validate_spec(machine.spec)] == ["spec.schedule.windows"]
+
+
+def test_stored_object_with_many_invalid_values_keeps_the_valid_ones():
+    spec = {"slotRef": {"name": "m"}, "schedule": {"daysOfWeek": [1] * 20_000 + ["mon", 1]}, "mode": "x" * SIZE}
+    machine = ScheduledMachine.from_json({"metadata": {"resourceVersion": "1"}, "spec": spec})
+    assert machine.spec.schedule.days_of_week == ["mon"]
+
+
+def test_unsupported_value_is_shortened():
+    spec = {"slotRef": {"name": "m"}, "schedule": SCHEDULE, "mode": "x" * SIZE}
+    machine = ScheduledMachine.from_json({"metadata": {"resourceVersion": "1"}, "spec": spec})
+    assert 0 < len(machine.spec.unsupported_reason) < 200
+
+
+@pytest.mark.parametrize("text", ["9999-12-31T23:59:59-23:59", "0001-01-01T00:00:00+23:59"])
+def test_any_duration_can_be_added_to_a_time_from_an_object(text):
+    at = CoreNode.from_json({"metadata": {"creationTimestamp": text}}).metadata.creation_timestamp
+    longest = parse_duration("2562047h")
+    assert (at - longest).astimezone(UTC) < at < (at + longest).astimezone(UTC)
+    with pytest.raises(ValueError, match="too large"):
+        parse_duration("2562048h")
 
 
 def test_api_error_that_repeats_a_denial_prefix_is_not_a_denial():

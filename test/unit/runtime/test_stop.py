@@ -2,7 +2,7 @@
 
 import threading
 
-from homelab_autoscaler.runtime import StopSignal
+from homelab_autoscaler.runtime import StopSignal, SystemClock
 from homelab_autoscaler.runtime.testing import FakeClock
 
 
@@ -15,6 +15,18 @@ def test_setting_a_signal_sets_its_children_but_not_its_parent():
     parent.set()
     assert sibling.is_set()
     assert parent.child().is_set()
+
+
+def test_system_clock_can_wait_for_thousands_of_years():
+    condition = threading.Condition()
+
+    def notify():
+        with condition:
+            condition.notify()
+
+    with condition:
+        threading.Thread(target=notify).start()
+        assert SystemClock().wait(condition, 7000 * 365 * 86400.0)
 
 
 def test_wait_ends_on_timeout_or_signal():

@@ -1,7 +1,7 @@
 """ScheduledMachine: a machine that joins the cluster when its schedule window opens and leaves when it closes.
 
-The kind comes from finos/5-spot. Its fields keep their names, types, defaults and bounds, so existing manifests apply
-unchanged. The schema is no stricter than 5-spot's. The webhook and the controller do the remaining validation, and an
+The kind comes from finos/5-spot. Its fields keep their names, types and defaults, so existing manifests apply
+unchanged. The schema only adds size limits. The webhook and the controller do the remaining validation, and an
 invalid object can always be disabled, deleted and finalized. See docs/design/schedules.md.
 """
 
@@ -14,7 +14,7 @@ from pydantic import Field
 from homelab_api.fivespot.v1alpha1.enums import MachinePhase, Mode
 from homelab_api.meta import Conditions, JsonObject, KubeModel, ResourceInfo, Time
 from homelab_api.partial import Spec, TolerantObject
-from homelab_api.schema import AnyObject, Bounds, CelRule, ExplicitDefault, ListType, Nullable, OneOf, Unbounded
+from homelab_api.schema import AnyObject, Bounds, CelRule, ExplicitDefault, ListType, Nullable, OneOf
 from homelab_api.v2alpha1.enums import Call
 from homelab_api.v2alpha1.nodeclaim import SlotRef
 
@@ -39,9 +39,13 @@ ANNOTATION_ABANDON: Final = f"{GROUP}/abandon"
 ANNOTATION_APPLIED_TAINTS: Final = f"{GROUP}/applied-taints"
 """On a node: JSON list of the taints that a ScheduledMachine added, identified by key and effect."""
 
-UnboundedString: TypeAlias = Annotated[str, Unbounded()]
-"""A string without a length limit, as in 5-spot's CRD. The operator validates it when it parses the value."""
+_MAX_ENTRIES: Final = 256
+"""The size limit of the lists and maps that 5-spot's CRD does not limit."""
+_MAX_ANNOTATION_LENGTH: Final = 256 * 1024
+
 ShortString: TypeAlias = Annotated[str, Bounds(max_length=316)]
+_Ranges: TypeAlias = Annotated[list[str], ListType("atomic"), Bounds(max_items=_MAX_ENTRIES)]
+_AnnotationValue: TypeAlias = Annotated[str, Bounds(max_length=_MAX_ANNOTATION_LENGTH)]
 
 
 class TimeWindow(KubeModel):
@@ -69,9 +73,9 @@ class ScheduleException(KubeModel):
 class Schedule(KubeModel):
     """When the machine is in the cluster: `daysOfWeek` and `hoursOfDay`, plus `windows`, minus `exceptions`."""
 
-    days_of_week: Annotated[list[UnboundedString], ListType("atomic")] = Field(default_factory=list)
+    days_of_week: _Ranges = Field(default_factory=list)
     """Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated by commas."""
-    hours_of_day: Annotated[list[UnboundedString], ListType("atomic")] = Field(default_factory=list)
+    hours_of_day: _Ranges = Field(default_factory=list)
     """Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list several, separated by commas."""
     windows: Annotated[list[TimeWindow], ListType("atomic"), Bounds(max_items=64)] = Field(default_factory=list)
     """Time ranges with minute precision, in addition to `hoursOfDay`."""
@@ -88,9 +92,9 @@ class Schedule(KubeModel):
 class EmbeddedObject(KubeModel):
     """Template for a Cluster API provider object."""
 
-    api_version: UnboundedString
+    api_version: str
     """API group and version, for example `infrastructure.cluster.x-k8s.io/v1beta1`."""
-    kind: UnboundedString
+    kind: str
     """Kind of the object."""
     spec: Annotated[JsonObject, AnyObject()]
     """Spec of the object, passed on unchanged."""
@@ -99,24 +103,26 @@ class EmbeddedObject(KubeModel):
 class MachineTemplate(KubeModel):
     """Additional metadata for the Cluster API Machine."""
 
-    labels: dict[str, UnboundedString] = Field(default_factory=dict)
+    labels: Annotated[dict[str, str], Bounds(max_properties=_MAX_ENTRIES)] = Field(default_factory=dict)
     """Labels to add to the Machine."""
-    annotations: dict[str, UnboundedString] = Field(default_factory=dict)
+    annotations: Annotated[dict[str, _AnnotationValue], Bounds(max_properties=_MAX_ENTRIES)] = Field(
+        default_factory=dict
+    )
     """Annotations to add to the Machine."""
 
 
 class NodeTaint(KubeModel):
     """A taint for the machine's node."""
 
-    key: UnboundedString
+    key: str
     """Taint key."""
-    value: Annotated[UnboundedString | None, Nullable()] = None
+    value: Annotated[str | None, Nullable()] = None
     """Taint value. An empty value is the same as none."""
     effect: Annotated[str, OneOf(("NoSchedule", "PreferNoSchedule", "NoExecute"))]
     """Effect on pods that do not tolerate the taint."""
 
 
-NodeTaints: TypeAlias = Annotated[list[NodeTaint], ListType("atomic")]
+NodeTaints: TypeAlias = Annotated[list[NodeTaint], ListType("atomic"), Bounds(max_items=_MAX_ENTRIES)]
 
 
 _SLOT_OR_CLUSTER: Final = CelRule(
@@ -159,9 +165,9 @@ class ScheduledMachineSpec(Spec):
     """Labels and annotations for the Cluster API Machine."""
     priority: Annotated[int, Bounds(minimum=0, maximum=255)] = 50
     """Has no effect. Accepted for compatibility with 5-Spot manifests."""
-    graceful_shutdown_timeout: UnboundedString = "5m"
+    graceful_shutdown_timeout: str = "5m"
     """Grace period after the window closes. The node is cordoned, and its pods can finish before the drain starts."""
-    node_drain_timeout: UnboundedString = "5m"
+    node_drain_timeout: str = "5m"
     """Timeout of the drain that follows the grace period. A pod that cannot be evicted can keep the machine longer."""
     kill_switch: Annotated[bool, ExplicitDefault()] = False
     """Remove the machine immediately, without grace period or drain, and keep it out while this is true."""

@@ -115,6 +115,9 @@ spec:
                         - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
                           messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
                           rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
+                        - message: 'too long: use at most 87600h'
+                          messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
+                          rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
                   type: object
                 energy:
                   description: 'Electricity price and time zone for the energy report.'
@@ -186,6 +189,9 @@ spec:
                     - message: 'must be greater than zero: omit the field to use the default'
                       messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
                       rule: 'type(self) != string || self.matches(''[1-9]'')'
+                    - message: 'too long: use at most 87600h'
+                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
+                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
                 maxSize:
                   description: 'Maximum number of machines that Cluster Autoscaler requests. Also limited by the number of usable slots.'
                   format: int64
@@ -323,6 +329,9 @@ spec:
                     - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
                       messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
                       rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
+                    - message: 'too long: use at most 87600h'
+                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
+                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
                 scaleDownUnreadyTime:
                   description: 'How long a machine must be unready before it is powered off.'
                   maxLength: 32
@@ -331,6 +340,9 @@ spec:
                     - message: 'not a duration: use a number with a unit, such as 90s or 12m10s'
                       messageExpression: '''"'' + string(self) + ''" is not a duration: use a number with a unit, such as 90s or 12m10s'''
                       rule: 'type(self) == string && self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'')'
+                    - message: 'too long: use at most 87600h'
+                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
+                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
                 scaleDownUtilizationThreshold:
                   description: 'A machine with a utilization below this fraction may be powered off.'
                   maxLength: 16
@@ -452,6 +464,7 @@ spec:
                       lastTransitionTime:
                         description: 'When `status` last changed.'
                         format: date-time
+                        maxLength: 64
                         type: string
                       message:
                         description: 'Human-readable details.'
@@ -501,6 +514,7 @@ spec:
                 lastScaleAt:
                   description: 'When the target size last changed.'
                   format: date-time
+                  maxLength: 64
                   type: string
                 managerAway:
                   description: 'Recent periods when the operator was not running. The energy report counts them as unknown.'
@@ -509,10 +523,12 @@ spec:
                       from:
                         description: 'When the operator was last seen running.'
                         format: date-time
+                        maxLength: 64
                         type: string
                       until:
                         description: 'When the operator started again.'
                         format: date-time
+                        maxLength: 64
                         type: string
                     required:
                       - from
@@ -668,6 +684,7 @@ spec:
                 deadlineAt:
                   description: 'Deadline for the startup. Without a deadline, a startup that never begins blocks the slot indefinitely.'
                   format: date-time
+                  maxLength: 64
                   type: string
                 drainTimeout:
                   description: |-
@@ -686,6 +703,7 @@ spec:
                 expiresAt:
                   description: 'When a Manual or ManualPowerOn claim ends. If omitted, the claim lasts until it is deleted.'
                   format: date-time
+                  maxLength: 64
                   type: string
                 group:
                   description: 'Name of the slot''s Group. Immutable.'
@@ -710,9 +728,13 @@ spec:
                     - message: 'must be greater than zero: omit the field to use the default'
                       messageExpression: '''"'' + string(self) + ''" must be greater than zero: omit the field to use the default'''
                       rule: 'type(self) != string || self.matches(''[1-9]'')'
+                    - message: 'too long: use at most 87600h'
+                      messageExpression: '''"'' + string(self) + ''" is too long: use at most 87600h'''
+                      rule: 'type(self) != string || !self.matches(''^([0-9]{1,7}([.][0-9]{1,9})?(ns|us|µs|ms|s|m|h))+$'') || duration(self.replace(''µ'', ''u'')) <= duration(''87600h'')'
                 requestedAt:
                   description: 'When the machine was requested.'
                   format: date-time
+                  maxLength: 64
                   type: string
                 slotRef:
                   description: 'The requested slot. Immutable.'
@@ -767,6 +789,7 @@ spec:
                       lastTransitionTime:
                         description: 'When `status` last changed.'
                         format: date-time
+                        maxLength: 64
                         type: string
                       message:
                         description: 'Human-readable details.'
@@ -825,6 +848,7 @@ spec:
                 finishedAt:
                   description: 'When the claim ended.'
                   format: date-time
+                  maxLength: 64
                   type: string
                 inheritedDebt:
                   description: 'An earlier claim may have powered the machine on, so this claim powers it off when it ends.'
@@ -836,6 +860,7 @@ spec:
                 lastShutdownAttemptAt:
                   description: 'When the last failed shutdown was counted.'
                   format: date-time
+                  maxLength: 64
                   type: string
                 message:
                   description: 'Human-readable details.'
@@ -861,10 +886,12 @@ spec:
                 powerRequestedAt:
                   description: 'When power-on was requested.'
                   format: date-time
+                  maxLength: 64
                   type: string
                 readyAt:
                   description: 'When the machine became ready.'
                   format: date-time
+                  maxLength: 64
                   type: string
                 reason:
                   description: 'Why the claim is in this phase.'
@@ -904,6 +931,7 @@ spec:
                 startedAt:
                   description: 'When the startup began.'
                   format: date-time
+                  maxLength: 64
                   type: string
               type: object
           required:
@@ -989,6 +1017,7 @@ spec:
                 requestedAt:
                   description: 'Time of the request, by the machine''s clock.'
                   format: date-time
+                  maxLength: 64
                   type: string
                 scheduledMachine:
                   description: 'Name of the slot''s ScheduledMachine, if it has one.'
@@ -1036,6 +1065,7 @@ spec:
                       lastTransitionTime:
                         description: 'When `status` last changed.'
                         format: date-time
+                        maxLength: 64
                         type: string
                       message:
                         description: 'Human-readable details.'
@@ -4311,6 +4341,7 @@ spec:
                       lastTransitionTime:
                         description: 'When `status` last changed.'
                         format: date-time
+                        maxLength: 64
                         type: string
                       message:
                         description: 'Human-readable details.'
@@ -4369,6 +4400,7 @@ spec:
                       at:
                         description: 'When the change was recorded.'
                         format: date-time
+                        maxLength: 64
                         type: string
                       claim:
                         description: 'The claim at that time.'
@@ -4405,6 +4437,7 @@ spec:
                 displayStatusSince:
                   description: 'When `displayStatus` last changed.'
                   format: date-time
+                  maxLength: 64
                   type: string
                 energy:
                   description: 'Energy use up to the last phase or power change. `homelab-autoscaler energy` adds the time since then.'
@@ -4440,6 +4473,7 @@ spec:
                         since:
                           description: 'When the operator started counting.'
                           format: date-time
+                          maxLength: 64
                           type: string
                       required:
                         - since
@@ -4501,6 +4535,7 @@ spec:
                         from:
                           description: 'Start of the period.'
                           format: date-time
+                          maxLength: 64
                           type: string
                         measuredJoules:
                           description: 'Difference between the meter totals at the start and end. Absent unless both were read.'
@@ -4510,6 +4545,7 @@ spec:
                         until:
                           description: 'End of the period.'
                           format: date-time
+                          maxLength: 64
                           type: string
                         watts:
                           description: 'Estimated power, from the slot''s `watts`.'
@@ -4526,6 +4562,7 @@ spec:
                         from:
                           description: 'Start of the interval.'
                           format: date-time
+                          maxLength: 64
                           type: string
                         meterJoules:
                           description: 'Meter total read by the startup Job.'
@@ -4572,6 +4609,7 @@ spec:
                     since:
                       description: 'Start of the record.'
                       format: date-time
+                      maxLength: 64
                       type: string
                     totalJoules:
                       description: 'Energy since the start of the record, excluding `open`.'
@@ -4601,6 +4639,7 @@ spec:
                     deadlineAt:
                       description: 'Startup deadline, if the machine never became ready.'
                       format: date-time
+                      maxLength: 64
                       type: string
                     energy:
                       description: 'Energy used for the claim.'
@@ -4626,6 +4665,7 @@ spec:
                     finishedAt:
                       description: 'When the claim ended.'
                       format: date-time
+                      maxLength: 64
                       type: string
                     group:
                       description: 'Pool that the claim was created for.'
@@ -4676,10 +4716,12 @@ spec:
                     requestedAt:
                       description: 'When the machine was requested.'
                       format: date-time
+                      maxLength: 64
                       type: string
                     streakAt:
                       description: 'When the count of consecutive failed startups last increased.'
                       format: date-time
+                      maxLength: 64
                       type: string
                     uid:
                       description: 'UID of the claim.'
@@ -4688,6 +4730,7 @@ spec:
                     withdrawnAt:
                       description: 'When the claim was deleted. Absent if it ended without being deleted.'
                       format: date-time
+                      maxLength: 64
                       type: string
                   required:
                     - name
@@ -4696,6 +4739,7 @@ spec:
                 lastTransitionTime:
                   description: 'When the phase last changed.'
                   format: date-time
+                  maxLength: 64
                   type: string
                 observedGeneration:
                   description: 'Generation of the spec that this status describes.'
@@ -4731,6 +4775,7 @@ spec:
                   description: 'Times of up to 512 boots in the last 24 hours.'
                   items:
                     format: date-time
+                    maxLength: 64
                     type: string
                   maxItems: 4096
                   type: array
@@ -4742,6 +4787,7 @@ spec:
                       at:
                         description: 'When the change was recorded.'
                         format: date-time
+                        maxLength: 64
                         type: string
                       claim:
                         description: 'The claim at that time.'
@@ -4873,9 +4919,11 @@ spec:
                   properties:
                     apiVersion:
                       description: 'API group and version, for example `infrastructure.cluster.x-k8s.io/v1beta1`.'
+                      maxLength: 1024
                       type: string
                     kind:
                       description: 'Kind of the object.'
+                      maxLength: 1024
                       type: string
                     spec:
                       description: 'Spec of the object, passed on unchanged.'
@@ -4894,15 +4942,18 @@ spec:
                 gracefulShutdownTimeout:
                   default: '5m'
                   description: 'Grace period after the window closes. The node is cordoned, and its pods can finish before the drain starts.'
+                  maxLength: 1024
                   type: string
                 infrastructureSpec:
                   description: 'The Cluster API infrastructure object to create for the machine.'
                   properties:
                     apiVersion:
                       description: 'API group and version, for example `infrastructure.cluster.x-k8s.io/v1beta1`.'
+                      maxLength: 1024
                       type: string
                     kind:
                       description: 'Kind of the object.'
+                      maxLength: 1024
                       type: string
                     spec:
                       description: 'Spec of the object, passed on unchanged.'
@@ -4932,13 +4983,17 @@ spec:
                   properties:
                     annotations:
                       additionalProperties:
+                        maxLength: 262144
                         type: string
                       description: 'Annotations to add to the Machine.'
+                      maxProperties: 256
                       type: object
                     labels:
                       additionalProperties:
+                        maxLength: 1024
                         type: string
                       description: 'Labels to add to the Machine.'
+                      maxProperties: 256
                       type: object
                   type: object
                 mode:
@@ -4951,6 +5006,7 @@ spec:
                 nodeDrainTimeout:
                   default: '5m'
                   description: 'Timeout of the drain that follows the grace period. A pod that cannot be evicted can keep the machine longer.'
+                  maxLength: 1024
                   type: string
                 nodeTaints:
                   description: 'Cluster API only. Taints to apply to the machine''s node.'
@@ -4965,15 +5021,18 @@ spec:
                         type: string
                       key:
                         description: 'Taint key.'
+                        maxLength: 1024
                         type: string
                       value:
                         description: 'Taint value. An empty value is the same as none.'
+                        maxLength: 1024
                         nullable: true
                         type: string
                     required:
                       - key
                       - effect
                     type: object
+                  maxItems: 256
                   type: array
                   x-kubernetes-list-type: atomic
                 priority:
@@ -4989,7 +5048,9 @@ spec:
                     daysOfWeek:
                       description: 'Days such as `mon`, or ranges such as `fri-mon`. An entry can list several, separated by commas.'
                       items:
+                        maxLength: 1024
                         type: string
+                      maxItems: 256
                       type: array
                       x-kubernetes-list-type: atomic
                     enabled:
@@ -5021,7 +5082,9 @@ spec:
                     hoursOfDay:
                       description: 'Whole hours such as `9`, or inclusive ranges such as `9-17`. An entry can list several, separated by commas.'
                       items:
+                        maxLength: 1024
                         type: string
+                      maxItems: 256
                       type: array
                       x-kubernetes-list-type: atomic
                     timezone:
@@ -5103,15 +5166,18 @@ spec:
                         type: string
                       key:
                         description: 'Taint key.'
+                        maxLength: 1024
                         type: string
                       value:
                         description: 'Taint value. An empty value is the same as none.'
+                        maxLength: 1024
                         nullable: true
                         type: string
                     required:
                       - key
                       - effect
                     type: object
+                  maxItems: 256
                   type: array
                   x-kubernetes-list-type: atomic
                 bootstrapRef:
@@ -5171,6 +5237,7 @@ spec:
                       lastTransitionTime:
                         description: 'When `status` last changed.'
                         format: date-time
+                        maxLength: 64
                         type: string
                       message:
                         description: 'Human-readable details.'
@@ -5237,6 +5304,7 @@ spec:
                 lastScheduledTime:
                   description: 'When the schedule last requested the machine.'
                   format: date-time
+                  maxLength: 64
                   type: string
                 machineRef:
                   description: 'The Cluster API Machine.'
@@ -5271,10 +5339,12 @@ spec:
                 nextActivation:
                   description: 'When the next window opens.'
                   format: date-time
+                  maxLength: 64
                   type: string
                 nextCleanup:
                   description: 'When the current window closes. During a grace period, when the grace period ends.'
                   format: date-time
+                  maxLength: 64
                   type: string
                 nodeRef:
                   description: 'The machine''s node.'
@@ -5335,6 +5405,7 @@ spec:
                     handledAt:
                       description: 'When the reclaim was completed.'
                       format: date-time
+                      maxLength: 64
                       type: string
                     nodeName:
                       description: 'Name of the reclaimed node.'
@@ -5355,6 +5426,7 @@ spec:
                     returnedAt:
                       description: 'When the schedule returned the machine to the cluster.'
                       format: date-time
+                      maxLength: 64
                       type: string
                     returns:
                       description: 'Number of automatic returns in short succession. Each one increases the delay before the next.'
@@ -5364,10 +5436,12 @@ spec:
                 shutdownStartedAt:
                   description: 'When the current grace period started.'
                   format: date-time
+                  maxLength: 64
                   type: string
                 skipUntil:
                   description: 'The machine is not claimed again before this time, because its claim was deleted manually.'
                   format: date-time
+                  maxLength: 64
                   type: string
               type: object
           required:
