@@ -310,6 +310,24 @@ image-test: image-archive servers ## Build the image, check its contents and run
 image-twice: buildah ## Check that two builds with Buildah give the same image (needs root)
 	@$(IMAGE_TESTS) -k test_rebuild
 
+GRYPE := $(abspath $(VENV))/grype
+SCAN := $(GRYPE)/bin/grype --config=.grype.yaml
+
+.PHONY: grype
+grype: $(INSTALLED)-installer
+	@test -x $(GRYPE)/bin/grype || $(CONDA) $(GRYPE) --no-deps grype=0.110.0
+
+# Grype recognises a lock file only by a name such as NAME-requirements.txt.
+.PHONY: scan-dependencies
+scan-dependencies: grype ## Check requirements/*.lock for known vulnerabilities (needs micromamba)
+	@rm -rf build/locks && mkdir -p build/locks
+	@for lock in requirements/*.lock; do cp $$lock build/locks/$$(basename $$lock .lock)-requirements.txt; done
+	@$(SCAN) dir:build/locks
+
+.PHONY: scan-image
+scan-image: grype ## Check dist/image.tar from image-archive for known vulnerabilities (needs micromamba)
+	@$(SCAN) docker-archive:$(IMAGE_ARCHIVE)
+
 COSIGN := $(abspath $(VENV))/cosign
 
 .PHONY: publish-tools

@@ -91,6 +91,7 @@ nav:
   - Security:
       - security/threat-model.md
       - security/hardening.md
+      - SECURITY.md
   - Troubleshooting:
       - troubleshooting/index.md
       - troubleshooting/machine-does-not-wake.md

@@ -21,6 +21,7 @@ DOCS = ROOT / "docs"
 OUTSIDE_PAGES = {
     ROOT / "CHANGELOG.md": "CHANGELOG.md",
     ROOT / "CONTRIBUTING.md": "CONTRIBUTING.md",
+    ROOT / "SECURITY.md": "SECURITY.md",
     ROOT / "charts/homelab-autoscaler/README.md": "reference/helm-values.md",
 }
 """The site path of each page that is conventionally kept outside docs/."""

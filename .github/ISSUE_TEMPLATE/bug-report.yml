@@ -4,7 +4,9 @@ labels: [bug]
 body:
   - type: markdown
     attributes:
-      value: Issues are public. Remove passwords, tokens and private addresses from everything that you paste.
+      value: >-
+        Issues are public. Remove passwords, tokens and private addresses from everything that you paste.
+        To report a vulnerability, use "Report a vulnerability" on the Security tab instead.
   - type: textarea
     id: problem
     attributes:

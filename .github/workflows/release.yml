@@ -44,6 +44,12 @@ jobs:
           printf '%s\n' "$PWD/.venv/helm/bin" "$PWD/.venv/cosign/bin" >>"$GITHUB_PATH"
           sudo apt-get update -qq
           sudo apt-get install -qq -y buildah qemu-user-static
+      # The later steps reuse the layers of these builds.
+      - name: Scan the dependencies and both images
+        run: |
+          make scan-dependencies
+          make image-archive scan-image PLATFORM=linux/arm64
+          make image-archive scan-image PLATFORM=linux/amd64
       - name: Log in to the registry
         # Buildah, Helm and cosign also read Docker's credentials.
         run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
