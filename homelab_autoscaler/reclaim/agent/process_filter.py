@@ -12,7 +12,7 @@ import os
 import re
 from typing import Final
 
-from homelab_autoscaler.reclaim.agent.procfs import read_cgroup, read_process, read_stat
+from homelab_autoscaler.reclaim.agent.procfs import Process, read_cgroup, read_process, read_stat
 
 _POD_CGROUP: Final = re.compile(
     rb"kubepods|/cri-containerd-|/crio-|/k8s\.io/|[/-]pod[0-9a-f]{8}[-_]?[0-9a-f]{4}[-_]?[0-9a-f]{4}"
@@ -30,11 +30,6 @@ _POD_SHIM_ARGS: Final = re.compile(rb"k8s\.io|k8s_|kubepods")
 _POD_VOLUME_PATH: Final = b"/kubelet/pods/"
 """Appears in the command line of helpers that mount pod volumes. Some of them outlive the kubelet."""
 _MAX_ANCESTORS: Final = 64
-
-
-def is_cluster_daemon(comm: bytes) -> bool:
-    """Return whether the process name is a kubelet, a distribution that embeds one, or a container runtime."""
-    return _DAEMONS.fullmatch(comm) is not None
 
 
 class ProcessFilter:
@@ -73,6 +68,13 @@ class ProcessFilter:
         """Return whether the process is the agent or a wrapper of it, such as `sudo`."""
         return pid in self._own_pids
 
+    def is_cluster_daemon(self, process: Process) -> bool:
+        """Return whether the process is this machine's kubelet or container runtime. A pod can only copy the name."""
+        if not _DAEMONS.fullmatch(process.comm):
+            return False
+        cgroups = read_cgroup(self._proc, process.pid)
+        return cgroups is not None and (self._match_pods or not _POD_CGROUP.search(cgroups))
+
     def ignore_reason(self, pid: int) -> str | None:
         """Return why the process is not the owner's, or None if it is.
 
@@ -89,7 +91,7 @@ class ProcessFilter:
             return "it is the agent"
         if not self._match_pods and _POD_CGROUP.search(cgroups):
             return "it runs in a pod"
-        if is_cluster_daemon(stat.comm) or _SHIMS.fullmatch(stat.comm) or _POD_VOLUME_PATH in process.cmdline:
+        if _DAEMONS.fullmatch(stat.comm) or _SHIMS.fullmatch(stat.comm) or _POD_VOLUME_PATH in process.cmdline:
             return "it is a Kubernetes component"
         return self._ancestor_ignore_reason(stat.parent)
 
@@ -115,7 +117,7 @@ class ProcessFilter:
             stat = read_stat(self._proc, pid) if pid > 1 else None
             if stat is None:
                 return None
-            if is_cluster_daemon(stat.comm):
+            if _DAEMONS.fullmatch(stat.comm):
                 return f"{stat.comm.decode(errors='replace')} started it"
             if _SHIMS.fullmatch(stat.comm):
                 shim = read_process(self._proc, pid)

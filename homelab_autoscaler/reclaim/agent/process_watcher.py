@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.reclaim.agent.config import AgentConfig
 from homelab_autoscaler.reclaim.agent.kernel_events import EventsUnavailableError, KernelEvents
-from homelab_autoscaler.reclaim.agent.process_filter import is_cluster_daemon
 from homelab_autoscaler.reclaim.agent.procfs import ProcessTable, read_process
 
 if TYPE_CHECKING:
@@ -242,7 +241,7 @@ class ProcessWatcher:
         processes = list(self._table.scan())
         config = self._requested_config
         for process in processes:
-            if is_cluster_daemon(process.comm):
+            if self._filter.is_cluster_daemon(process):
                 reduced = config.without_matching(process.cmdline)
                 for pattern in set(config.arguments) - set(reduced.arguments):
                     self._on_pattern_dropped(pattern.decode(), process.comm.decode(errors="replace"))
