@@ -8,7 +8,7 @@ import sys
 
 import pytest
 import yaml
-from doc_snippets import documented_commands
+from doc_snippets import code_blocks, documented_commands
 from installed.cluster import OPERATOR_NAMESPACE, ROOT, WEBHOOK
 from installed.helm import CHART, HelmCluster
 from installed.old_crds import previous_release_crds
@@ -89,7 +89,7 @@ def test_a_release_powers_machines_rolls_back_and_blocks_unsafe_uninstall(helm, 
         # Install. An upgrade that would delete the CRDs is rejected.
         release = releases.install(CHART, MANAGER, values | {"crds": {"keep": False}}, create_namespace=True, **WAIT)
         assert release["notes"].strip().endswith("homelab-autoscaler init")
-        (label,) = documented_commands("security/hardening.md", "kubectl")
+        (label,) = documented_commands("security/hardening.md", "kubectl label")
         world.shell(f"{label}; kubectl wait crd --all --for=condition=Established --timeout=80s")
         without_crds = values | {"crds": {"enabled": False}}
         with pytest.raises(helm.HelmError, match="would delete the CRDs"):
@@ -192,8 +192,26 @@ def test_documented_migration_from_kustomize_keeps_existing_objects(world, tmp_p
     assert not world.kubectl("get", "crd", "-o", "name").stdout
 
 
-def test_a_release_with_another_name_passes_doctor(helm, world):
-    values = world.values() | {"fullnameOverride": "switch", "serviceAccount": {"name": MANAGER}}
+def slot_denial(world, **spec):
+    """Return why the API server rejects a slot with this spec, or "" if it accepts the slot."""
+    body = {
+        "apiVersion": "infra.homecluster.dev/v2alpha1",
+        "kind": "Node",
+        "metadata": {"name": "rack-1", "namespace": POOLS_NAMESPACE, "labels": {names.LABEL_GROUP: "pool"}},
+        "spec": {"kubernetesNodeName": "rack-1", **spec},
+    }
+    result = world.kubectl("create", "--dry-run=server", "-f", "-", stdin=json.dumps(body), check=False)
+    return result.stderr if result.returncode else ""
+
+
+def ipmi(secret):
+    return {"ipmi": {"address": "192.0.2.10", "secretName": secret}}
+
+
+@pytest.mark.requirement("SEC-1")
+def test_a_release_with_hardened_values_and_another_name_restricts_slots_and_passes_doctor(helm, world):
+    hardened = yaml.safe_load(code_blocks("security/hardening.md", "yaml")[0])
+    values = hardened | world.values() | {"fullnameOverride": "switch", "serviceAccount": {"name": MANAGER}}
     with helm.Config(kubeconfig_path=world.kubeconfig, namespace=OPERATOR_NAMESPACE, qps=200) as releases:
         releases.install(CHART, MANAGER, values, create_namespace=True, **WAIT)
     world.shell("kubectl wait crd --all --for=condition=Established --timeout=80s")
@@ -216,5 +234,12 @@ def test_a_release_with_another_name_passes_doctor(helm, world):
     with world.manager(*(flag for flag in arguments[1:] if "-address=" not in flag)):
         world.pool().until("the webhook is active", lambda: statuses()["Webhook"] == "PASS")
         after = statuses()
+        script = {"image": "other.example/power", "command": ["true"]}
+        assert slot_denial(world, power=ipmi("rack-1-ipmi")) == ""
+        assert "--allowed-secret" in slot_denial(world, power=ipmi("database"))
+        assert "--allowed-image" in slot_denial(world, startupPodSpec=script, shutdownPodSpec=script)
+    assert "failed calling webhook" in slot_denial(world, power=ipmi("rack-1-ipmi"))
+    egress = world.kubectl("get", "networkpolicy", "-n", POOLS_NAMESPACE, "-o", "jsonpath={..cidr}").stdout
+    assert egress == "192.0.2.0/24"
     assert "FAIL" not in after.values()
     assert (after["Operator"], after["Pools"], after["PowerControl"]) == ("PASS", "WARN", "SKIP")

@@ -176,6 +176,40 @@ def test_admission_policies_for_privileged_namespace_survive_uninstall(render):
     assert {body["metadata"].get("annotations", {}).get("helm.sh/resource-policy") for body in policies} == {"keep"}
 
 
+def pod_specs(texts):
+    workloads = [body for body in objects(*texts).values() if body["kind"] in {"Deployment", "DaemonSet", "Job"}]
+    return {body["metadata"]["name"]: body["spec"]["template"]["spec"] for body in workloads}
+
+
+@pytest.mark.requirement("SEC-2")
+def test_all_pods_are_unprivileged_and_only_the_agent_uses_the_host(render):
+    pods = pod_specs(render(*(value for value in ALL_OPTION_VALUES if "olderKernels" not in value)))
+    assert {MANAGER, AUTOSCALER, "reclaim-agent"} < pods.keys()
+    for name, pod in pods.items():
+        for container in pod["containers"] + pod.get("initContainers", []):
+            context = pod["securityContext"] | container["securityContext"]
+            assert (context["runAsNonRoot"], context["readOnlyRootFilesystem"]) == (True, True), name
+            assert (context["allowPrivilegeEscalation"], context["capabilities"]) == (False, {"drop": ["ALL"]}), name
+            assert context["seccompProfile"] == {"type": "RuntimeDefault"}, name
+        assert bool(re.search(r'"host(Network|PID|IPC|Path|Port)"', json.dumps(pod))) == (name == "reclaim-agent")
+
+
+@pytest.mark.requirement("SEC-2")
+def test_no_namespace_allows_privileged_pods_by_default(render):
+    namespaces = [body for body in objects(*render()).values() if body["kind"] == "Namespace"]
+    assert {body["metadata"]["labels"]["pod-security.kubernetes.io/enforce"] for body in namespaces} == {"restricted"}
+
+
+@pytest.mark.requirement("SEC-3")
+def test_hardening_guide_lists_every_container_port(render):
+    containers = [entry for pod in pod_specs(render(*ALL_OPTION_VALUES)).values() for entry in pod["containers"]]
+    ports = {str(port["containerPort"]) for container in containers for port in container.get("ports", [])}
+    documented = re.findall(
+        r"^\| (\d+) \|(?!.*on localhost)", (DOCS / "security/hardening.md").read_text(), re.MULTILINE
+    )
+    assert set(documented) == ports
+
+
 def test_duplicate_label_is_rendered_once(render):
     """An object's own label replaces the common label with the same key, in both objects that have one."""
     own = [f"{kind}.additionalLabels.release=own" for kind in ("serviceMonitor", "prometheusRule")]

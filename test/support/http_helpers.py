@@ -48,8 +48,8 @@ def fetch_response(*arguments, **options):
 
 
 @contextlib.contextmanager
-def notification_receiver():
-    """Run a server that records POST requests.
+def notification_receiver(tls=None):
+    """Run a server that records POST requests. With a `tls` context, it serves HTTPS.
 
     Yields an object with `url`, `next()` to wait for the next request, `empty()`, and `answers`. Append (status,
     headers) to `answers` to override the default 200 once. A status of None closes the connection without a response.
@@ -68,8 +68,10 @@ def notification_receiver():
                 self.end_headers()
 
     with HTTPServer(("127.0.0.1", 0), Handler) as server:
+        if tls:
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
-        url = f"http://127.0.0.1:{server.server_port}/s3cret-topic"
+        url = f"{'https' if tls else 'http'}://127.0.0.1:{server.server_port}/s3cret-topic"
         try:
             yield SimpleNamespace(
                 url=url, answers=answers, next=lambda: posts.get(timeout=TIMEOUT_SECONDS), empty=posts.empty

@@ -209,7 +209,7 @@ def test_rebooting_machine_keeps_its_claim_and_gets_no_command(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("CLAIM-222", "FIELD-178")
+@pytest.mark.requirement("CLAIM-222", "FIELD-178", "SEC-13")
 def test_node_running_the_operator_is_powered_off_only_after_operator_moves(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()

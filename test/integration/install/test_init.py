@@ -78,6 +78,7 @@ def ipmi_flags(bmc):
     return ["--power=ipmi", *(f"--set=ipmi.{name}={value}" for name, value in settings.items())]
 
 
+@pytest.mark.requirement("SEC-8")
 def test_flags_add_machines_with_different_drivers_and_power_nothing_off(lab):
     mini, server = lab.machine("mini"), lab.machine("server")
     with lab.device(OpenSshMachine) as sshd, lab.device(IpmiBmc) as bmc:
@@ -106,6 +107,7 @@ def test_flags_add_machines_with_different_drivers_and_power_nothing_off(lab):
     assert lab.cluster.kubectl("apply", "-f", str(lab.file)).stderr == ""
 
 
+@pytest.mark.requirement("SEC-8")
 def test_terminal_dialogue_pins_the_certificate_and_hides_the_password(lab):
     server = lab.machine("server")
     control_plane = {"metadata": {"name": "cp", "labels": {"node-role.kubernetes.io/control-plane": ""}}}
@@ -143,6 +145,7 @@ OTHER_METHODS = {
 }
 
 
+@pytest.mark.requirement("SEC-8")
 def test_other_methods_give_valid_slots_and_printed_secrets_without_changing_the_cluster(lab):
     (lab.folder / "value").write_text("s3cret")
     flags = []
@@ -163,6 +166,7 @@ def test_other_methods_give_valid_slots_and_printed_secrets_without_changing_the
     lab.cluster.kubectl("apply", "--dry-run=server", "-f", str(lab.file))
 
 
+@pytest.mark.requirement("SEC-8")
 def test_later_runs_extend_and_apply_the_file_but_overwrite_nothing(lab):
     first, second = lab.machine("1"), lab.machine("2")
     with lab.device(IpmiBmc) as bmc:

@@ -242,7 +242,7 @@ def test_default_install_contains_no_pool():
     assert not kinds & {"Group", "Node", "NodeClaim"}
 
 
-@pytest.mark.requirement("FAULT-124", "FIELD-7")
+@pytest.mark.requirement("FAULT-124", "FIELD-7", "SEC-3")
 def test_job_network_policy_blocks_ingress_and_link_local_egress():
     policy = find_manifest("NetworkPolicy", "homelab-autoscaler-jobs", "pool")["spec"]
     assert policy["podSelector"] == {}
@@ -254,7 +254,7 @@ def test_job_network_policy_blocks_ingress_and_link_local_egress():
     assert all(link_local[block["cidr"]] in block["except"] for block in blocks)
 
 
-@pytest.mark.requirement("FAULT-125")
+@pytest.mark.requirement("FAULT-125", "SEC-3")
 def test_network_policy_allows_grpc_only_from_cluster_autoscaler():
     policy = find_manifest("NetworkPolicy", MANAGER, "network-policy")["spec"]
     selector = deployment()["spec"]["selector"]["matchLabels"]

@@ -2,6 +2,8 @@
 
 import json
 import re
+import ssl
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from doc_snippets import DOCS, code_blocks
@@ -14,6 +16,7 @@ from homelab_autoscaler.notifications.notification import DEDUPE_SECONDS_BY_REAS
 from homelab_autoscaler.notifications.notifier import RETRY_DELAYS, Notifier
 from homelab_autoscaler.notifications.receiver import DeliveryError, NotificationReceiver
 from homelab_autoscaler.runtime import EventRecorder
+from homelab_autoscaler.runtime.certs.pki import create_ca, issue_server_certificate
 from homelab_autoscaler.runtime.testing import FakeClock
 
 
@@ -103,6 +106,7 @@ def test_burst_sends_ten_notifications_then_summary(receiver):
     assert sender.clock.slept == (60,)
 
 
+@pytest.mark.requirement("SEC-9")
 @pytest.mark.parametrize(
     ("answers", "pauses", "delivered"),
     [
@@ -136,8 +140,27 @@ def test_changed_url_file_takes_effect_immediately(receiver, tmp_path):
     assert receiver.next().path == "/s3cret-topic?new"
 
 
+@pytest.mark.requirement("SEC-9")
 @pytest.mark.parametrize("url", ["s3cret", "file:///s3cret", "http://h:s3cret/", "http://[s3cret", "http://h/s3cret x"])
 def test_invalid_url_is_rejected_without_being_echoed(url):
     with pytest.raises(DeliveryError, match="Use the form https://HOST/PATH") as raised:
         NotificationReceiver(url, NotificationFormat.JSON)
     assert "s3cret" not in str(raised.value)
+
+
+@pytest.mark.requirement("SEC-9")
+def test_https_receiver_gets_nothing_until_its_certificate_is_trusted(tmp_path, monkeypatch):
+    now, lifetime = datetime.now(UTC), timedelta(days=1)
+    ca = create_ca("test", now, lifetime)
+    pair = issue_server_certificate(ca, ["127.0.0.1"], now, lifetime)
+    (tmp_path / "ca.crt").write_bytes(ca.certificate)
+    (tmp_path / "pair.pem").write_bytes(pair.certificate + pair.key)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(tmp_path / "pair.pem")
+    with notification_receiver(tls) as receiver:
+        sender = NotifierHarness(receiver.url)
+        with run_in_thread(sender.run):
+            sender.emit()
+        assert receiver.empty()
+        monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.crt"))
+        assert send_one(receiver, receiver.url, NotificationFormat.JSON, "look").path == "/s3cret-topic"

@@ -56,6 +56,7 @@ def test_second_load_makes_no_writes(source, store):
     assert store.writes == writes
 
 
+@pytest.mark.requirement("SEC-4")
 def test_server_certificate_is_renewed_after_two_thirds_of_its_lifetime(source, store, clock):
     first = source.load()
     clock.step(SERVER_LIFETIME.total_seconds() * 0.6)

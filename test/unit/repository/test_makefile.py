@@ -41,3 +41,20 @@ def test_workflows_and_hooks_call_only_documented_targets():
 def test_nightly_fault_campaign_has_a_job_for_every_fault():
     jobs = yaml.safe_load((WORKFLOWS / "nightly.yml").read_text("utf-8"))["jobs"]
     assert set(jobs["faults"]["strategy"]["matrix"]["fault"]) == {fault.name for fault in Fault}
+
+
+@pytest.mark.requirement("SEC-5")
+def test_release_workflow_scans_every_platform_before_it_publishes_and_signs():
+    steps = yaml.safe_load((WORKFLOWS / "release.yml").read_text("utf-8"))["jobs"]["release"]["steps"]
+    before, _, after = "\n".join(step.get("run", "") for step in steps).partition("make publish ")
+    published = re.search(r"PLATFORM=(\S+) SIGN=keyless", after)[1].split(",")
+    assert "make scan-dependencies" in before
+    assert set(re.findall(r"image-archive scan-image PLATFORM=(\S+)", before)) == set(published)
+    assert not [step for step in steps if step.get("continue-on-error")]
+
+
+@pytest.mark.requirement("SEC-7")
+def test_every_action_is_pinned_to_a_commit():
+    actions = re.findall(r"uses: (\S+)", "".join(path.read_text("utf-8") for path in WORKFLOWS.iterdir()))
+    assert actions
+    assert [action for action in actions if not re.search(r"@[0-9a-f]{40}$", action)] == []

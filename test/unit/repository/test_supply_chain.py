@@ -69,7 +69,7 @@ def test_lock_files_satisfy_every_declared_dependency():
     assert unsatisfied == [], "run `make lock`"
 
 
-@pytest.mark.requirement("FAULT-132")
+@pytest.mark.requirement("FAULT-132", "SEC-7")
 def test_image_installs_only_locked_or_locally_built_wheels():
     assert len(INSTALLS) == 3
     for arguments in INSTALLS:

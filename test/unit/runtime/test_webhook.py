@@ -439,7 +439,7 @@ def test_replicas_share_one_ca(managed):
     assert api.writes.count(("Secret", "certs")) == 1
 
 
-@pytest.mark.requirement("RUNTIME-90")
+@pytest.mark.requirement("RUNTIME-90", "SEC-4")
 def test_serving_certificate_is_renewed_after_two_thirds_of_its_lifetime(managed):
     api, clock, make = managed
     certificates = make()

@@ -59,7 +59,7 @@ def test_memory_request_equals_limit_unless_slot_sets_resources(make):
     assert resources(PowerCommand(POD.model_copy(update={"resources": own}))) == own
 
 
-@pytest.mark.requirement("CLAIM-224", "FAULT-124")
+@pytest.mark.requirement("CLAIM-224", "FAULT-124", "SEC-2")
 def test_pod_is_restricted_and_has_no_token(make):
     pod = build_startup_job(make)["spec"]["template"]["spec"]
     assert pod["automountServiceAccountToken"] is False

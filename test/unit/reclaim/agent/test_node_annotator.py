@@ -101,7 +101,7 @@ def harness():
     return Harness()
 
 
-@pytest.mark.requirement("RECLAIM-6")
+@pytest.mark.requirement("RECLAIM-6", "SEC-11")
 def test_request_annotations_contain_reason_and_time(harness):
     harness.annotator.request_reclaim(GAME)
     harness.annotator.step()
