@@ -18,6 +18,7 @@ from homelab_autoscaler.claim.lookup import list_claims_for_slots
 from homelab_autoscaler.claim.names import is_next_name_free
 from homelab_autoscaler.claim.sources import SOURCES
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
+from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Result
 from homelab_autoscaler.runtime.controller.predicate import objects
@@ -58,6 +59,9 @@ class PowerCycleTestReconciler:
                 if not restored:
                     return Result(requeue_after=self._deps.settings.retry_interval)
         patch_slot_metadata(self._deps.client, slot, {"annotations": {names.ANNOTATION_POWER_CYCLE_TEST: None}})
+        if test is None and names.ANNOTATION_POWER_CYCLE_TEST in slot.metadata.annotations:
+            message = f"annotation {names.ANNOTATION_POWER_CYCLE_TEST} had an invalid value, so it was removed"
+            self._deps.recorder.event(slot, "Warning", events.ANNOTATION_UNREADABLE, message)
         return Result()
 
     def _restore_claim(self, snapshot: SlotSnapshot, slot: Node, source: ClaimSource, read_at: float) -> bool:

@@ -12,7 +12,7 @@ message that shows the old value.
 
 Some annotations are not repaired here. An unparsable lock is respected until it expires, an unparsable pending shutdown
 counts as pending, and an unparsable record of local storage keeps the Node until the machine next runs.
-An invalid `abandon` annotation, which a user sets, is only reported.
+`invalid_annotations.py` reports the values that are not repaired.
 `node/memory.py` rebuilds an unparsable remembered node from the Node.
 """
 
@@ -23,9 +23,8 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.conditions import new_condition, sanitize_message
+from homelab_api.conditions import sanitize_message
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.lifecycle.jobs.spec import shutdown_job_name
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownPhase, ShutdownRecord
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
@@ -37,8 +36,7 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.core import Job
-    from homelab_api.meta import Condition
-    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.settings import Settings
 
@@ -210,23 +208,3 @@ def _repair_return_grace(snapshot: SlotSnapshot, settings: Settings) -> Annotati
 
 def _truncate_to_second(at: datetime) -> datetime:
     return at.replace(microsecond=0)
-
-
-def invalid_abandon_condition(snapshot: SlotSnapshot) -> Condition | None:
-    """Return a condition if an `abandon` annotation has no effect.
-
-    With this annotation, a user lets the deletion of a slot or claim finish although the machine may still be on. Its
-    value must be the UID of the slot or of one of its claims.
-    """
-    valid_uids = {snapshot.slot.uid, *(claim.uid for claim in snapshot.claims)}
-    objects: list[tuple[str, Node | NodeClaim]] = [("slot", snapshot.slot)]
-    objects += [("claim", claim) for claim in snapshot.claims]
-    for noun, obj in objects:
-        raw = obj.metadata.annotations.get(names.ANNOTATION_ABANDON)
-        if raw is not None and raw not in valid_uids:
-            message = (
-                f"annotation {names.ANNOTATION_ABANDON} of {noun} {obj.name} {_describe_value(raw)} and is ignored. It "
-                f"must be the UID of the slot or its claim. Set it to {obj.uid}, or remove it"
-            )
-            return new_condition(SlotCondition.ANNOTATION_UNREADABLE, True, "AbandonUidMismatch", message)
-    return None

@@ -39,8 +39,6 @@ if TYPE_CHECKING:
 _MAX_ATTEMPTS: Final = 3
 _RETRY_DELAY: Final = timedelta(minutes=1)
 _REQUEUE_DELAY: Final = timedelta(seconds=1)
-_DONE: Final = "done"
-"""Replaces the number of attempts in the NodeReclaim's annotation once the Job has succeeded."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,7 +65,7 @@ class LeaveJobRunner:
         """Advance the leave Job by one step. Do nothing if the slot has no `reclaimPodSpec`."""
         pod_spec = snapshot.slot.spec.reclaim_pod_spec
         recorded_attempt = reclaim.metadata.annotations.get(names.ANNOTATION_LEAVE_ATTEMPTS, "0")
-        if pod_spec is None or recorded_attempt == _DONE:
+        if pod_spec is None or recorded_attempt == names.LEAVE_ATTEMPTS_DONE:
             return LeaveJobResult()
         attempts = annotation_values.read_count(recorded_attempt) or 0
         name = _leave_job_name(snapshot.slot, reclaim, attempts)
@@ -75,7 +73,7 @@ class LeaveJobRunner:
         if job is not None and not job.finished:
             return self._monitor(snapshot, reclaim, job, recorded_attempt)
         if job is not None and job.succeeded:
-            self._record_attempt(reclaim, _DONE)
+            self._record_attempt(reclaim, names.LEAVE_ATTEMPTS_DONE)
             return LeaveJobResult((new_condition(ReclaimCondition.LEFT_CLUSTER, True, "Left"),))
         if attempts >= _MAX_ATTEMPTS:
             return self._give_up(reclaim, name, job, attempts)

@@ -174,7 +174,7 @@ def _validate_cluster_api_fields(spec: ScheduledMachineSpec) -> Iterator[FieldEr
         yield from _validate_metadata(
             "spec.machineTemplate.annotations", spec.machine_template.annotations, are_labels=False
         )
-    yield from _validate_taints(spec.node_taints or ())
+    yield from validate_taints(spec.node_taints or ())
 
 
 def _validate_embedded_object(
@@ -210,7 +210,8 @@ def _validate_metadata(field: str, entries: Mapping[str, str], *, are_labels: bo
             yield FieldError(f"{field}[{key}]", value, _VALUE_HINT, Blocks.CREATION, "is not a valid label value")
 
 
-def _validate_taints(taints: Sequence[NodeTaint]) -> Iterator[FieldError]:
+def validate_taints(taints: Sequence[NodeTaint]) -> Iterator[FieldError]:
+    """Validate the `nodeTaints` of a ScheduledMachine."""
     seen: set[tuple[str, str]] = set()
     for index, taint in enumerate(taints):
         field = f"spec.nodeTaints[{index}]"

@@ -6,10 +6,12 @@ are far from the limits of `datetime`, and numbers are finite and bounded.
 
 from __future__ import annotations
 
-import json
-from contextlib import suppress
+import re
 from datetime import UTC, datetime, timedelta
+from ipaddress import ip_address
 from typing import Any, Final, TypeGuard
+
+import orjson
 
 from homelab_api.meta import MAX_SCALAR_LENGTH, parse_duration
 
@@ -17,8 +19,10 @@ _MIN_TIME: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _MAX_TIME: Final = datetime(2970, 1, 1, tzinfo=UTC)
 _MAX_SECONDS: Final = 30 * 86400.0
 _MAX_DIGITS: Final = 9
-_MAX_JSON_LENGTH: Final = 64 * 1024
+MAX_JSON_LENGTH: Final = 64 * 1024
 _MAX_JSON_DEPTH: Final = 8
+_MAX_TEXT_LENGTH: Final = 1024
+_NAME: Final = re.compile(r"([a-z0-9][-a-z0-9.]{0,252})?")
 
 
 def parse_json(text: str) -> Any:
@@ -27,13 +31,13 @@ def parse_json(text: str) -> Any:
     Raises:
         ValueError: the text is not JSON, is too long, or is nested too deeply.
     """
-    if len(text) > _MAX_JSON_LENGTH:
-        raise ValueError(f"the JSON has more than {_MAX_JSON_LENGTH} characters")
-    with suppress(RecursionError):
-        value = json.loads(text)
-        if _is_within_depth(value, _MAX_JSON_DEPTH):
-            return value
-    raise ValueError(f"the JSON is nested more than {_MAX_JSON_DEPTH} levels deep")
+    if len(text) > MAX_JSON_LENGTH:
+        raise ValueError(f"the JSON has more than {MAX_JSON_LENGTH} characters")
+    # Unlike the json module, orjson rejects NaN and lone surrogates, which could not be written back.
+    value = orjson.loads(text)
+    if not _is_within_depth(value, _MAX_JSON_DEPTH):
+        raise ValueError(f"the JSON is nested more than {_MAX_JSON_DEPTH} levels deep")
+    return value
 
 
 def _is_within_depth(value: object, levels: int) -> bool:
@@ -61,14 +65,35 @@ def read_time(text: object) -> datetime | None:
 
 
 def read_seconds(text: object) -> float | None:
-    """Parse a number of seconds between zero and 30 days."""
+    """Parse a positive, finite number of seconds. The caller must cap it before adding it to a time."""
     if not _is_short_text(text):
         return None
     try:
         parsed = float(text)
     except ValueError:
         return None
-    return parsed if 0 <= parsed <= _MAX_SECONDS else None
+    return parsed if 0 < parsed < float("inf") else None
+
+
+def read_text(value: object) -> str | None:
+    """Return a string that is short enough for a status field or a message."""
+    return value if isinstance(value, str) and len(value) <= _MAX_TEXT_LENGTH else None
+
+
+def read_name(value: object) -> str | None:
+    """Return a string that is empty or can be used as an object's name in a request."""
+    return value if isinstance(value, str) and _NAME.fullmatch(value) else None
+
+
+def read_address(text: object) -> str | None:
+    """Return a string that is an IPv4 or IPv6 address."""
+    if not _is_short_text(text):
+        return None
+    try:
+        ip_address(text)
+    except ValueError:
+        return None
+    return text
 
 
 def read_duration(text: object) -> timedelta | None:

@@ -13,7 +13,6 @@ An unreadable lock is still respected, because its writer meant to keep others o
 from __future__ import annotations
 
 import hashlib
-import math
 from dataclasses import dataclass
 from datetime import timedelta
 from enum import StrEnum
@@ -121,7 +120,7 @@ def read_lock(slot: Node) -> SlotLock | None:
         return None
     owner = slot_annotations.get(names.ANNOTATION_LOCK_OWNER, "").strip()
     taken_at = annotation_values.read_time(slot_annotations.get(names.ANNOTATION_LOCK_TIMESTAMP))
-    timeout = _read_timeout(slot_annotations.get(names.ANNOTATION_LOCK_TIMEOUT))
+    timeout = annotation_values.read_seconds(slot_annotations.get(names.ANNOTATION_LOCK_TIMEOUT))
     is_invalid = {
         names.ANNOTATION_LOCK: not kind.strip(),
         names.ANNOTATION_LOCK_OWNER: not owner,
@@ -166,17 +165,6 @@ def lock_fingerprint(kind: str, owner: str, taken_at: datetime | None) -> str:
 def _read_first_seen(text: str, current_fingerprint: str) -> datetime | None:
     at, _, stored_fingerprint = text.partition(" ")
     return annotation_values.read_time(at) if stored_fingerprint == current_fingerprint else None
-
-
-def _read_timeout(text: str | None) -> float | None:
-    """Parse any positive, finite number of seconds. An excessive timeout is capped later, not ignored."""
-    if text is None:
-        return None
-    try:
-        seconds = float(text)
-    except ValueError:
-        return None
-    return seconds if math.isfinite(seconds) and seconds > 0 else None
 
 
 def _describe_annotation(key: str, value: str | None) -> str:

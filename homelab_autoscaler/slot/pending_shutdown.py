@@ -35,8 +35,6 @@ if TYPE_CHECKING:
     from homelab_api.core import Job
     from homelab_api.v2alpha1 import Node, NodeClaim
 
-_MAX_UID_LENGTH = 253
-
 
 @dataclass(frozen=True, slots=True)
 class PendingShutdown:
@@ -76,7 +74,7 @@ class PendingShutdown:
         if committed_at is None or (completed_at is not None and completed_at < committed_at):
             completed_at = None  # Only a shutdown that followed the commit counts.
         return cls(
-            claim_uid=_read_uid(body.get("claim")),
+            claim_uid=annotation_values.read_text(body.get("claim")) or "",
             committed_at=committed_at,
             completed_at=completed_at,
             carried_over=body.get("earlier") is True,
@@ -139,10 +137,6 @@ def find_orphaned_shutdown(slot: Node, claims: Iterable[NodeClaim], jobs: Iterab
     if claim is not None and (claim.committed or claim.status.reason is Reason.EMERGENCY_RECLAIM):
         return None
     return None if any(record.is_completed_by(job) for job in jobs) else record
-
-
-def _read_uid(value: object) -> str:
-    return value if isinstance(value, str) and len(value) <= _MAX_UID_LENGTH else ""
 
 
 def completes_claim_shutdown(job: Job, claim: NodeClaim) -> bool:

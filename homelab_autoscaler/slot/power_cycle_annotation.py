@@ -45,7 +45,7 @@ class PowerCycleTestAnnotation:
             body = annotation_values.parse_json(slot.metadata.annotations[names.ANNOTATION_POWER_CYCLE_TEST])
             until = annotation_values.read_time(body["until"])
             stored_call = body["found"]
-            started_by = str(body["by"])
+            started_by = annotation_values.read_text(body["by"]) or ""
         except (KeyError, ValueError, TypeError):
             return None
         if until is None:

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import sanitize_message
+from homelab_api.meta import MAX_SCALAR_LENGTH
 from homelab_autoscaler.slot import annotation_values
 
 if TYPE_CHECKING:
@@ -28,7 +29,6 @@ if TYPE_CHECKING:
     from homelab_api.v2alpha1 import Node, NodeClaim
 
 _TRUE: Final = "true"
-_MAX_TIMESTAMP_LENGTH: Final = 64
 MAX_REASON_LENGTH: Final = 1024
 """Longer reasons are truncated to this many characters."""
 
@@ -106,8 +106,8 @@ def last_handled_request(slot: Node) -> HandledReclaimRequest | None:
         return None
     if not isinstance(body, dict):
         return None
-    node_uid, requested_at, reclaim_uid = (str(body.get(key, "")) for key in ("nodeUid", "requestedAt", "reclaimUid"))
-    return HandledReclaimRequest(node_uid, requested_at, reclaim_uid)
+    keys = ("nodeUid", "requestedAt", "reclaimUid")
+    return HandledReclaimRequest(*(annotation_values.read_text(body.get(key)) or "" for key in keys))
 
 
 def is_already_handled(request: ReclaimRequest, slot: Node) -> bool:
@@ -148,7 +148,7 @@ def is_created_before_return_grace_end(claim: NodeClaim, slot: Node) -> bool:
 
 def _is_timestamp(text: str) -> bool:
     """Return whether the text is a timestamp with a time zone. Any year is accepted."""
-    if not text or len(text) > _MAX_TIMESTAMP_LENGTH:
+    if not text or len(text) > MAX_SCALAR_LENGTH:
         return False
     try:
         return datetime.fromisoformat(text).tzinfo is not None

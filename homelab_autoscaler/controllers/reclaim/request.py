@@ -73,6 +73,12 @@ class ReclaimRequestReconciler:
             # The time identifies the request. Writing it triggers the next reconcile, which creates the NodeReclaim.
             with self._deps.ejector.eject_if_unrecorded(snapshot):
                 set_request_time(self._deps.client, node, self._deps.clock.now())
+            if reclaim_request.requested_at:
+                key = names.ANNOTATION_RECLAIM_REQUESTED_AT
+                message = (
+                    f"annotation {key} of node {node.name} had an invalid value, so it was set to the current time"
+                )
+                self._deps.recorder.event(snapshot.slot, "Warning", events.ANNOTATION_UNREADABLE, message)
             return Result()
         with self._deps.ejector.eject_if_unrecorded(snapshot):
             return self._ensure_node_reclaim(snapshot, reclaim_request)

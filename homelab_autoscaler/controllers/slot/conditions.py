@@ -15,7 +15,6 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.attempts import exhausted_until, is_exhausted
 from homelab_autoscaler.claim.status import publish_condition_warnings
-from homelab_autoscaler.lifecycle import annotation_repair
 from homelab_autoscaler.lifecycle.node.identity import WRONG_MACHINE_HINT
 from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
@@ -162,7 +161,6 @@ def common_conditions(snapshot: SlotSnapshot, settings: Settings, policy: PodPol
         autoscaler_condition(snapshot),
         exhausted_condition(snapshot, settings),
         *pending_shutdown_conditions(snapshot),
-        annotation_repair.invalid_abandon_condition(snapshot),
         kubelet_alive_condition(snapshot),
         token_not_mounted_condition(snapshot.slot, policy),
         power_resolved_condition(snapshot),

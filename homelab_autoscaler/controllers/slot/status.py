@@ -11,6 +11,7 @@ from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult
 from homelab_autoscaler.lifecycle import power_on
 from homelab_autoscaler.lifecycle.conditions import for_claim, last_job_failure
+from homelab_autoscaler.lifecycle.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.lifecycle.node.memory import dropped_keys_condition
 from homelab_autoscaler.lifecycle.power_status.probes import power_mismatch_condition
 from homelab_autoscaler.phase import next_history_expiry
@@ -91,9 +92,9 @@ def write(deps: ControllerDependencies, snapshot: SlotSnapshot, result: StepResu
         *identity_conditions,
         *_powers_on_by_itself(deps, snapshot),
     ]
-    if dropped := dropped_keys_condition(slot):
-        publish_if_changed(deps, snapshot, dropped, reason=dropped.type)
-        changes.append(dropped)
+    for warning in filter(None, (dropped_keys_condition(slot), invalid_annotation_condition(snapshot))):
+        publish_if_changed(deps, snapshot, warning, reason=warning.type)
+        changes.append(warning)
     renamed = conditions.renamed_node_condition(snapshot, deps.slots_for_node)
     # This is a NeedsHuman condition. It must not replace one that reports another problem.
     if renamed is not None and all(entry.type != renamed.type for entry in changes):

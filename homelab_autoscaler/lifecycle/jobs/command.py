@@ -33,6 +33,7 @@ from homelab_autoscaler.power.request import (
     DriverStep,
     PowerRequest,
 )
+from homelab_autoscaler.slot import annotation_values
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
@@ -114,7 +115,7 @@ def build_power_command(slot: Node, action: Action, image: str) -> PowerCommand:
 
 def _with_last_address(step: DriverStep, slot: Node) -> DriverStep:
     """Add the machine's last known address to a Wake-on-LAN step, so that the packet goes to that network."""
-    address = slot.metadata.annotations.get(names.ANNOTATION_LAST_ADDRESS)
+    address = annotation_values.read_address(slot.metadata.annotations.get(names.ANNOTATION_LAST_ADDRESS))
     if step.driver != WAKE_ON_LAN or not address:
         return step
     return replace(step, settings={**step.settings, "lastAddress": address})

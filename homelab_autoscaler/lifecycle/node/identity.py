@@ -123,7 +123,7 @@ def identity_annotations(slot: Node, node: CoreNode) -> dict[str, str]:
     """Return the slot annotations for a ready machine: its IDs and, for Wake-on-LAN, its IP address."""
     annotations = {names.ANNOTATION_MACHINE_IDENTITY: reported_identity(node).serialize()}
     if uses_wake_on_lan(slot):
-        annotations[names.ANNOTATION_LAST_ADDRESS] = node.internal_ip
+        annotations[names.ANNOTATION_LAST_ADDRESS] = annotation_values.read_address(node.internal_ip) or ""
     return {key: value for key, value in annotations.items() if value}
 
 

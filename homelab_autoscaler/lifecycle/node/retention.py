@@ -78,11 +78,17 @@ class StorageFinding:
         text = slot.metadata.annotations.get(names.ANNOTATION_LOCAL_STORAGE)
         if text is None:
             return None
+        detail = f"annotation {names.ANNOTATION_LOCAL_STORAGE} of the slot is unreadable"
+        return cls.parse(text) or cls(StorageReason.UNKNOWN, detail)
+
+    @classmethod
+    def parse(cls, text: str) -> StorageFinding | None:
+        """Parse the annotation value. Return None if it is invalid."""
         try:
             body = annotation_values.parse_json(text)
             return cls(StorageReason(body["reason"]), sanitize_message(str(body["detail"]), _MAX_DETAIL_LENGTH))
         except (ValueError, TypeError, KeyError):
-            return cls(StorageReason.UNKNOWN, f"annotation {names.ANNOTATION_LOCAL_STORAGE} of the slot is unreadable")
+            return None
 
     def serialize(self) -> str:
         """Return the value of the annotation."""

@@ -24,7 +24,7 @@ import structlog
 from homelab_api import names
 from homelab_api.conditions import new_condition, sanitize_message
 from homelab_api.core import Job
-from homelab_api.meta import format_time
+from homelab_api.meta import abbreviate, format_time
 from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState, SlotCondition
 from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.lifecycle import events
@@ -57,6 +57,7 @@ MAC_PROBE_PREFIX: Final = "mac-"
 _NO_DEVICE_MESSAGE: Final = "the slot has no power driver to check. Scripts cannot be checked without running them"
 _MISMATCH_THRESHOLD: Final = 2
 """The number of consecutive contradictions that sets `PowerMismatch`."""
+_MAX_TRIGGER_LENGTH: Final = 256
 _MAX_ANSWER_LENGTH: Final = 400
 _RECENT_CHANGE_FACTOR: Final = 3
 """A power change that is older than this multiple of `Settings.probe_after` is no longer probed."""
@@ -110,10 +111,10 @@ class ProbeRecord:
         try:
             body = annotation_values.parse_json(slot.metadata.annotations.get(names.ANNOTATION_PROBE_RESULT, "{}"))
             return cls(
-                trigger=str(body.get("asked", "")),
+                trigger=annotation_values.read_text(body.get("asked")) or "",
                 started_at=annotation_values.read_time(body.get("at")),
-                job_uid=str(body.get("job", "")),
-                answer=str(body.get("answer", "")),
+                job_uid=annotation_values.read_text(body.get("job")) or "",
+                answer=annotation_values.read_text(body.get("answer")) or "",
                 outcome=next((outcome for outcome in ProbeOutcome if outcome == body.get("outcome")), None),
                 contradictions=annotation_values.read_count(body.get("against", 0)) or 0,
             )
@@ -185,7 +186,8 @@ def probe_power(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
 def _start_probe_if_due(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeRecord) -> datetime | None:
     """Start a probe that a user requested or that is scheduled for now. Return the time of a later probe, or None."""
     slot = snapshot.slot
-    trigger = slot.metadata.annotations.get(names.ANNOTATION_PROBE, "")
+    # A value that does not fit into the record would look new forever.
+    trigger = abbreviate(slot.metadata.annotations.get(names.ANNOTATION_PROBE, ""), _MAX_TRIGGER_LENGTH)
     user_requested = bool(trigger) and trigger != record.trigger
     if not user_requested:
         probe_at = _next_probe_at(deps, snapshot, record)

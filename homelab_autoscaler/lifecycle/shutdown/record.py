@@ -13,18 +13,23 @@ import json
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from enum import Enum, auto
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from homelab_api import names
 from homelab_api.meta import format_duration, format_time
 from homelab_autoscaler.slot import annotation_values
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from homelab_api.v2alpha1 import Node
     from homelab_autoscaler.settings import Settings
 
 _TIME_KEYS: Final = ("lastAttemptAt", "endedAt", "drainSince", "forcedAt", "leftSince")
-_STRING_KEYS: Final = ("jobName", "asker", "lost", "countedJob", "said")
+_STRING_READERS: Final[dict[str, Callable[[object], Any]]] = {
+    **dict.fromkeys(("jobName", "countedJob"), annotation_values.read_name),
+    **dict.fromkeys(("asker", "lost", "said"), annotation_values.read_text),
+}
 """JSON keys by the type of their value. `ShutdownRecord.serialize` shows which attribute each key stores."""
 _PAUSED_START: Final = datetime(2900, 1, 1, tzinfo=UTC)
 
@@ -130,7 +135,7 @@ class ShutdownRecord:
             attempts = annotation_values.read_count(body.get("attempts", 0))
             times = {key: annotation_values.read_time(body.get(key)) for key in _TIME_KEYS}
             timeout = annotation_values.read_duration(body.get("drainLimit"))
-            strings = {key: body.get(key, "") for key in _STRING_KEYS}
+            strings = {key: read(body.get(key, "")) for key, read in _STRING_READERS.items()}
         except (ValueError, TypeError, AttributeError):
             return None
         # The `read_*` functions return None for an invalid value. For an optional key, None may also mean "absent".
@@ -140,7 +145,7 @@ class ShutdownRecord:
             return None
         if timeout is None and body.get("drainLimit") is not None:
             return None
-        if not all(isinstance(value, str) for value in strings.values()):
+        if None in strings.values():
             return None
         return cls(
             start_times=tuple(at for at in start_times if at is not None),

@@ -3,12 +3,13 @@
 from datetime import timedelta
 
 import pytest
+from virtual.drivers import redfish_slot_spec
 from virtual.queries import is_off_and_idle
 
 from homelab_api import names
 from homelab_api.core import Job
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import SlotCondition
+from homelab_api.v2alpha1 import Group, SlotCondition
 from homelab_autoscaler.runtime import MergePatch
 
 GARBAGE = ["nonsense", "-1", "9" * 5000]
@@ -136,3 +137,79 @@ def test_abandon_annotation_without_uid_is_ignored_and_reports_expected_value(cl
     cluster.annotate(cluster.slot(), {names.ANNOTATION_ABANDON: None})
     cluster.run(5)
     assert cluster.condition(cluster.slot(), SlotCondition.ANNOTATION_UNREADABLE) is None
+
+
+def hostile_annotations(text):
+    """Return every annotation of the operator that a user may set on any object, with a shared size of 200 KB."""
+    excluded = {*names.OPERATOR_ONLY_ANNOTATIONS, names.ANNOTATION_FAKE_NODE_REASON}  # The last key is never stored.
+    keys = {key for name, key in vars(names).items() if name.startswith("ANNOTATION_")}
+    return {key: text[: 200_000 // len(keys)] for key in keys - excluded}
+
+
+@pytest.mark.requirement("SEC-303")
+@pytest.mark.matrix(short=2)
+@pytest.mark.parametrize(
+    "text", ["9" * 100_000, "[" * 60_000, "[" * 900 + "]" * 900, '{"x":NaN}', "1e999999999"], ids=lambda text: text[-5:]
+)
+@pytest.mark.parametrize(
+    ("kind", "key"),
+    [
+        ("slot", names.ANNOTATION_PENDING_SHUTDOWN),
+        ("slot", names.ANNOTATION_SHUTDOWN_RECORD),
+        ("slot", names.ANNOTATION_LAST_RECLAIM),
+        ("slot", names.ANNOTATION_MACHINE_IDENTITY),
+        ("slot", names.ANNOTATION_LAST_ADDRESS),
+        ("slot", names.ANNOTATION_PROBE_RESULT),
+        ("slot", names.ANNOTATION_POWER_CYCLE_TEST),
+        ("slot", names.ANNOTATION_POWERED_ON),
+        ("slot", names.ANNOTATION_ABANDON),
+        ("claim", names.ANNOTATION_PAUSED_TIMERS),
+        ("claim", names.ANNOTATION_END_REASON),
+        ("job", names.ANNOTATION_UNSUSPENDED_AT),
+    ],
+)
+def test_hostile_annotation_is_named_in_a_short_event_and_leaves_the_machine_on(cluster, kind, key, text):
+    cluster.add_machine(boot_seconds=5)
+    claim = cluster.claim_and_wait_until_ready()
+    cluster.annotate({"slot": cluster.slot(), "claim": claim, "job": cluster.jobs()[0]}[kind], {key: text})
+    cluster.run(60)
+    assert 0 < sum(len(event.message) for event in unreadable_events(cluster, key)) < 800
+    assert (cluster.phase(claim), cluster.commands()) == ("ready", ["on"])
+
+
+@pytest.mark.requirement("SEC-303")
+@pytest.mark.matrix
+@pytest.mark.parametrize("text", ["9" * 5000, '{"until":"2969-01-01T00:00:00Z"}'], ids=["digits", "far"])
+@pytest.mark.parametrize("kind", ["slot", "claim", "node", "job", "group"])
+def test_hostile_annotations_do_not_affect_another_pool(cluster, kind, text):
+    cluster.apply_group("other")
+    cluster.add_machine(boot_seconds=5)
+    cluster.add_machine("bystander", group="other", boot_seconds=5)
+    claim = cluster.claim_and_wait_until_ready()
+    group = cluster.get(Group, "pool")
+    objects = {"slot": cluster.slot(), "claim": claim, "node": cluster.node(), "job": cluster.jobs()[0], "group": group}
+    cluster.annotate(objects[kind], hostile_annotations(text))
+    cluster.restart()
+    cluster.delete_claim(cluster.claim_and_wait_until_ready("bystander"))
+    cluster.until("bystander off", lambda: cluster.commands("bystander") == ["on", "off"], within=300)
+    assert cluster.commands() == ["on"]
+
+
+@pytest.mark.requirement("SEC-303")
+def test_oversized_annotation_on_a_node_is_named_in_an_event(cluster):
+    cluster.add_machine(boot_seconds=5)
+    cluster.claim_and_wait_until_ready()
+    cluster.annotate(cluster.node(), {names.ANNOTATION_RECLAIM_REASON: "x" * 100_000})
+    cluster.run(60)
+    (event,) = unreadable_events(cluster, names.ANNOTATION_RECLAIM_REASON)
+    assert "of node node-m" in event.message
+
+
+def test_long_probe_request_is_answered_once(cluster):
+    cluster.add_machine(slot=redfish_slot_spec("m"))
+    cluster.annotate(cluster.slot(), {names.ANNOTATION_PROBE: "x" * 70_000})
+    cluster.run(60)
+    settled = len(cluster.writes())
+    cluster.run(60)
+    assert not [write for write in cluster.writes()[settled:] if write.name == "m"]
+    assert names.ANNOTATION_PROBE_RESULT in cluster.slot().metadata.annotations

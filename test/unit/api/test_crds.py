@@ -96,6 +96,7 @@ def test_generated_yaml_matches_definitions():
     ] == definitions()
 
 
+@pytest.mark.requirement("SEC-301")
 def test_every_string_list_and_map_is_bounded():
     for path, node in all_schemas():
         bounded = {
@@ -109,6 +110,7 @@ def test_every_string_list_and_map_is_bounded():
         assert not bounded or bounded & node.keys(), path
 
 
+@pytest.mark.requirement("SEC-301")
 def test_every_duration_has_a_maximum():
     for path, node in all_schemas():
         if node.get("x-kubernetes-int-or-string"):

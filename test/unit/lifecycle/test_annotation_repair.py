@@ -6,7 +6,8 @@ from datetime import timedelta
 import pytest
 
 from homelab_api import names
-from homelab_autoscaler.lifecycle.annotation_repair import find_repairs, invalid_abandon_condition, shutdown_sequence
+from homelab_autoscaler.lifecycle.annotation_repair import find_repairs, shutdown_sequence
+from homelab_autoscaler.lifecycle.invalid_annotations import invalid_annotation_condition
 from homelab_autoscaler.lifecycle.shutdown.record import ShutdownPhase, ShutdownRecord
 
 GARBAGE = ["", " ", "nan", "-1", "²", "9" * 5000, "999999999", "1.5", "[]", "null", "a\x1b[31m"]
@@ -153,7 +154,7 @@ def test_return_grace_period_ending_within_one_day_is_kept(make_snapshot, settin
 )
 def test_abandon_annotation_with_unknown_uid_is_reported(make_snapshot, make, text, is_known_uid):
     snapshot = make_snapshot({names.ANNOTATION_ABANDON: text}, make.claim("c"))
-    found = invalid_abandon_condition(snapshot)
+    found = invalid_annotation_condition(snapshot)
     assert (found is None) is is_known_uid
     if found is not None:
         assert snapshot.slot.uid in found.message
@@ -229,6 +230,8 @@ def test_repair_message_quotes_the_old_value(make_snapshot, make_shutdown_job, s
 
 
 def test_unknown_uid_in_the_abandon_annotation_of_a_claim_is_reported(make_snapshot, make):
-    found = invalid_abandon_condition(make_snapshot({}, make.claim("c", annotations={names.ANNOTATION_ABANDON: "yes"})))
+    found = invalid_annotation_condition(
+        make_snapshot({}, make.claim("c", annotations={names.ANNOTATION_ABANDON: "yes"}))
+    )
     assert (found.type, found.status, found.reason) == ("AnnotationUnreadable", "True", "AbandonUidMismatch")
     assert "Set it to uid-c" in found.message

@@ -2,6 +2,8 @@
 
 import threading
 
+import pytest
+
 from homelab_autoscaler.runtime import StopSignal, SystemClock
 from homelab_autoscaler.runtime.testing import FakeClock
 
@@ -17,6 +19,7 @@ def test_setting_a_signal_sets_its_children_but_not_its_parent():
     assert parent.child().is_set()
 
 
+@pytest.mark.requirement("SEC-302")
 def test_system_clock_can_wait_for_thousands_of_years():
     condition = threading.Condition()
 

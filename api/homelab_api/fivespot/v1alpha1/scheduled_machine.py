@@ -39,12 +39,12 @@ ANNOTATION_ABANDON: Final = f"{GROUP}/abandon"
 ANNOTATION_APPLIED_TAINTS: Final = f"{GROUP}/applied-taints"
 """On a node: JSON list of the taints that a ScheduledMachine added, identified by key and effect."""
 
-_MAX_ENTRIES: Final = 256
+MAX_ENTRIES: Final = 256
 """The size limit of the lists and maps that 5-spot's CRD does not limit."""
 _MAX_ANNOTATION_LENGTH: Final = 256 * 1024
 
 ShortString: TypeAlias = Annotated[str, Bounds(max_length=316)]
-_Ranges: TypeAlias = Annotated[list[str], ListType("atomic"), Bounds(max_items=_MAX_ENTRIES)]
+_Ranges: TypeAlias = Annotated[list[str], ListType("atomic"), Bounds(max_items=MAX_ENTRIES)]
 _AnnotationValue: TypeAlias = Annotated[str, Bounds(max_length=_MAX_ANNOTATION_LENGTH)]
 
 
@@ -103,9 +103,9 @@ class EmbeddedObject(KubeModel):
 class MachineTemplate(KubeModel):
     """Additional metadata for the Cluster API Machine."""
 
-    labels: Annotated[dict[str, str], Bounds(max_properties=_MAX_ENTRIES)] = Field(default_factory=dict)
+    labels: Annotated[dict[str, str], Bounds(max_properties=MAX_ENTRIES)] = Field(default_factory=dict)
     """Labels to add to the Machine."""
-    annotations: Annotated[dict[str, _AnnotationValue], Bounds(max_properties=_MAX_ENTRIES)] = Field(
+    annotations: Annotated[dict[str, _AnnotationValue], Bounds(max_properties=MAX_ENTRIES)] = Field(
         default_factory=dict
     )
     """Annotations to add to the Machine."""
@@ -122,7 +122,7 @@ class NodeTaint(KubeModel):
     """Effect on pods that do not tolerate the taint."""
 
 
-NodeTaints: TypeAlias = Annotated[list[NodeTaint], ListType("atomic"), Bounds(max_items=_MAX_ENTRIES)]
+NodeTaints: TypeAlias = Annotated[list[NodeTaint], ListType("atomic"), Bounds(max_items=MAX_ENTRIES)]
 
 
 _SLOT_OR_CLUSTER: Final = CelRule(

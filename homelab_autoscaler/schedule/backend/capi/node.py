@@ -29,6 +29,7 @@ from homelab_api.core import Taint
 from homelab_api.fivespot.v1alpha1 import (
     ANNOTATION_APPLIED_TAINTS,
     ANNOTATION_MACHINE_UID,
+    MAX_ENTRIES,
     MachineCondition,
     MachineReason,
     NodeTaint,
@@ -36,6 +37,7 @@ from homelab_api.fivespot.v1alpha1 import (
 from homelab_api.v2alpha1 import PowerState
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, undrain_patch
 from homelab_autoscaler.phase import observed_power
+from homelab_autoscaler.schedule.validation import validate_taints
 from homelab_autoscaler.slot import annotation_values
 
 if TYPE_CHECKING:
@@ -107,9 +109,15 @@ def applied_taints(node: CoreNode) -> tuple[NodeTaint, ...]:
     """Return the taints that the node's annotation records as added by the operator. Empty if it is invalid."""
     try:
         entries = annotation_values.parse_json(node.metadata.annotations.get(ANNOTATION_APPLIED_TAINTS, "[]"))
-        return tuple(NodeTaint.model_validate(entry) for entry in entries)
+        taints = tuple(NodeTaint.model_validate(entry) for entry in entries)
     except (TypeError, ValueError):
         return ()
+    # These taints are copied to the status, so a value that the CRD rejects would block every status update.
+    return () if len(taints) > MAX_ENTRIES or any(validate_taints(taints)) else taints
+
+
+def _has_invalid_record(node: CoreNode) -> bool:
+    return node.metadata.annotations.get(ANNOTATION_APPLIED_TAINTS, "[]") != "[]" and not applied_taints(node)
 
 
 def plan_taints(node: CoreNode, desired: Sequence[NodeTaint]) -> TaintPlan:
@@ -223,7 +231,7 @@ class NodeSyncer:
         if machine.spec.kill_if_commands:
             # The controller that configures the agent finds the node's ScheduledMachine through this annotation.
             node, _ = self._node_writer.try_apply(node, uid_annotation_patch(node, machine))
-        if not machine.spec.node_taints and not applied_taints(node):
+        if not machine.spec.node_taints and not applied_taints(node) and not _has_invalid_record(node):
             return node, None
         if observed_power(node) is not PowerState.ON:
             text = f"waiting for node {node.name} to become ready before applying spec.nodeTaints"
@@ -235,6 +243,9 @@ class NodeSyncer:
         error = taint_error or uncordon_error
         if error is not None:
             return node, _tainted_condition(False, MachineReason.PATCH_FAILED, f"node {node.name}: {error.message}")
+        if _has_invalid_record(node):
+            text = f"annotation {ANNOTATION_APPLIED_TAINTS} of node {node.name} has an invalid value. Remove it"
+            return node, _tainted_condition(False, MachineReason.TAINT_OWNERSHIP_CONFLICT, text)
         if taint_plan.conflicts:
             text = f"node {node.name}: {'; '.join(taint_plan.conflicts)}"
             return node, _tainted_condition(False, MachineReason.TAINT_OWNERSHIP_CONFLICT, text)
