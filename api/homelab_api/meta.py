@@ -11,7 +11,15 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Annotated, Any, ClassVar, Self, TypeAlias
 
-from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, PlainSerializer
+from pydantic import (
+    BaseModel,
+    BeforeValidator,
+    ConfigDict,
+    Field,
+    PlainSerializer,
+    ValidatorFunctionWrapHandler,
+    WrapValidator,
+)
 from pydantic.alias_generators import to_camel
 
 from homelab_api.schema import Bounds, CelRule, ListType, OneOf
@@ -27,6 +35,9 @@ _MAX_DURATION_SECONDS = 2**63 // 10**9
 """About 292 years, the longest duration in Go and therefore in Kubernetes and Cluster Autoscaler."""
 _MIN_TIME = datetime(1000, 1, 1, tzinfo=UTC)
 _MAX_TIME = datetime(9000, 1, 1, tzinfo=UTC)
+_YEAR_OUT_OF_RANGE = re.compile(r"(?:(?P<early>-[0-9]{1,12}|0000)|[1-9][0-9]{4,11})-[0-9]{2}-[0-9]{2}T")
+"""The API server returns such years, which `datetime` cannot represent, if a client sends them as protobuf."""
+ALL_FIELDS = ("",)
 MAX_SCALAR_LENGTH = 64
 """The most characters that a duration, quantity, timestamp or number may have. Longer text is rejected unparsed."""
 
@@ -95,14 +106,20 @@ def format_micro_time(value: datetime) -> str:
     return value.astimezone(UTC).replace(tzinfo=None).isoformat(timespec="microseconds") + "Z"
 
 
-def _clamp_time(value: datetime) -> datetime:
+def _clamp_time(text: object, parse: ValidatorFunctionWrapHandler) -> datetime:
     """Keep a time far enough from the years 1 and 9999 that adding a duration or changing the zone cannot overflow."""
+    try:
+        value: datetime = parse(text)
+    except ValueError:
+        if isinstance(text, str) and (year := _YEAR_OUT_OF_RANGE.match(text)):
+            return _MIN_TIME if year["early"] else _MAX_TIME
+        raise
     if value.tzinfo is None:
         raise ValueError('the time has no time zone: use a value such as "2026-12-24T18:00:00Z"')
     return min(max(value, _MIN_TIME), _MAX_TIME)
 
 
-_SafeTime = Annotated[datetime, AfterValidator(_clamp_time)]
+_SafeTime = Annotated[datetime, WrapValidator(_clamp_time)]
 Time = Annotated[_SafeTime, PlainSerializer(format_time, return_type=str, when_used="always")]
 MicroTime = Annotated[_SafeTime, PlainSerializer(format_micro_time, return_type=str, when_used="always")]
 
@@ -172,6 +189,8 @@ class ObjectMeta(KubeModel):
     annotations: dict[str, str] = Field(default_factory=dict)
     finalizers: list[str] = Field(default_factory=list)
     owner_references: list[OwnerReference] = Field(default_factory=list)
+    unreadable_field: tuple[str, str] | None = Field(default=None, exclude=True)
+    """The path and value of the first field that could not be read completely. The reader sets it. It is not stored."""
 
     def controller_owner(self) -> OwnerReference | None:
         """Return the owner reference with `controller: true`, or None."""
@@ -220,10 +239,19 @@ class ResourceInfo:
         return f"{self.plural}.{self.group}" if self.group else self.plural
 
 
+def describe_unreadable(field: tuple[str, str] | None) -> str:
+    """Return the message for the path and value of a field that could not be read, or "" for None."""
+    return "" if field is None else f'{field[0]}: this operator version does not support "{field[1]}"'
+
+
 class KubeObject(KubeModel):
     """Base class of all kinds. Each subclass sets `resource` to its API resource."""
 
     resource: ClassVar[ResourceInfo]
+    read_limit: ClassVar[int] = 512 * 1024
+    """The bytes that are read of each string, list or map. At least 64 KiB, unless all fields are expendable."""
+    expendable_fields: ClassVar[tuple[str, ...]] = ()
+    """Path prefixes of fields that are safe to read only in part. `ALL_FIELDS` matches every field."""
 
     metadata: ObjectMeta = Field(default_factory=ObjectMeta)
 
@@ -241,6 +269,11 @@ class KubeObject(KubeModel):
     def uid(self) -> str:
         """`metadata.uid`. Use it to identify an object, because a name can be reused."""
         return self.metadata.uid
+
+    @property
+    def unreadable_reason(self) -> str:
+        """A message naming the field that could not be read completely, or "" if there is none."""
+        return describe_unreadable(self.metadata.unreadable_field)
 
     @property
     def deleting(self) -> bool:

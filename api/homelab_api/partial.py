@@ -1,19 +1,20 @@
-"""Tolerant parsing of objects that were stored with the CRD of a newer version of the operator."""
+"""Tolerant parsing of stored objects, whose values may be hostile or come from a newer version of the operator."""
 
 from __future__ import annotations
 
 import copy
 from functools import cache
-from typing import TYPE_CHECKING, Any, Final, Self, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Self, TypeVar
 
 from pydantic import BaseModel, ValidationError
 
-from homelab_api.meta import KubeModel, KubeObject, abbreviate
+from homelab_api.meta import KubeModel, KubeObject, abbreviate, describe_unreadable
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject
 
 T = TypeVar("T", bound=BaseModel)
+K = TypeVar("K", bound=KubeObject)
 _MAX_PATH_LENGTH: Final = 256
 
 
@@ -28,10 +29,7 @@ class Spec(KubeModel):
     @property
     def unsupported_reason(self) -> str:
         """A message naming the setting that needs a newer version of the operator, or "" if there is none."""
-        if self.unreadable_field is None:
-            return ""
-        path, value = self.unreadable_field
-        return f'{path}: this operator version does not support "{value}"'
+        return describe_unreadable(self.unreadable_field)
 
 
 class TolerantObject(KubeObject):
@@ -39,6 +37,12 @@ class TolerantObject(KubeObject):
 
     Skipping such an object would make the operator lose track of a machine, a claim or a reclaim.
     """
+
+    expendable_fields: ClassVar[tuple[str, ...]] = (
+        "metadata.labels",
+        "metadata.annotations",
+        "metadata.ownerReferences",
+    )
 
     @classmethod
     def from_json(cls, body: JsonObject) -> Self:
@@ -50,12 +54,15 @@ class TolerantObject(KubeObject):
             pydantic.ValidationError: A required field, such as the node or slot name, is missing or invalid. Also
             raised for any invalid field of an object that was never stored.
         """
-        try:
-            return super().from_json(body)
-        except ValidationError:
-            is_stored = bool((body.get("metadata") or {}).get("resourceVersion"))
-            if not is_stored:
-                raise
+        metadata = body.get("metadata") or {}
+        field = metadata.get("unreadableField")
+        if field is None:
+            try:
+                return super().from_json(body)
+            except ValidationError:
+                is_stored = bool(metadata.get("resourceVersion"))
+                if not is_stored:
+                    raise
         # The stored object has values that this version cannot parse. Parse spec and status without those values.
         sections = {section: dict(body.get(section) or {}) for section in ("spec", "status")}
         unreadable = cls._replace_unknown_values(sections["spec"], sections["status"])
@@ -63,18 +70,40 @@ class TolerantObject(KubeObject):
         spec, dropped = _parse_partially(models["spec"], sections["spec"])
         status, _ = _parse_partially(models["status"], sections["status"])
         unreadable |= {f"spec.{path}": value for path, value in dropped.items()}
-        if unreadable:
-            path, value = next(iter(unreadable.items()))
-            shown = "…" if isinstance(value, dict | list) else abbreviate(str(value))
-            partial_spec_class = _partial_spec_class(models["spec"])
-            spec = partial_spec_class(**vars(spec), dropped_field=(abbreviate(path, _MAX_PATH_LENGTH), shown))
-        return super().from_json({**body, "spec": spec, "status": status})
+        field = field or _first_field(unreadable)
+        if field is not None:
+            spec = _partial_spec_class(models["spec"])(**vars(spec), dropped_field=field)
+        metadata = {**metadata, "unreadableField": field}
+        return super().from_json({**body, "metadata": metadata, "spec": spec, "status": status})
 
     @classmethod
     def _replace_unknown_values(cls, spec: JsonObject, status: JsonObject) -> dict[str, object]:
         """Replace unknown values that cannot be dropped with safe ones, in place. Return the originals by path."""
         del spec, status  # Only subclasses that override this method use them.
         return {}
+
+
+def from_stored_json(kind: type[K], body: JsonObject) -> K:
+    """Parse an object of any kind from the API server. `metadata.unreadable_field` names the first dropped value.
+
+    Raises:
+        pydantic.ValidationError: A required top-level field is missing or invalid.
+    """
+    try:
+        return kind.from_json(body)
+    except ValidationError:
+        if issubclass(kind, TolerantObject):
+            raise
+    obj, dropped = _parse_partially(kind, body)
+    metadata = obj.metadata.model_copy(update={"unreadable_field": _first_field(dropped)})
+    return obj.model_copy(update={"metadata": metadata})
+
+
+def _first_field(dropped: dict[str, object]) -> tuple[str, str] | None:
+    """Return the shortened path and value of the first dropped field, or None."""
+    for path, value in dropped.items():
+        return abbreviate(path, _MAX_PATH_LENGTH), "…" if isinstance(value, dict | list) else abbreviate(str(value))
+    return None
 
 
 # A mixin for a spec that was parsed without some of its values. `dropped_field` is the path and value of the first.

@@ -92,7 +92,7 @@ def check_cluster(config: ClientConfig, namespace: str | None) -> None:
     transport = Transport(config, clock)
     try:
         for kind in CUSTOM_RESOURCES:
-            source = ApiListWatch(transport, clock, kind.resource, namespace=namespace, list_timeout=CHECK_TIMEOUT)
+            source = ApiListWatch(transport, clock, kind, namespace=namespace, list_timeout=CHECK_TIMEOUT)
             try:
                 # The operator also runs this check at startup, where a full list would permanently grow its heap.
                 source.list(resource_version="", limit=1, continue_token="")

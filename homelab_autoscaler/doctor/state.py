@@ -50,6 +50,7 @@ class CrdWithSchemas(KubeObject):
     resource: ClassVar[ResourceInfo] = ResourceInfo(
         "apiextensions.k8s.io", "v1", "CustomResourceDefinition", "customresourcedefinitions", namespaced=False
     )
+    read_limit: ClassVar[int] = 4 * 1024 * 1024  # The schemas of a CRD are one list.
 
     spec: CrdSpec = Field(default_factory=CrdSpec)
 

@@ -123,10 +123,12 @@ class SlotSnapshot:
     def unsupported_spec(self) -> str:
         """A message about a field that this operator version cannot parse, or "".
 
-        The slot, its active claims and its enabled schedules are checked.
+        The slot, its Kubernetes Node, its active claims and its enabled schedules are checked.
         """
         if self.slot.spec.unsupported_reason:
             return self.slot.spec.unsupported_reason
+        if self.node is not None and self.node.unreadable_reason:
+            return f"Kubernetes Node {self.node.name}, {self.node.unreadable_reason}"
         requesters: list[NodeClaim | ScheduledMachine] = [
             *(claim for claim in self.claims if claim.active),
             *(obj for obj in self.schedules if obj.spec.schedule.enabled and not obj.spec.kill_switch),

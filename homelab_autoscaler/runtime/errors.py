@@ -26,6 +26,8 @@ from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple
 
 import orjson
 
+from homelab_api.meta import abbreviate
+
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from datetime import datetime
@@ -38,6 +40,8 @@ _ADMISSION_DENIAL: Final = re.compile(
 )
 _NOT_UNDERSTOOD_CODES: Final = frozenset({405, 406, 413, 414, 415, 431})
 _MAX_BODY_IN_MESSAGE: Final = 300
+_MAX_MESSAGE_LENGTH: Final = 8192
+"""A validation error can quote a whole field of the object."""
 _NO_DRY_RUN: Final = "does not support dry run"
 
 
@@ -258,6 +262,12 @@ class DeadlineExceededError(ApiError):
     default_reason = "DeadlineExceeded"
 
 
+class UnreadableError(ApiError):
+    """The object exists, but a field that is needed cannot be read."""
+
+    default_reason = "Unreadable"
+
+
 _BY_REASON: Mapping[str, type[ApiError]] = {
     "BadRequest": BadRequestError,
     "Unauthorized": UnauthorizedError,
@@ -303,6 +313,7 @@ def from_status(status: JsonObject, code: int | None = None, retry_after: float 
         retry_after = float(details["retryAfterSeconds"])
     message = str(status.get("message") or "") or f"the server returned HTTP {status_code}"
     error_class = _error_class(status_code, reason, details, message)
+    message = abbreviate(message, _MAX_MESSAGE_LENGTH)
     return error_class(message, status=status_code, reason=reason, details=details, retry_after=retry_after)
 
 

@@ -41,7 +41,7 @@ def standalone_source(client: Client, namespace: str | None, clock: Clock, setti
     kinds: tuple[type[KubeObject], ...] = (*SNAPSHOT_KINDS, CoreEvent)
     for kind in kinds:
         watched_namespace = None if kind in {CoreNode, Pod} else namespace  # None means cluster-wide.
-        listing = ApiListWatch(client.transport, clock, kind.resource, namespace=watched_namespace)
+        listing = ApiListWatch(client.transport, clock, kind, namespace=watched_namespace)
         try:
             # List one object to find out whether the user may list this kind.
             listing.list(resource_version="", limit=1, continue_token="")

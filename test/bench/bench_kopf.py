@@ -51,7 +51,7 @@ class Watcher:
     def __init__(self, config):
         self.done = {}
         self._transport = Transport(config, SystemClock())
-        self._source = ApiListWatch(self._transport, SystemClock(), Widget.resource)
+        self._source = ApiListWatch(self._transport, SystemClock(), Widget)
         self._version = self._source.list(resource_version="", limit=0, continue_token="").resource_version
         self._closed = False
         self._open()

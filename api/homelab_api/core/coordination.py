@@ -6,7 +6,7 @@ from typing import ClassVar
 
 from pydantic import Field
 
-from homelab_api.meta import KubeModel, KubeObject, MicroTime, ResourceInfo
+from homelab_api.meta import ALL_FIELDS, KubeModel, KubeObject, MicroTime, ResourceInfo
 
 
 class LeaseSpec(KubeModel):
@@ -23,5 +23,7 @@ class Lease(KubeObject):
     """A coordination.k8s.io/v1 Lease."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo("coordination.k8s.io", "v1", "Lease", "leases")
+    read_limit: ClassVar[int] = 16 * 1024
+    expendable_fields: ClassVar[tuple[str, ...]] = ALL_FIELDS
 
     spec: LeaseSpec = Field(default_factory=LeaseSpec)

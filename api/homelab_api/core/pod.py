@@ -6,7 +6,7 @@ from typing import ClassVar
 
 from pydantic import Field
 
-from homelab_api.meta import KubeModel, KubeObject, ResourceInfo, Time
+from homelab_api.meta import ALL_FIELDS, KubeModel, KubeObject, ResourceInfo, Time
 
 
 class PersistentVolumeClaimSource(KubeModel):
@@ -103,6 +103,8 @@ class Pod(KubeObject):
     """A core/v1 Pod."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo("", "v1", "Pod", "pods")
+    read_limit: ClassVar[int] = 16 * 1024
+    expendable_fields: ClassVar[tuple[str, ...]] = ALL_FIELDS
 
     spec: PodSpec = Field(default_factory=PodSpec)
     status: PodStatus = Field(default_factory=PodStatus)

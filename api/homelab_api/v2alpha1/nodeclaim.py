@@ -123,6 +123,7 @@ class NodeClaim(TolerantObject):
     """A request for one machine to be on. The machine stays on while the claim is active."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(names.GROUP, "v2alpha1", "NodeClaim", "nodeclaims")
+    read_limit: ClassVar[int] = 64 * 1024
 
     spec: NodeClaimSpec
     """The requested machine and the limits of the request."""

@@ -53,6 +53,7 @@ class NodeReclaim(TolerantObject):
     """Takes a machine out of the cluster for its owner and leaves it on. Must have the same name as its slot."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo(names.GROUP, "v2alpha1", "NodeReclaim", "nodereclaims")
+    read_limit: ClassVar[int] = 64 * 1024
     rules: ClassVar[tuple[CelRule, ...]] = (
         CelRule(
             "self.metadata.name == self.spec.slotRef.name",

@@ -23,6 +23,7 @@ from homelab_api.core import CSINode, PersistentVolume
 from homelab_api.v2alpha1 import NodeObjects, PowerState, SlotCondition
 from homelab_autoscaler.phase import is_being_scaled_down
 from homelab_autoscaler.runtime import ApiError, NotFoundError
+from homelab_autoscaler.runtime.errors import UnreadableError
 from homelab_autoscaler.slot import annotation_values
 
 if TYPE_CHECKING:
@@ -157,12 +158,14 @@ class NodeRetention:
 
     def _find_local_driver(self, node: CoreNode) -> str | None:
         try:
-            drivers = self._client.get(CSINode, node.name).spec.drivers or []
+            csi_node = self._client.get(CSINode, node.name)
         except NotFoundError:
             return None
+        if csi_node.unreadable_reason:
+            raise UnreadableError(csi_node.unreadable_reason)
         local_drivers = (
             driver.name
-            for driver in drivers
+            for driver in csi_node.spec.drivers or []
             if any(fnmatchcase(driver.name, pattern) for pattern in _LOCAL_DRIVERS)
             or any(map(_may_identify_node, driver.topology_keys or []))
         )
@@ -172,11 +175,16 @@ class NodeRetention:
         with self._lock:
             now = self._clock.monotonic()
             if now - self._volumes_listed_at >= max_list_age:
-                self._volumes = [volume for volume in self._client.list(PersistentVolume).items if volume.node_terms]
+                listed = self._client.list(PersistentVolume).items
+                self._volumes = [volume for volume in listed if volume.node_terms or volume.unreadable_reason]
                 self._volumes_listed_at = now
             volumes = self._volumes
         pinned = (volume.name for volume in volumes if any(_pins(term, node) for term in volume.node_terms))
-        return min(pinned, default=None)
+        name = min(pinned, default=None)
+        unreadable = next((volume for volume in volumes if volume.unreadable_reason), None)
+        if name is None and unreadable is not None:
+            raise UnreadableError(f"{unreadable.name}, {unreadable.unreadable_reason}")
+        return name
 
 
 def _stored_finding(slot: Node) -> StorageFinding | None:

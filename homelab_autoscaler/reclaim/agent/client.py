@@ -1,4 +1,4 @@
-"""A minimal Kubernetes API client for the agent, built on the standard library.
+"""A minimal Kubernetes API client for the agent, built on the standard library and `bounded_json`.
 
 It authenticates with the pod's ServiceAccount, or with a kubeconfig for local testing.
 """
@@ -13,9 +13,12 @@ import socket
 import ssl
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import urlsplit
+
+from homelab_autoscaler import bounded_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
@@ -171,6 +174,17 @@ _REQUEST_TIMEOUT: Final = 5.0
 _WATCH_TIMEOUT: Final = 240
 """Seconds after which the API server closes a watch."""
 _USER_AGENT: Final = "homelab-autoscaler-agent"
+_USED_FIELDS: Final = bounded_json.Projection(
+    fields={
+        "metadata": dict.fromkeys(("name", "uid", "resourceVersion", "annotations")),
+        "status": {"nodeInfo": {"machineID": None}},  # Of a Node.
+        "data": None,  # Of a ConfigMap.
+        "message": None,  # Of an error.
+    },
+    limit=512 * 1024,
+    expendable=("metadata.annotations",),
+)
+"""The fields that the agent reads. Responses contain no others."""
 
 
 class AgentApiError(Exception):
@@ -195,12 +209,20 @@ class AgentClient:
         self._watch_stopped = False
 
     def get(self, path: str) -> dict[str, Any]:
-        """Get an object or a list.
+        """Get an object.
 
         Raises:
             AgentApiError: The request failed.
         """
         return self._request("GET", path, body=None, content_type=None)
+
+    def list(self, path: str) -> dict[str, Any]:
+        """Get a list.
+
+        Raises:
+            AgentApiError: The request failed.
+        """
+        return self._request("GET", path, body=None, content_type=None, envelope="items")
 
     def patch(self, path: str, body: dict[str, Any]) -> dict[str, Any]:
         """Apply a merge patch. The patch must be idempotent, because it is resent if the connection breaks.
@@ -241,7 +263,7 @@ class AgentClient:
             if response.status != http.client.OK:
                 _parse_response(response)  # Raises AgentApiError for an error status.
             for line in response:
-                yield json.loads(line)
+                yield bounded_json.read([line], _USED_FIELDS, "object")
         except (OSError, http.client.HTTPException, ValueError) as error:
             raise AgentApiError(status=0, message=f"the watch failed: {error!r}") from error
         finally:
@@ -265,24 +287,36 @@ class AgentClient:
             self._connection.close()
             self._connection = None
 
-    def _request(self, method: str, path: str, body: dict[str, Any] | None, content_type: str | None) -> dict[str, Any]:
+    def _request(
+        self,
+        method: str,
+        path: str,
+        body: dict[str, Any] | None,
+        content_type: str | None,
+        envelope: bounded_json.Envelope | None = None,
+    ) -> dict[str, Any]:
         reused_connection = self._connection is not None
         try:
-            return self._request_once(method, path, body, content_type)
+            return self._request_once(method, path, body, content_type, envelope)
         except AgentApiError as error:
             server_responded = bool(error.status)
             if server_responded or not reused_connection:
                 raise
         # Retry once, because the server may have closed the idle connection.
-        return self._request_once(method, path, body, content_type)
+        return self._request_once(method, path, body, content_type, envelope)
 
     def _request_once(
-        self, method: str, path: str, body: dict[str, Any] | None, content_type: str | None
+        self,
+        method: str,
+        path: str,
+        body: dict[str, Any] | None,
+        content_type: str | None,
+        envelope: bounded_json.Envelope | None,
     ) -> dict[str, Any]:
         try:
             if self._connection is None:
                 self._connection = self._connect(_REQUEST_TIMEOUT)
-            return _parse_response(self._send(self._connection, method, path, body, content_type))
+            return _parse_response(self._send(self._connection, method, path, body, content_type), envelope)
         except (OSError, http.client.HTTPException, ValueError) as error:
             self.close()
             raise AgentApiError(
@@ -327,13 +361,15 @@ class AgentClient:
         return connection.getresponse()
 
 
-def _parse_response(response: http.client.HTTPResponse) -> dict[str, Any]:
-    data = response.read()
-    if response.status >= http.client.BAD_REQUEST:
-        try:
-            message = json.loads(data)["message"]
-        except (ValueError, KeyError, TypeError):
-            message = response.reason
-        raise AgentApiError(response.status, f"{response.status}: {message}")
-    body: dict[str, Any] = json.loads(data)
-    return body
+def _parse_response(
+    response: http.client.HTTPResponse, envelope: bounded_json.Envelope | None = None
+) -> dict[str, Any]:
+    chunks = iter(partial(response.read, bounded_json.CHUNK_SIZE), b"")
+    if response.status < http.client.BAD_REQUEST:
+        return bounded_json.read(chunks, _USED_FIELDS, envelope)
+    try:
+        message = bounded_json.read(chunks, _USED_FIELDS)["message"]
+    except (ValueError, KeyError):
+        message = response.reason
+        response.read()  # The connection is reused.
+    raise AgentApiError(response.status, f"{response.status}: {message}")

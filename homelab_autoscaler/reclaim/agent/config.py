@@ -188,7 +188,7 @@ class ConfigWatcher:
             AgentApiError: A request failed.
         """
         selector = f"fieldSelector=metadata.name%3D{self._store.name}"
-        listed = self._api.get(f"{self._store.collection_path}?{selector}")
+        listed = self._api.list(f"{self._store.collection_path}?{selector}")
         items = listed.get("items")
         config_map = items[0] if items else None
         self._store.update(config_map)

@@ -18,7 +18,6 @@ from homelab_autoscaler.runtime.cache.store import (
     Transform,
     is_older,
     object_key,
-    strip_managed_fields,
 )
 
 __all__ = [
@@ -43,5 +42,4 @@ __all__ = [
     "WatchEvent",
     "is_older",
     "object_key",
-    "strip_managed_fields",
 ]

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.cache.reflector import ReflectorOptions
     from homelab_autoscaler.runtime.cache.store import Lister, Transform
     from homelab_autoscaler.runtime.client import Transport
+    from homelab_autoscaler.runtime.client.decoding import UnreadableObserver
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.stop import StopSignal
 
@@ -63,6 +64,7 @@ class Cache:
         self._options = options
         self._make_source = make_source or self._api_source
         self._error_observers = [] if on_error is None else [on_error]
+        self._unreadable_observers: list[UnreadableObserver] = []
         self._inactivity_timeout = inactivity
         self._rng = rng or random.Random()  # noqa: S311 - only used for jitter
         self._lock = threading.Lock()
@@ -112,6 +114,7 @@ class Cache:
                 transform=transform,
                 options=self._options,
                 on_error=lambda error: self._notify_error(kind, error),
+                unreadable_observers=self._unreadable_observers,
                 rng=random.Random(self._rng.random()),  # noqa: S311 - only used for jitter
                 resync_factor=self._rng.uniform(1 - RESYNC_JITTER, 1 + RESYNC_JITTER),
             )
@@ -123,6 +126,10 @@ class Cache:
     def add_error_observer(self, observer: Callable[[type[KubeObject], Exception], None]) -> None:
         """Register a callback for each failed list or watch. It runs in the informer's thread."""
         self._error_observers.append(observer)
+
+    def on_unreadable(self, observer: UnreadableObserver) -> None:
+        """Register a callback for each object that could not be read completely. It runs in the informer's thread."""
+        self._unreadable_observers.append(observer)
 
     def _notify_error(self, kind: type[KubeObject], error: Exception) -> None:
         for observer in self._error_observers:
@@ -217,5 +224,5 @@ class Cache:
         if self._transport is None:
             raise ValueError("a cache without a transport needs make_source")
         return ApiListWatch(
-            self._transport, self._clock, kind.resource, namespace=namespace, inactivity=self._inactivity_timeout
+            self._transport, self._clock, kind, namespace=namespace, inactivity=self._inactivity_timeout
         )

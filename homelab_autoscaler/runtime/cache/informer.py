@@ -5,18 +5,16 @@ from __future__ import annotations
 import threading
 from typing import TYPE_CHECKING, Generic, TypeVar
 
-import structlog
-from pydantic import ValidationError
-
 from homelab_api.meta import JsonObject, KubeObject
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, Event, UpdateEvent
 from homelab_autoscaler.runtime.cache.reflector import Reflector, ReflectorOptions, key_of
 from homelab_autoscaler.runtime.cache.registration import Handler, Registration
-from homelab_autoscaler.runtime.cache.store import Lister, Store, Transform, is_older, strip_managed_fields
+from homelab_autoscaler.runtime.cache.store import Lister, Store, Transform, is_older
+from homelab_autoscaler.runtime.client.decoding import UnreadableObserver, to_model
 
 if TYPE_CHECKING:
     import random
-    from collections.abc import Callable, Collection, Iterable, Mapping
+    from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
     from homelab_autoscaler.runtime.cache.indexers import Indexer
     from homelab_autoscaler.runtime.cache.listwatch import ListWatch
@@ -27,8 +25,6 @@ T = TypeVar("T", bound=KubeObject)
 _MIN_RESYNC_SECONDS = 1.0
 START_TIMEOUT = 5.0
 """Seconds for which a read through the lister waits for the informer to start."""
-_MAX_LOGGED_FIELDS = 5
-_log = structlog.get_logger("homelab_autoscaler.runtime.informer")
 
 
 class Informer(Generic[T]):
@@ -58,6 +54,7 @@ class Informer(Generic[T]):
         transform: Applied to each object before it is stored. It must be idempotent and keep the metadata.
         options: The options of the reflector.
         on_error: Called after each failed list or watch.
+        unreadable_observers: Called with each object that could not be read completely.
         rng: The source of jitter.
         resync_factor: Multiplies every resync period, so that informers do not all resync at the same time.
     """
@@ -73,6 +70,7 @@ class Informer(Generic[T]):
         transform: Transform | None = None,
         options: ReflectorOptions | None = None,
         on_error: Callable[[Exception], None] | None = None,
+        unreadable_observers: Sequence[UnreadableObserver] = (),
         rng: random.Random | None = None,
         resync_factor: float = 1.0,
     ) -> None:
@@ -93,8 +91,7 @@ class Informer(Generic[T]):
         self._threads: list[threading.Thread] = []
         self._stop: StopSignal | None = None
         self._stopped = False
-        self.validation_failures = 0
-        """How often an object failed validation. The store keeps such an object's last valid state."""
+        self._unreadable_observers = unreadable_observers
 
     def run(self, stop: StopSignal) -> None:
         """List, watch and deliver events until `stop` is set, then wait for the handler threads.
@@ -268,12 +265,11 @@ class Informer(Generic[T]):
     # The reflector's thread calls the following methods, which implement `Sink`.
 
     def trimmed(self, obj: JsonObject) -> JsonObject:
-        """Remove `managedFields` and apply the transform.
+        """Apply the transform.
 
         A listed object is trimmed twice: by the reflector while it collects the list, and again before it is stored.
         """
-        body = strip_managed_fields(obj)
-        return body if self._transform is None else self._transform(body)
+        return obj if self._transform is None else self._transform(obj)
 
     def replace(self, keys: Collection[str], objects: Iterable[JsonObject], resource_version: str) -> None:
         """Replace the contents of the store. Deletions are delivered before new and changed objects.
@@ -311,7 +307,7 @@ class Informer(Generic[T]):
             stored_version = self.store.version_of(key)
             if stored_version is not None and not is_older(version, stored_version):
                 old = self.store.drop(key)
-                final_state = self._decode(obj)
+                final_state = to_model(self.kind, obj)
                 if old is not None:
                     self._notify_handlers(DeleteEvent(final_state or old))
             self.store.set_version(version)
@@ -341,30 +337,14 @@ class Informer(Generic[T]):
                 if any(registration.resync_period is not None for registration in self._registrations):
                     self._notify_handlers(UpdateEvent(current, current))
                 return
-        model = self._decode(self.trimmed(obj))
+        model = to_model(self.kind, self.trimmed(obj), self._unreadable_observers)
         if model is None:
-            return
+            return  # The store keeps the last valid state.
         old = self.store.put(key, model)
         if old is None:
             self._notify_handlers(CreateEvent(model, initial=initial))
         else:
             self._notify_handlers(UpdateEvent(old, model))
-
-    def _decode(self, body: JsonObject) -> T | None:
-        try:
-            return self.kind.from_json(body)
-        except ValidationError as error:
-            self.validation_failures += 1
-            metadata = body["metadata"]
-            problems = error.errors()[:_MAX_LOGGED_FIELDS]
-            _log.error(
-                "skipping object that failed validation",
-                resource=self.kind.resource.group_resource,
-                name=metadata.get("name"),
-                namespace=metadata.get("namespace"),
-                fields=[f"{'.'.join(map(str, problem['loc']))}: {problem['msg']}" for problem in problems],
-            )
-            return None
 
     def _notify_handlers(self, event: Event[T]) -> None:
         for registration in self._registrations:

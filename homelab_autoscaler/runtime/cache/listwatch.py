@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
+from contextlib import closing
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
-import orjson
-
+from homelab_autoscaler.runtime.client.decoding import MAX_BUFFERED_BYTES, parse_document
 from homelab_autoscaler.runtime.client.request import collection_path, with_query
 from homelab_autoscaler.runtime.client.transport import Reply
-from homelab_autoscaler.runtime.errors import from_reply
+from homelab_autoscaler.runtime.errors import TransportError, from_reply
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from homelab_api.meta import JsonObject, ResourceInfo
+    from homelab_api.meta import JsonObject, KubeObject
     from homelab_autoscaler.runtime.client.transport import Transport
     from homelab_autoscaler.runtime.clock import Clock
 
@@ -87,7 +87,7 @@ class ApiListWatch(ListWatch):
         self,
         transport: Transport,
         clock: Clock,
-        resource: ResourceInfo,
+        kind: type[KubeObject],
         *,
         namespace: str | None = None,
         label_selector: str | None = None,
@@ -97,7 +97,8 @@ class ApiListWatch(ListWatch):
     ) -> None:
         self._transport = transport
         self._clock = clock
-        self._path = collection_path(resource, namespace)
+        self._kind = kind
+        self._path = collection_path(kind.resource, namespace)
         self._selectors = {"labelSelector": label_selector, "fieldSelector": field_selector}
         self._inactivity_timeout = inactivity
         self._list_timeout = list_timeout
@@ -111,10 +112,12 @@ class ApiListWatch(ListWatch):
             # The server rejects a resourceVersion together with a continue token, which contains its own version.
             "resourceVersion": None if continue_token else (resource_version or None),
         }
-        reply = self._transport.request("GET", with_query(self._path, query), timeout=self._list_timeout)
-        if reply.status >= 400:
-            raise from_reply(reply.status, reply.body, reply.headers, self._clock.now())
-        body = orjson.loads(reply.body)
+        target = with_query(self._path, query)
+        reply = self._transport.request("GET", target, timeout=self._list_timeout, max_body=MAX_BUFFERED_BYTES)
+        with closing(reply):
+            if reply.status >= 400:
+                raise from_reply(reply.status, reply.body, reply.headers, self._clock.now())
+            body = parse_document(self._kind, reply.body, reply.rest, "items")
         metadata = body.get("metadata") or {}
         return ListPage(body.get("items") or [], metadata.get("resourceVersion", ""), metadata.get("continue") or "")
 
@@ -132,26 +135,26 @@ class ApiListWatch(ListWatch):
         response = self._transport.stream(with_query(self._path, query), inactivity=self._inactivity_timeout)
         if isinstance(response, Reply):  # The transport returns a `Reply` instead of a stream for an error status.
             raise from_reply(response.status, response.body, response.headers, self._clock.now())
-        return _JsonLinesWatch(response)
+        return _JsonLinesWatch(response, self._kind)
 
 
 class _JsonLinesWatch(Watch):
     """Parses JSON lines as watch events. An invalid line becomes `_MALFORMED_EVENT`, which the reflector skips."""
 
-    def __init__(self, stream: _LineStream) -> None:
+    def __init__(self, stream: _LineStream, kind: type[KubeObject]) -> None:
         self._stream = stream
+        self._kind = kind
 
     def __iter__(self) -> Iterator[WatchEvent]:
-        for line in self._stream.lines():
-            try:
-                item = orjson.loads(line)
-            except orjson.JSONDecodeError:
-                yield _MALFORMED_EVENT
-                continue
-            if isinstance(item, dict) and isinstance(item.get("object"), dict):
-                yield WatchEvent(str(item.get("type")), item["object"])
-            else:
-                yield _MALFORMED_EVENT
+        return map(self._parse, self._stream.lines())
+
+    def _parse(self, line: bytes) -> WatchEvent:
+        try:
+            event = parse_document(self._kind, line, envelope="object")
+        except TransportError:
+            return _MALFORMED_EVENT
+        obj = event.get("object")
+        return WatchEvent(str(event.get("type")), obj) if isinstance(obj, dict) else _MALFORMED_EVENT
 
     def close(self) -> None:
         self._stream.close()

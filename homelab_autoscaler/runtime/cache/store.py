@@ -22,14 +22,6 @@ def object_key(namespace: str | None, name: str) -> str:
     return f"{namespace}/{name}" if namespace else name
 
 
-def strip_managed_fields(obj: JsonObject) -> JsonObject:
-    """Return the object without `managedFields`, which the operator never reads. This halves the object's size."""
-    metadata = obj.get("metadata")
-    if isinstance(metadata, dict) and "managedFields" in metadata:
-        return {**obj, "metadata": {key: value for key, value in metadata.items() if key != "managedFields"}}
-    return obj
-
-
 class Store(Generic[T]):
     """The objects of one kind, by key and by index. Every method is atomic and thread-safe.
 

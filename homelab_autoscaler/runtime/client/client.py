@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from contextlib import closing
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Generic, Literal, TypeVar
 
@@ -10,6 +11,7 @@ import orjson
 
 from homelab_api.meta import JsonObject, KubeObject
 from homelab_autoscaler.runtime import deadline
+from homelab_autoscaler.runtime.client.decoding import MAX_BUFFERED_BYTES, UnreadableObserver, parse_document, to_model
 from homelab_autoscaler.runtime.client.patch import ApplyPatch, JsonPatch, MergePatch, Patch, merge
 from homelab_autoscaler.runtime.client.request import (
     RequestCheck,
@@ -28,6 +30,7 @@ from homelab_autoscaler.runtime.errors import (
     InvalidError,
     PatchTestError,
     TransportError,
+    UnreadableError,
     from_reply,
 )
 from homelab_autoscaler.runtime.stop import StopSignal
@@ -36,6 +39,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from homelab_api.core import Pod
+    from homelab_autoscaler.bounded_json import Envelope
     from homelab_autoscaler.runtime.client.config import ClientConfig
     from homelab_autoscaler.runtime.client.transport import Reply
     from homelab_autoscaler.runtime.clock import Clock
@@ -43,6 +47,8 @@ if TYPE_CHECKING:
 T = TypeVar("T", bound=KubeObject)
 Propagation = Literal["Background", "Foreground", "Orphan"]
 PAGE_SIZE = 100
+_MAX_DELETE_RESPONSE = 64 * 1024
+"""A longer response to a delete is discarded. It contains the whole object, and a reclaim deletes many pods at once."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,6 +106,7 @@ class Client:
         self._write_observers: list[WriteObserver] = []
         self._response_observers: list[ResponseObserver] = []
         self._request_checks: list[RequestCheck] = []
+        self._unreadable_observers: list[UnreadableObserver] = []
 
     def get(self, kind: type[T], name: str, namespace: str | None = None) -> T:
         """Get one object.
@@ -110,7 +117,7 @@ class Client:
             ApiError: The request failed for another reason.
         """
         request_info = RequestInfo("get", kind, namespace or "", name)
-        return kind.from_json(self._request_json(request_info, "GET", object_path(kind.resource, name, namespace)))
+        return self._decode(kind, self._request_json(request_info, "GET", object_path(kind.resource, name, namespace)))
 
     def list(
         self,
@@ -134,9 +141,12 @@ class Client:
                 resourceVersion, or None. This avoids decoding the item again.
         """
 
-        def decode(item: JsonObject) -> T:
-            already_decoded = None if known is None else known(item["metadata"])
-            return kind.from_json(item) if already_decoded is None else already_decoded
+        def decode(page: JsonObject) -> Iterator[T]:
+            for item in page.pop("items", None) or []:
+                obj = None if known is None else known(item["metadata"])
+                obj = obj or to_model(kind, item, self._unreadable_observers)
+                if obj is not None:
+                    yield obj
 
         selectors = {"labelSelector": label_selector, "fieldSelector": field_selector}
         request_info = RequestInfo("list", kind, namespace or "")
@@ -145,13 +155,12 @@ class Client:
             items: list[T] = []
             version = ""
             for page in self._pages(request_info, path, selectors):
-                items.extend(map(decode, page.get("items") or []))
+                items.extend(decode(page))
                 version = page["metadata"].get("resourceVersion", "")
             return ObjectList(items, version)
         except GoneError:  # The continue token has expired.
             page = self._request_json(request_info, "GET", with_query(path, selectors))
-            entries = list(map(decode, page.get("items") or []))
-            return ObjectList(entries, page["metadata"].get("resourceVersion", ""))
+            return ObjectList(list(decode(page)), page["metadata"].get("resourceVersion", ""))
 
     def _pages(self, request_info: RequestInfo, path: str, selectors: dict[str, str | None]) -> Iterator[JsonObject]:
         token: str | None = None
@@ -184,7 +193,7 @@ class Client:
         request_info = RequestInfo("create", kind, namespace or "", name, dry_run=dry_run)
         query = {"fieldManager": self._field_manager, "dryRun": "All" if dry_run else None}
         target = with_query(collection_path(kind.resource, namespace), query)
-        created = kind.from_json(self._request_json(request_info, "POST", target, body=body, repeatable=False))
+        created = self._decode(kind, self._request_json(request_info, "POST", target, body=body, repeatable=False))
         if not dry_run:
             self._notify_object_written(kind, created)
         return created
@@ -199,8 +208,8 @@ class Client:
         """
         request_info = RequestInfo("update", type(obj), obj.namespace, obj.name)
         path = object_path(obj.resource, obj.name, obj.metadata.namespace)
-        updated = type(obj).from_json(
-            self._request_json(request_info, "PUT", path + self._field_manager_query, body=obj.to_json())
+        updated = self._decode(
+            type(obj), self._request_json(request_info, "PUT", path + self._field_manager_query, body=obj.to_json())
         )
         self._notify_object_written(type(obj), updated)
         return updated
@@ -231,7 +240,7 @@ class Client:
             content_type=patch.content_type,
             repeatable=patch.repeatable,
         )
-        patched = kind.from_json(body)
+        patched = self._decode(kind, body)
         self._notify_object_written(kind, patched)
         return patched
 
@@ -333,6 +342,10 @@ class Client:
         """
         self._response_observers.append(observer)
 
+    def on_unreadable(self, observer: UnreadableObserver) -> None:
+        """Register a callback for each object that could not be read completely. It runs in the calling thread."""
+        self._unreadable_observers.append(observer)
+
     def before_request(self, check: RequestCheck) -> None:
         """Register a callback that runs before each request. If it raises, the request is not sent."""
         self._request_checks.append(check)
@@ -341,6 +354,13 @@ class Client:
         """Stop retrying requests and close the idle connections."""
         self._closing.set()
         self.transport.close()
+
+    def _decode(self, kind: type[T], body: JsonObject) -> T:
+        obj = to_model(kind, body, self._unreadable_observers)
+        if obj is None:
+            name = (body.get("metadata") or {}).get("name")
+            raise UnreadableError(f'{kind.resource.kind} "{name}" lacks a required field. Apply it again, or delete it')
+        return obj
 
     def _notify_object_written(self, kind: type[KubeObject], obj: KubeObject) -> None:
         if self._write_observers:
@@ -368,23 +388,24 @@ class Client:
         for check in self._request_checks:
             check(request_info, body)
         data = None if body is None else orjson.dumps(body)
+        max_body = _MAX_DELETE_RESPONSE if method == "DELETE" else MAX_BUFFERED_BYTES
         try:
-            reply = self._send(method, target, data, content_type, repeatable=repeatable)
+            reply = self._send(method, target, data, content_type, max_body, repeatable=repeatable)
         except ApiError as error:
             for observer in self._response_observers:
                 observer(request_info, error)
             raise
         for observer in self._response_observers:
             observer(request_info, None)
-        try:
-            decoded = orjson.loads(reply.body)
-        except orjson.JSONDecodeError as error:
-            raise TransportError(f"{method} {target}: the response is not JSON: {error}") from error
-        if not isinstance(decoded, dict):
-            raise TransportError(f"{method} {target}: the response is not a JSON object")
-        return decoded
+        with closing(reply):
+            if method == "DELETE" and reply.rest is not None:
+                return {}
+            envelope: Envelope | None = "items" if request_info.verb == "list" else None
+            return parse_document(request_info.kind, reply.body, reply.rest, envelope)
 
-    def _send(self, method: str, target: str, data: bytes | None, content_type: str, *, repeatable: bool) -> Reply:
+    def _send(
+        self, method: str, target: str, data: bytes | None, content_type: str, max_body: int, *, repeatable: bool
+    ) -> Reply:
         started = self._clock.monotonic()
         attempt = 0
         while True:
@@ -395,12 +416,15 @@ class Client:
             timeout = self._timeout if time_left is None else min(self._timeout, time_left)
             error: ApiError
             try:
-                reply = self.transport.request(method, target, body=data, content_type=content_type, timeout=timeout)
+                reply = self.transport.request(
+                    method, target, body=data, content_type=content_type, timeout=timeout, max_body=max_body
+                )
             except TransportError as failure:
                 error = failure
             else:
                 if reply.status < 400:
                     return reply
+                reply.close()
                 error = from_reply(reply.status, reply.body, reply.headers, self._clock.now())
                 # `from_reply` does not know the request. Only a JSON patch has `test` operations that can fail, so for
                 # other requests the same response is a validation error.
@@ -429,7 +453,7 @@ class Client:
 
 
 def _deleted_uid_and_version(reply: JsonObject) -> tuple[str, str]:
-    """Read the response to a delete, which is the object or a Status. The version is empty if the object is gone."""
+    """Read the response to a delete, which is the object or a Status. The version is empty if it is not known."""
     metadata = reply.get("metadata")
     if reply.get("kind") == "Status" or not metadata:
         return (reply.get("details") or {}).get("uid", ""), ""

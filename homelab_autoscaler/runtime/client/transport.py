@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import ssl
 import threading
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -53,11 +53,24 @@ RequestObserver = Callable[[str, int], None]
 
 
 class Reply(NamedTuple):
-    """A complete HTTP response. Header names are in lower case."""
+    """An HTTP response.
+
+    Attributes:
+        status: The HTTP code.
+        headers: The headers, with names in lower case.
+        body: The body, or its beginning if `rest` is set.
+        rest: The remainder of a body that is longer than the request's `max_body`. Read it to its end, or close it.
+    """
 
     status: int
     headers: Mapping[str, str]
     body: bytes
+    rest: Generator[bytes, None, None] | None = None
+
+    def close(self) -> None:
+        """Discard the unread part of the body."""
+        if self.rest is not None:
+            self.rest.close()
 
 
 class _CachedCredential(NamedTuple):
@@ -112,8 +125,9 @@ class Transport:
         body: bytes | None = None,
         content_type: str = "application/json",
         timeout: float = DEFAULT_TIMEOUT,
+        max_body: int | None = None,
     ) -> Reply:
-        """Send one request and return the response, whatever its status.
+        """Send one request and return the response, whatever its status. At most `max_body` bytes are buffered.
 
         Raises:
             TransportError: The connection failed, or the server sent nothing for `timeout` seconds.
@@ -123,7 +137,12 @@ class Transport:
             headers["Content-Type"] = content_type
         started = self._clock.monotonic()
         with self._translating_errors(method, target):
-            reply = _read_reply(self._send(method, target, headers, body, timeout))
+            response = self._send(method, target, headers, body, timeout)
+            reply = _read_reply(response, max_body)
+        if len(reply.body) == max_body:
+            rest = self._read_rest(response, method, target)
+            next(rest)  # Only a generator that has started releases the connection when it is closed.
+            reply = reply._replace(rest=rest)
         if self._on_date is not None:
             self._on_date(reply.headers.get("date"), started)
         self._record_status(method, reply.status)
@@ -165,6 +184,16 @@ class Transport:
             preload_content=False,
         )
 
+    def _read_rest(self, response: urllib3.BaseHTTPResponse, method: str, target: str) -> Generator[bytes, None, None]:
+        try:
+            yield b""
+            with self._translating_errors(method, target):
+                while data := response.read(_READ_SIZE):
+                    yield data
+        finally:
+            response.close()
+            response.release_conn()
+
     def _request_headers(self) -> dict[str, str]:
         # The credential is cached, because getting it can read a file or run an exec plugin.
         now = self._clock.monotonic()
@@ -192,8 +221,9 @@ class Transport:
             self._observer(method, status)
 
 
-def _read_reply(response: urllib3.BaseHTTPResponse) -> Reply:
-    return Reply(response.status, {name.lower(): value for name, value in response.headers.items()}, response.read())
+def _read_reply(response: urllib3.BaseHTTPResponse, max_body: int | None = None) -> Reply:
+    headers = {name.lower(): value for name, value in response.headers.items()}
+    return Reply(response.status, headers, response.read(max_body))
 
 
 def _may_have_been_sent(error: Exception) -> bool:
@@ -226,15 +256,20 @@ class Stream:
             StallError: No data arrived within the inactivity limit.
             TransportError: The connection broke.
         """
-        incomplete_line = b""
+        parts: list[bytes] = []  # Of the incomplete line. Joining them after each read would take quadratic time.
         self._reading = True
         try:
             while not self._closed.is_set():
                 data = self._response.read1(_READ_SIZE)
                 if not data or self._closed.is_set():
                     return
-                *complete_lines, incomplete_line = (incomplete_line + data).split(b"\n")
-                yield from filter(None, complete_lines)
+                *line_ends, incomplete = data.split(b"\n")
+                for line_end in line_ends:
+                    line, parts = b"".join([*parts, line_end]), []
+                    if line:
+                        yield line
+                    del line  # An idle watch must not hold a large object.
+                parts.append(incomplete)
         except exceptions.ReadTimeoutError as error:
             if not self._closed.is_set():
                 raise StallError(f"GET {self._target}: no data received within the inactivity timeout") from error

@@ -26,6 +26,7 @@ from homelab_autoscaler.runtime.leaderelection import (
 from homelab_autoscaler.runtime.manager.runnable_group import RunnableGroup
 from homelab_autoscaler.runtime.metrics import Metrics
 from homelab_autoscaler.runtime.recorder import CoreSink, EventRecorder
+from homelab_autoscaler.runtime.recorder.unreadable import UnreadableReporter
 from homelab_autoscaler.runtime.server_clock import ServerClock
 
 if TYPE_CHECKING:
@@ -139,6 +140,10 @@ class Manager:
         self._recorders = self._group("recorder")
         self._elections = self._group("election")
         self._add_default_checks()
+        unreadable = UnreadableReporter(self.recorder)
+        self.client.on_unreadable(unreadable.report)
+        self.cache.on_unreadable(unreadable.report)
+        self.add(unreadable)
 
     def add(self, runnable: Runnable, *, needs_leader: bool = True) -> None:
         """Add a runnable. If its startup stage has already been reached, it starts immediately.

@@ -6,7 +6,7 @@ from typing import ClassVar
 
 from pydantic import Field
 
-from homelab_api.meta import KubeModel, KubeObject, MicroTime, ResourceInfo, Time
+from homelab_api.meta import ALL_FIELDS, KubeModel, KubeObject, MicroTime, ResourceInfo, Time
 
 
 class ObjectReference(KubeModel):
@@ -38,6 +38,8 @@ class CoreEvent(KubeObject):
     """A core/v1 Event."""
 
     resource: ClassVar[ResourceInfo] = ResourceInfo("", "v1", "Event", "events")
+    read_limit: ClassVar[int] = 16 * 1024
+    expendable_fields: ClassVar[tuple[str, ...]] = ALL_FIELDS
 
     involved_object: ObjectReference = Field(default_factory=ObjectReference)
     type: str = ""

@@ -245,7 +245,7 @@ class WatchRecorder:
         self._watches = []
         for kind in (Node, NodeClaim, NodeReclaim, Group, ScheduledMachine, CoreNode, Job, Pod, Lease, RawEvent):
             # A watch on an unchanged kind can stay idle indefinitely.
-            source = ApiListWatch(client.transport, SystemClock(), kind.resource, inactivity=3600)
+            source = ApiListWatch(client.transport, SystemClock(), kind, inactivity=3600)
             watch = _watch_from_now(source)
             self._watches.append(watch)
             kind_name = RECORDED_KINDS[kind.resource.group, kind.resource.plural]

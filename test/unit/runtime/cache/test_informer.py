@@ -195,34 +195,26 @@ def test_store_version_follows_events_and_bookmarks(world):
 
 
 @pytest.mark.requirement("RUNTIME-24")
-def test_managed_fields_are_removed_and_the_transform_is_applied(world):
-    transformed = []
-
+def test_transform_is_applied(world):
     def drop_labels(obj):
-        transformed.append(obj)
         return {**obj, "metadata": {k: v for k, v in obj["metadata"].items() if k != "labels"}}
 
     w = world(transform=drop_labels)
     w.start()
-    w.source.add(node("n1", labels={"a": "b"}, managedFields=[{"manager": "x"}]))
+    w.source.add(node("n1", labels={"a": "b"}))
     eventually(lambda: w.informer.lister.get("n1"))
     assert w.informer.lister.get("n1").metadata.labels == {}
-    assert "managedFields" not in transformed[0]["metadata"]
 
 
-@pytest.mark.requirement("RUNTIME-15")
-def test_invalid_object_is_skipped_and_logged_by_name(world):
+@pytest.mark.requirement("SEC-103")
+def test_object_with_an_invalid_value_is_cached_as_unreadable(world):
     w = world()
     w.listen()
     w.start()
-    with structlog.testing.capture_logs() as logs:
-        w.source.add({"metadata": {"name": "bad"}, "spec": {"unschedulable": "not a boolean at all"}})
-        w.source.add(node("good"))
-        eventually(lambda: w.events)
-    assert w.events[0].object.name == "good"
-    assert w.informer.validation_failures == 1
-    entry = next(log for log in logs if log.get("name") == "bad")
-    assert "spec.unschedulable" in entry["fields"][0]
+    w.source.add({"metadata": {"name": "bad"}, "spec": {"unschedulable": "perhaps", "providerID": "kept"}})
+    eventually(lambda: w.events)
+    cached = w.informer.lister.get("bad")
+    assert (cached.spec.provider_id, cached.metadata.unreadable_field) == ("kept", ("spec.unschedulable", "perhaps"))
 
 
 @pytest.mark.requirement("RUNTIME-29")
