@@ -5,6 +5,7 @@ Unless a test scripts the result, the real Redfish driver runs against a simulat
 
 import json
 from dataclasses import replace
+from datetime import timedelta
 
 import pytest
 from virtual.cluster import VirtualCluster
@@ -14,7 +15,8 @@ from virtual.request_hooks import RequestHook
 
 from homelab_api import names
 from homelab_api.core import Job, Pod
-from homelab_api.v2alpha1 import ClaimCondition, Node, NodeReclaim, SlotCondition
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeReclaim, SlotCondition
 from homelab_autoscaler.doctor.devices import check_mac_addresses
 from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
 from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX, ProbeRecord
@@ -367,6 +369,17 @@ def test_device_on_after_shutdown_is_mismatch_unless_machine_may_sleep(answer, k
         cluster.run(200)
         assert probe_count(cluster) == count
         assert bool(cluster.condition(cluster.slot(), SlotCondition.POWER_MISMATCH)) == (count == 2)
+
+
+@pytest.mark.requirement("SEC-14")
+def test_login_can_be_checked_during_a_freeze_without_a_power_command(redfish_cluster):
+    until = format_time(redfish_cluster.time.now() + timedelta(hours=1))
+    redfish_cluster.annotate(redfish_cluster.get(Group, "pool"), {names.ANNOTATION_FREEZE: until})
+    redfish_cluster.run(10)
+    request_probe(redfish_cluster, "1")
+    redfish_cluster.until("answered", lambda: ProbeRecord.read(redfish_cluster.slot()).result, within=60)
+    assert ProbeRecord.read(redfish_cluster.slot()).outcome == "Passed"
+    assert job_commands(redfish_cluster) == []
 
 
 def test_requested_probe_waits_for_the_startup_job_and_records_a_failure(redfish_cluster):
