@@ -134,11 +134,6 @@ class Ssh(KubeModel):
     """Public key of the host. The connection is rejected if the key differs."""
     command: Annotated[str, Bounds(max_length=4096)] = ""
     """Command to run. Defaults to powering off the system."""
-    check_sudo: bool = False
-    """Let probes run `sudo -l` to check that the command is permitted.
-
-    Do not set this if sshd has a `ForceCommand` for the user, because sshd would run that command instead.
-    """
     other_host: bool = False
     """The host controls the machine, as a hypervisor does. A successful command then confirms the operation."""
 
@@ -174,6 +169,7 @@ class PlugKind(StrEnum):
     """Supported smart plug APIs."""
 
     SHELLY = "shelly"
+    SHELLY_GEN1 = "shelly-gen1"
     TASMOTA = "tasmota"
     HOME_ASSISTANT = "homeassistant"
 
@@ -208,7 +204,7 @@ class Plug(HttpDeviceSettings, Relay):
     )
 
     kind: PlugKind
-    """API of the device."""
+    """API of the device. A Gen1 Shelly with a password needs `shelly-gen1`, which sends the password unencrypted."""
     entity: Annotated[str | None, Bounds(min_length=1, max_length=255)] = None
     """Home Assistant switch, for example `switch.rack_1`. For other kinds, the relay number (default: the first)."""
     power_entity: Annotated[str | None, Bounds(min_length=1, max_length=255)] = None
@@ -222,7 +218,13 @@ class Plug(HttpDeviceSettings, Relay):
 class Mqtt(Relay):
     """Settings for a smart plug controlled through an MQTT broker, for example with Zigbee2MQTT or Tasmota."""
 
-    rules: ClassVar[tuple[CelRule, ...]] = _RELAY_RULES
+    rules: ClassVar[tuple[CelRule, ...]] = (
+        *_RELAY_RULES,
+        CelRule(
+            "!has(self.caSecretName) || self.broker.startsWith('mqtts:')",
+            "caSecretName has no effect without TLS: use mqtts:// in broker, or remove caSecretName",
+        ),
+    )
 
     broker: Annotated[
         str,

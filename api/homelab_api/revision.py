@@ -10,6 +10,7 @@ FIELD_DIGESTS: Final = (
     "a4d8344f901ad27e",  # 1
     "fb7850793fa27471",  # 2
     "02f71f7bd24d5fde",  # 3
+    "a24c73afa949e6eb",  # 4
 )
 """A digest of all CRD fields for each revision. Append only. A failing test prints the digest to append."""
 SCHEMA_REVISION: Final = len(FIELD_DIGESTS)

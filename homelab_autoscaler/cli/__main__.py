@@ -22,9 +22,10 @@ def main(arguments: list[str] | None = None) -> int:
         return agent(argv[1:])
     if argv[:2] in (["power", "run"], ["power", "probe"]):
         # These two commands run in lifecycle Jobs and probes. They bypass Typer, whose import would delay each Job.
-        from homelab_autoscaler.power.run import main as power_run  # noqa: PLC0415
+        from homelab_autoscaler.power import run  # noqa: PLC0415
 
-        return power_run(os.environ, query_only=argv[1] == "probe")
+        with run.detach_log() as log:
+            return run.main(os.environ, log, query_only=argv[1] == "probe")
     if COMPLETE_VARIABLE in os.environ:
         from homelab_autoscaler.cli.commands.completion import complete  # noqa: PLC0415
 

@@ -42,10 +42,13 @@ def ssh_commands(settings: JsonObject, public_key: str) -> str:
     user, powers_off = settings.get("user", "root"), not settings.get("command")
     needs_sudo = powers_off and user != "root"
     options = "restrict"
-    if powers_off and not settings.get("checkSudo"):  # A forced command would prevent that check.
-        options += f',command="{"sudo -n " if needs_sudo else ""}systemctl poweroff"'
+    if powers_off:
+        # The pattern matches the driver's default command. A login test or another slot's command must not power off.
+        power_off = "sudo -n systemctl poweroff" if needs_sudo else "systemctl poweroff"
+        dispatch = f"case $SSH_ORIGINAL_COMMAND in *set?--?systemctl?poweroff*) exec {power_off};; esac"
+        options += f""",command="sh -c '{dispatch}; echo This key can only power off. >&2; exit 126'\""""
     commands = f"""\
-# Let the operator log in{" and power the machine off" if powers_off else ""}.
+# Let the operator log in{" and only power the machine off" if powers_off else " and run any command as this user"}.
 user={shlex.quote(user)}
 key={shlex.quote(f"{options} {public_key}")}
 id "$user" >/dev/null 2>&1 || useradd --system --create-home --shell /bin/sh --password '*' "$user"
@@ -58,6 +61,7 @@ chmod 600 .ssh/authorized_keys && chown "$user" .ssh/authorized_keys
         commands += """\
 echo "$user ALL=(root) NOPASSWD: $(command -v systemctl) poweroff" >/etc/sudoers.d/homelab-autoscaler
 chmod 440 /etc/sudoers.d/homelab-autoscaler
+sudo -u "$user" sudo -n -l systemctl poweroff >/dev/null || { echo 'sudo ignores /etc/sudoers.d.'; exit 1; }
 """
     return commands
 

@@ -12,7 +12,6 @@ from enum import IntEnum, StrEnum
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from homelab_autoscaler.power.meter import MeterReading
-from homelab_autoscaler.power.redaction import Redactor
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -48,7 +47,10 @@ class ExitCode(IntEnum):
 
 
 class PowerError(Exception):
-    """A power operation failed. The message is one line with the cause and the fix, and contains no secret."""
+    """A power operation failed.
+
+    The message is one line with the cause and the fix. It contains no Secret value and no text from a device.
+    """
 
     code: ClassVar[ExitCode]
 
@@ -133,8 +135,6 @@ class DriverContext:
         reported_state: The power state that the last device reported.
         probe_incomplete: Whether a probe had to leave something unchecked.
         meter: The latest reading of a power meter.
-        redactor: Hides every Secret value that was read. Shorten text from a device only with `redactor.excerpt`,
-            because a truncated value would no longer be recognized.
     """
 
     def __init__(self, secrets: Iterable[Path], clock: DriverClock, job_name: str = "") -> None:
@@ -146,7 +146,6 @@ class DriverContext:
         self.reported_state = DeviceState.UNKNOWN
         self.probe_incomplete = False
         self.meter = MeterReading()
-        self.redactor = Redactor()
 
     def secret(self, name: str, key: str) -> str:
         """Return a value of a Secret without trailing newlines.
@@ -173,13 +172,11 @@ class DriverContext:
         path = self._secrets[name] / key
         if not path.is_file():
             return None
-        value = path.read_text(encoding="utf-8").rstrip("\r\n")
-        self.redactor.add(value)
-        return value
+        return path.read_text(encoding="utf-8").rstrip("\r\n")
 
     def secret_file(self, name: str, key: str) -> Path:
         """Return the path of a Secret value, for libraries that read files. Raises the same error as `secret`."""
-        self.secret(name, key)  # Checks that the key exists, and registers the value for redaction.
+        self.secret(name, key)  # Checks that the key exists.
         return self._secrets[name] / key
 
     @contextmanager

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import base64
-import json
+import http.client
+import io
 import ssl
-from dataclasses import dataclass
+import time
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
@@ -13,6 +14,8 @@ import requests
 import urllib3
 from requests.adapters import HTTPAdapter
 from requests.auth import HTTPDigestAuth
+from requests.utils import parse_dict_header
+from urllib3.connection import HTTPConnection, HTTPSConnection
 from urllib3.exceptions import ConnectTimeoutError, HTTPError, MaxRetryError, NewConnectionError
 
 from homelab_autoscaler.power.driver import (
@@ -20,37 +23,37 @@ from homelab_autoscaler.power.driver import (
     CommandRejectedError,
     ConnectError,
     CredentialsError,
+    SettingError,
     UnconfirmedError,
+)
+from homelab_autoscaler.power.replies import (
+    MAX_REPLY_BYTES,
+    ReplyTooLargeError,
+    decode_json,
+    describe_error,
+    known_causes,
 )
 from homelab_autoscaler.power.tls import context_for_ca
 
 if TYPE_CHECKING:
+    import socket
     from collections.abc import Mapping
 
     from homelab_api.drivers import HttpDeviceSettings
     from homelab_autoscaler.power.driver import DriverContext
-    from homelab_autoscaler.power.redaction import Redactor
 
 _CONNECT_TIMEOUT: Final = 5.0
 _READ_TIMEOUT: Final = 20.0
-_MAX_EXCERPT_LENGTH: Final = 200
+"""Seconds for a whole response, however slowly it arrives."""
+_MAX_HEADER_BYTES: Final = 32 * 1024
 _REDIRECT_STATUSES: Final = frozenset(
     {HTTPStatus.MOVED_PERMANENTLY, HTTPStatus.TEMPORARY_REDIRECT, HTTPStatus.PERMANENT_REDIRECT}
 )
 _BUSY_STATUSES: Final = frozenset({HTTPStatus.CONFLICT, HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.SERVICE_UNAVAILABLE})
 
 
-@dataclass(frozen=True, slots=True)
-class DeviceResponse:
-    """A successful response from a device.
-
-    Attributes:
-        status: The HTTP status, below 300.
-        body: The decoded JSON, the text if it is not JSON, or None if it is empty.
-    """
-
-    status: int
-    body: Any
+class WeakLoginError(CredentialsError):
+    """The device asked for a login that would expose the password."""
 
 
 def basic_auth_header(user: str, password: str) -> dict[str, str]:
@@ -59,17 +62,92 @@ def basic_auth_header(user: str, password: str) -> dict[str, str]:
     return {"Authorization": f"Basic {encoded}"}
 
 
-class _DeviceAdapter(HTTPAdapter):
-    """Applies the slot's TLS settings, and registers each Authorization header as a secret to redact from messages.
+def is_strong_digest(challenge: str) -> bool:
+    """Return whether a WWW-Authenticate header asks for Digest with SHA-256 and a nonce from the client (RFC 7616)."""
+    scheme, _, parameters = challenge.partition(" ")
+    fields = parse_dict_header(parameters)
+    return (
+        scheme.lower() == "digest"
+        and all(fields.get(name) for name in ("realm", "nonce"))
+        and (fields.get("algorithm") or "").upper() == "SHA-256"
+        and "auth" in (fields.get("qop") or "").split(",")
+    )
 
-    The header is read here because only the adapter sees the request that `HTTPDigestAuth` repeats with credentials.
+
+class _StrongDigestAuth(HTTPDigestAuth):
+    """Ignores weaker challenges, which an attacker on the network could send in place of the device's."""
+
+    def handle_401(self, r: requests.Response, **kwargs: Any) -> requests.Response:
+        return super().handle_401(r, **kwargs) if is_strong_digest(r.headers.get("WWW-Authenticate", "")) else r
+
+
+class _LimitedReader(io.RawIOBase):
+    """Reads one response from a socket. `requests` limits only the time between two reads, and not the size."""
+
+    def __init__(self, connection: socket.socket) -> None:
+        self._connection = connection
+        self._stream = connection.makefile("rb", buffering=0)
+        self._deadline = time.monotonic() + _READ_TIMEOUT
+        self.bytes_left = _MAX_HEADER_BYTES
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        seconds_left = self._deadline - time.monotonic()
+        if seconds_left <= 0:
+            raise TimeoutError
+        if self.bytes_left <= 0:
+            raise ReplyTooLargeError
+        self._connection.settimeout(seconds_left)
+        try:
+            count = self._stream.readinto(memoryview(buffer)[: self.bytes_left]) or 0
+        except ssl.SSLError as error:
+            # The request was sent, so this must not look like a failed handshake.
+            raise ConnectionAbortedError from error
+        self.bytes_left -= count
+        return count
+
+    def close(self) -> None:
+        self._stream.close()
+        super().close()
+
+
+class _LimitedResponse(http.client.HTTPResponse):
+    def __init__(self, sock: socket.socket, *args: Any, **kwargs: Any) -> None:
+        super().__init__(sock, *args, **kwargs)
+        self.fp.close()
+        self._reader = _LimitedReader(sock)
+        self.fp = io.BufferedReader(self._reader)
+
+    def begin(self) -> None:
+        super().begin()  # Reads the status line and the headers.
+        self._reader.bytes_left += MAX_REPLY_BYTES
+
+
+class _LimitedHttpConnection(HTTPConnection):
+    response_class = _LimitedResponse
+
+
+class _LimitedHttpsConnection(HTTPSConnection):
+    response_class = _LimitedResponse
+
+
+class _DeviceAdapter(HTTPAdapter):
+    """Applies the slot's TLS settings and the limits for a response.
+
+    The body is read here because only the adapter sees the response that `HTTPDigestAuth` reads and discards.
     """
 
-    def __init__(self, tls_options: dict[str, Any], redactor: Redactor) -> None:
+    def __init__(self, tls_options: dict[str, Any]) -> None:
         super().__init__()
         self._tls_options = tls_options
-        self._redactor = redactor
         self.reuse_connections = True
+
+    def get_connection_with_tls_context(self, *args: Any, **kwargs: Any) -> Any:
+        pool: Any = super().get_connection_with_tls_context(*args, **kwargs)
+        pool.ConnectionCls = _LimitedHttpsConnection if pool.scheme == "https" else _LimitedHttpConnection
+        return pool
 
     def build_connection_pool_key_attributes(self, request: Any, verify: Any, cert: Any = None) -> tuple[Any, Any]:
         host, _ = super().build_connection_pool_key_attributes(request, verify, cert)
@@ -79,11 +157,18 @@ class _DeviceAdapter(HTTPAdapter):
         """Do nothing. The base class would trust the public CAs of `certifi` in addition to the configured CA."""
 
     def send(self, request: requests.PreparedRequest, *args: Any, **kwargs: Any) -> requests.Response:
-        _scheme, _, credentials = str(request.headers.get("Authorization", "")).partition(" ")
-        self._redactor.add(credentials)
         if not self.reuse_connections:
             self.close()  # Drops the pooled connections, so that this request opens a new one.
-        return super().send(request, *args, **kwargs)
+        with super().send(request, *args, **kwargs) as response:
+            # No compression is requested, but some BMCs use gzip anyway. Stacked encodings could keep the CPU busy.
+            is_gzip = response.headers.get("Content-Encoding", "").lower() == "gzip"
+            body = bytearray()
+            for part in response.raw.stream(io.DEFAULT_BUFFER_SIZE, decode_content=is_gzip):
+                body += part
+                if len(body) > MAX_REPLY_BYTES:
+                    raise ReplyTooLargeError
+        response.raw = io.BytesIO(body)
+        return response
 
 
 class _DeviceSession(requests.Session):
@@ -98,10 +183,10 @@ class DeviceClient:
         device: The device's address and TLS settings.
         context: Provides the Secret with the device's CA.
         headers: Sent with every request, for example credentials.
-        login: User and password for a device that responds with a Basic or Digest challenge.
+        login: User and password for a device that responds with a SHA-256 Digest challenge.
 
     Raises:
-        SettingError: The Secret has no valid CA certificate.
+        SettingError: The Secret has no valid CA certificate, or a value that cannot be sent in a header.
     """
 
     def __init__(
@@ -113,7 +198,8 @@ class DeviceClient:
     ) -> None:
         self._address = device.address.rstrip("/")
         self._login = login
-        self._redactor = context.redactor
+        if not all(value.isascii() and value.isprintable() for value in headers.values()):
+            raise SettingError("the token has a line break or a character that is not ASCII. Check the Secret")
         user_agent = f"homelab-autoscaler ({context.job_name or 'power'})"
         self._headers = {"Accept": "application/json", "User-Agent": user_agent, **headers}
         tls_options: dict[str, Any] = {}
@@ -126,14 +212,14 @@ class DeviceClient:
         elif device.insecure_skip_verify:
             urllib3.disable_warnings()
             tls_options |= {"cert_reqs": ssl.CERT_NONE}
-        self._adapter = _DeviceAdapter(tls_options, context.redactor)
+        self._adapter = _DeviceAdapter(tls_options)
         self._session = _DeviceSession()
         self._session.trust_env = False  # A proxy from the environment would receive the credentials.
         for scheme in ("http://", "https://"):
             self._session.mount(scheme, self._adapter)
 
-    def get(self, path: str) -> DeviceResponse:
-        """Send a GET that does not change the power state. Raises the same errors as `request`."""
+    def get(self, path: str) -> object:
+        """Send a GET that does not change the power state. The result and errors are those of `request`."""
         return self.request("GET", path, command=False)
 
     def request(
@@ -144,8 +230,8 @@ class DeviceClient:
         form: Mapping[str, object] | None = None,
         *,
         command: bool = True,
-    ) -> DeviceResponse:
-        """Send a request, without retrying on failure.
+    ) -> object:
+        """Send a request, without retrying on failure. Return the decoded JSON, or None for any other body.
 
         Args:
             method: GET, POST or PATCH.
@@ -163,17 +249,18 @@ class DeviceClient:
         """
         request = requests.Request(method, headers=dict(self._headers), data=form, json=body)
         if self._login:
-            request.auth = HTTPDigestAuth(*self._login)
+            request.auth = _StrongDigestAuth(*self._login)
         response = self._send(request, path, command=command)
-        offers_digest = "digest" in response.headers.get("WWW-Authenticate", "").lower()
-        if response.status_code == HTTPStatus.UNAUTHORIZED and self._login and not offers_digest:
-            request.headers = self._headers | basic_auth_header(*self._login)
-            response = self._send(request, path, command=command)
+        challenge = response.headers.get("WWW-Authenticate", "")
+        if response.status_code == HTTPStatus.UNAUTHORIZED and self._login and not is_strong_digest(challenge):
+            raise WeakLoginError(f"{self._address} asks for a weaker login than Digest with SHA-256")
         # Only a redirect within this device leaves a path that starts with a slash.
         location = response.headers.get("Location", "").removeprefix(self._address)
         if not command and response.status_code in _REDIRECT_STATUSES and location.startswith("/"):
             response = self._send(request, location, command=command)
-        return self._parse_response(response, command=command)
+        return parse_response(
+            self._address, response.status_code, response.reason or "", response.content, command=command
+        )
 
     def _send(self, request: requests.Request, path: str, *, command: bool) -> requests.Response:
         if not path.startswith("/"):
@@ -184,72 +271,47 @@ class DeviceClient:
         # The handlers raise `from None`, because errors from `requests` contain the URL, which may contain a password.
         try:
             return self._session.send(request.prepare(), timeout=(_CONNECT_TIMEOUT, _READ_TIMEOUT))
-        except KeyError as error:  # HTTPDigestAuth raises this if the challenge lacks a required field.
-            raise CredentialsError(
-                f"{self._address} sent a Digest challenge without {error}. Check address and the device's firmware"
-            ) from None
         except requests.exceptions.SSLError as error:
             raise CredentialsError(
                 f"the certificate of {self._address} is not trusted "
-                f"({self._describe_error(_root_cause(error))}). Check caSecretName or certificateSha256"
+                f"({describe_error(_root_cause(error))}). Check caSecretName or certificateSha256"
             ) from None
-        except (requests.RequestException, HTTPError) as error:
+        except (OSError, ValueError, HTTPError) as error:
             cause = _root_cause(error)
             never_connected = isinstance(cause, NewConnectionError | ConnectTimeoutError)
             if not command or never_connected:
                 raise ConnectError(
-                    f"cannot connect to {self._address} ({self._describe_error(cause)}). Check address and the Helm "
+                    f"cannot connect to {self._address} ({describe_error(cause)}). Check address and the Helm "
                     "value networkPolicy.jobEgress"
                 ) from None
             raise UnconfirmedError(
-                f"{self._address} did not respond to the command ({self._describe_error(cause)})"
+                f"{self._address} did not respond to the command ({describe_error(cause)})"
             ) from None
-
-    def _parse_response(self, response: requests.Response, *, command: bool) -> DeviceResponse:
-        text = response.content.decode("utf-8", "replace")
-        if response.status_code < HTTPStatus.MULTIPLE_CHOICES:
-            try:
-                return DeviceResponse(response.status_code, json.loads(text) if text else None)
-            except ValueError:
-                return DeviceResponse(response.status_code, text)
-        if response.status_code in {HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN}:
-            raise CredentialsError(
-                f"{self._address} rejected the credentials (HTTP {response.status_code}). "
-                "Check the Secret and the user's permissions"
-            )
-        # BusyError is retried. A read is safe to repeat after any server error, but a command may have had an effect.
-        is_failed_read = not command and response.status_code >= HTTPStatus.INTERNAL_SERVER_ERROR
-        busy = response.status_code in _BUSY_STATUSES or is_failed_read
-        error_class = BusyError if busy else CommandRejectedError
-        detail = self._redactor.excerpt(_error_message(text) or response.reason or "no details", _MAX_EXCERPT_LENGTH)
-        raise error_class(f"{self._address} returned HTTP {response.status_code}: {detail}")
-
-    def _describe_error(self, error: BaseException | None) -> str:
-        return self._redactor.excerpt(f"{type(error).__name__}: {error}", _MAX_EXCERPT_LENGTH)
 
     def close(self) -> None:
         """Close the connection."""
         self._session.close()
 
 
-def _root_cause(error: Exception) -> BaseException | None:
+def _root_cause(error: Exception) -> BaseException:
     """Return the urllib3 error that `requests` wrapped. It shows whether a connection was established."""
     cause = error.args[0] if error.args and isinstance(error.args[0], HTTPError) else error
-    return cause.reason if isinstance(cause, MaxRetryError) else cause
+    return cause.reason if isinstance(cause, MaxRetryError) and cause.reason else cause
 
 
-def _error_message(text: str) -> str:
-    """Extract the error message from a body: Redfish's extended info, a JSON `message`, or the plain text."""
-    try:
-        body = json.loads(text)
-    except ValueError:
-        is_html = text.lstrip().startswith("<")
-        return "" if is_html else text
-    error = body.get("error", body) if isinstance(body, dict) else None
-    if not isinstance(error, dict):
-        return str(error or "")
-    extended_info = error.get("@Message.ExtendedInfo") or []
-    messages = [str(entry.get("Message", "")) for entry in extended_info if isinstance(entry, dict)]
-    if any(messages):
-        return " ".join(message for message in messages if message)
-    return str(error.get("message") or error.get("errors") or "")
+def parse_response(address: str, status: int, reason: str, body: bytes, *, command: bool) -> object:
+    """Return the decoded JSON of a successful response, or raise the error that `DeviceClient.request` describes."""
+    if status < HTTPStatus.MULTIPLE_CHOICES:
+        return decode_json(body)
+    if status in {HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN}:
+        raise CredentialsError(
+            f"{address} rejected the credentials (HTTP {status}). Check the Secret and the user's permissions"
+        )
+    # BusyError is retried. A read is safe to repeat after any server error, but a command may have had an effect.
+    is_failed_read = not command and status >= HTTPStatus.INTERNAL_SERVER_ERROR
+    error_class = BusyError if status in _BUSY_STATUSES or is_failed_read else CommandRejectedError
+    causes = known_causes(f"{reason} {body.decode('utf-8', 'replace')}")
+    fix = (
+        "Check address" if status < HTTPStatus.BAD_REQUEST or status == HTTPStatus.NOT_FOUND else "See the device's log"
+    )
+    raise error_class(f"{address} returned HTTP {status}{causes}. {fix}")

@@ -10,6 +10,17 @@ _SUFFIX: Final = re.compile(r" \[meter(?: (\d{1,12}\.\d) W)?(?: (\d{1,12}\.\d{3}
 """Matches ` [meter 12.3 W 4567.890 Wh]`. Either value may be missing."""
 _MAX_PLAUSIBLE_VALUE: Final = 1e11
 """Smaller values always fit the twelve digits of `_SUFFIX`."""
+_MAX_PLAUSIBLE_WATTS: Final = 25_000
+"""More than a three-phase 32 A circuit can supply."""
+
+
+def plausible_watts(watts: float | None) -> float | None:
+    """Return the power draw, or None if no machine can have it.
+
+    A negative draw must not count as idle. It comes from a reversed current sensor, or stands for "not measured". Only
+    the noise of a meter without a load is rounded up to zero.
+    """
+    return max(watts, 0) if watts is not None and -1 < watts <= _MAX_PLAUSIBLE_WATTS else None
 
 
 def parse_number(value: object) -> float | None:

@@ -25,6 +25,7 @@ from homelab_autoscaler.power.driver import (
     SettingError,
     UnconfirmedError,
 )
+from homelab_autoscaler.power.meter import plausible_watts
 from homelab_autoscaler.power.switching import IDLE_PERIOD, POLL_INTERVAL, ForceOffPolicy, PowerSwitcher
 
 if TYPE_CHECKING:
@@ -55,7 +56,7 @@ class RelaySwitcher(PowerSwitcher):
             return DeviceState.OFF
         if policy.idle_below_watts is None:
             return DeviceState.UNKNOWN
-        watts = self._driver.watts()
+        watts = self._watts()
         if watts is None:
             return DeviceState.UNKNOWN
         return DeviceState.ON if watts >= policy.idle_below_watts else DeviceState.OFF
@@ -105,6 +106,9 @@ class RelaySwitcher(PowerSwitcher):
             return message
         raise UnconfirmedError(f"the relay is off, but the meter still reads {watts:.0f} W. Check the plug")
 
+    def _watts(self) -> float | None:
+        return plausible_watts(self._driver.watts())
+
     def _require_idle(self, threshold: float | None) -> None:
         """Raise an error unless the machine is idle. It can start while a command to the relay is being retried."""
         if threshold is not None and (watts := self._watts_unless_idle(threshold)) is not None:
@@ -126,14 +130,17 @@ class RelaySwitcher(PowerSwitcher):
         while True:
             now = self._clock.monotonic()
             try:
-                watts = self._driver.watts()
+                watts = self._watts()
             except (ConnectError, BusyError):
                 if now >= self._deadline:
                     raise
                 low_since = None  # The draw during the gap is unknown, so start again.
             else:
                 if watts is None:
-                    raise SettingError("idleBelowWatts is set, but the device reports no power draw. Remove it")
+                    raise SettingError(
+                        "idleBelowWatts is set, but the device reports no power draw, or an impossible one. Check its "
+                        "meter, or remove idleBelowWatts"
+                    )
                 if watts >= threshold:
                     return watts
                 if low_since is None:
@@ -156,7 +163,7 @@ class RelaySwitcher(PowerSwitcher):
         watts: float | None = None
         while True:
             try:
-                watts = self._driver.watts()
+                watts = self._watts()
             except (ConnectError, BusyError):
                 pass  # Try again until the deadline.
             else:

@@ -7,12 +7,13 @@ a power command.
 
 from __future__ import annotations
 
+import mmap
 import os
 import signal
-import sys
 import threading
 import time
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -33,8 +34,7 @@ from homelab_autoscaler.power.driver import (
     UnreachableError,
 )
 from homelab_autoscaler.power.drivers import driver_class
-from homelab_autoscaler.power.meter import MeterReading
-from homelab_autoscaler.power.redaction import RedactedStream
+from homelab_autoscaler.power.meter import MeterReading, plausible_watts
 from homelab_autoscaler.power.relay import RelaySwitcher
 from homelab_autoscaler.power.request import (
     ALREADY_ON_MARKER,
@@ -49,7 +49,8 @@ from homelab_autoscaler.power.request import (
 from homelab_autoscaler.power.switching import ForceOffPolicy, PowerSwitcher
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
+    from typing import TextIO
 
     from homelab_autoscaler.power.driver import Driver
     from homelab_autoscaler.power.request import DriverStep
@@ -61,6 +62,9 @@ _STEP_RESERVE: Final = 60.0
 _METER_MARGIN: Final = 45.0
 """The power meter is read only if this many seconds remain, so that a hanging meter cannot fail a finished step."""
 _MAX_MESSAGE_LENGTH: Final = 400
+_MAX_MEMORY_GROWTH: Final = 72 * 2**20
+"""Bytes that the drivers may add to about 30 MiB at the start. The container's limit is 128 MiB."""
+_WATCHDOG_INTERVAL: Final = 0.05
 _RESULT_LABELS: Final = {
     ExitCode.DONE: "done",
     ExitCode.SETTING: "invalid settings",
@@ -182,7 +186,7 @@ def _run_step(action: Action, step: DriverStep, context: DriverContext, deadline
         context.reported_state, text = _perform_action(action, driver, switcher, policy)
         if context.clock.monotonic() + _METER_MARGIN < deadline:
             with suppress(Exception):  # A meter failure must not fail a successful operation.
-                watts = driver.watts() if action is Action.QUERY else None
+                watts = plausible_watts(driver.watts()) if action is Action.QUERY else None
                 context.meter = MeterReading(watts, driver.watt_hours())
     except (
         SettingError,
@@ -219,13 +223,12 @@ def _perform_action(
 
 
 def termination_message(code: ExitCode, text: str, context: DriverContext) -> str:
-    """Return one redacted, printable line of limited length. It starts with the confirmed state or the result."""
+    """Return one printable line of limited length. It starts with the confirmed state or the result."""
     label: str
     if code is ExitCode.DONE and context.reported_state in {DeviceState.ON, DeviceState.OFF}:
         label = context.reported_state.value
     else:
         label = _RESULT_LABELS[code]
-    text = context.redactor.excerpt(text, _MAX_MESSAGE_LENGTH)
     line = "".join(character if character.isprintable() else " " for character in f"{label}: {text}")
     marker = INCOMPLETE_MARKER if code is ExitCode.DONE and context.probe_incomplete else ""
     marker += ALREADY_ON_MARKER if context.was_already_on else ""
@@ -233,65 +236,89 @@ def termination_message(code: ExitCode, text: str, context: DriverContext) -> st
     return line[: _MAX_MESSAGE_LENGTH - len(suffix)] + suffix
 
 
-def main(environment: Mapping[str, str], *, query_only: bool = False) -> int:
+def detach_log() -> TextIO:
+    """Discard everything that is written to stdout and stderr from now on, and return a stream to the real stdout.
+
+    Libraries put a device's data into log lines and tracebacks. They also write from C code, from other threads and
+    during interpreter exit, so the file descriptors themselves are redirected and never restored.
+    """
+    log = os.fdopen(os.dup(1), "w", encoding="utf-8")
+    null = os.open(os.devnull, os.O_WRONLY)
+    os.dup2(null, 1)
+    os.dup2(null, 2)
+    return log
+
+
+def main(environment: Mapping[str, str], log: TextIO, *, query_only: bool = False) -> int:
     """Run the request in the Job's environment and return the exit code.
 
     Args:
         environment: The process's environment variables.
+        log: Receives the termination message.
         query_only: Allow only a query of the power state, as for a probe. Any other Job needs the token in
             `ENV_UNSUSPEND_TOKEN`, which shows that the operator unsuspended it.
     """
     clock = JobClock()
     signal.signal(signal.SIGTERM, clock.terminate)
     signal.signal(signal.SIGINT, clock.terminate)
-    message_path = environment.get(ENV_MESSAGE, "")
     secret_dirs = [Path(path) for path in environment.get(ENV_SECRETS, "").split(":") if path]
     context = DriverContext(secret_dirs, clock, environment.get("JOB_NAME", ""))
-    # Redact credentials from all output. The original streams are never restored, because libraries also write from
-    # other threads and during interpreter exit.
-    sys.stdout, sys.stderr = (RedactedStream(stream, context.redactor) for stream in (sys.stdout, sys.stderr))
+    report = partial(_report, context, log, environment.get(ENV_MESSAGE, ""))
     if not query_only and not environment.get(ENV_UNSUSPEND_TOKEN):
         text = "this Job was not started by the operator, so no command was sent. Use `homelab-autoscaler claim`"
-        return _report(ExitCode.SETTING, text, message_path, context)
+        return report(ExitCode.SETTING, text)
     try:
         request = PowerRequest.from_json(environment.get(ENV_REQUEST, ""))
     except ValueError as error:
-        return _report(ExitCode.SETTING, str(error), message_path, context)
+        return report(ExitCode.SETTING, str(error))
     if query_only and request.action is not Action.QUERY:
-        return _report(
-            ExitCode.SETTING, "a probe cannot change the power state, so no command was sent", message_path, context
-        )
+        return report(ExitCode.SETTING, "a probe cannot change the power state, so no command was sent")
     # The watchdog fires after the drivers' deadline and before the Job's timeout.
-    watchdog = threading.Timer(request.timeout - _REPORT_MARGIN / 2, _exit_on_timeout, (context, message_path))
-    watchdog.daemon = True
-    watchdog.start()
+    deadline, finished = time.monotonic() + request.timeout - _REPORT_MARGIN / 2, threading.Event()
+    memory_limit = _resident_bytes() + _MAX_MEMORY_GROWTH
+    threading.Thread(target=_watchdog, args=(context, report, deadline, memory_limit, finished), daemon=True).start()
     try:
         code, text = execute_request(request, context)
     except Exception as error:  # noqa: BLE001 - the Job must always report whether it sent a command
         code = ExitCode.UNCONFIRMED if context.command_sent else ExitCode.SETTING
         text = f"the driver failed with an unexpected {type(error).__name__}"
-    watchdog.cancel()
-    return _report(code, text, message_path, context)
+    finished.set()
+    return report(code, text)
 
 
-def _exit_on_timeout(context: DriverContext, message_path: str) -> None:
-    """Report that a driver hangs and exit, before the Job's timeout kills the process without a message."""
-    if context.command_sent:
-        exit_code = _report(
-            ExitCode.UNCONFIRMED, "the device timed out after a command was sent", message_path, context
-        )
-    else:
-        exit_code = _report(
-            ExitCode.CONNECTION, "the device timed out before a command was sent", message_path, context
-        )
-    os._exit(exit_code)
+def _watchdog(
+    context: DriverContext,
+    report: Callable[[ExitCode, str], int],
+    deadline: float,
+    memory_limit: int,
+    finished: threading.Event,
+) -> None:
+    """Report and exit before the Job's timeout or its memory limit kills the process without a message.
+
+    Each reply has a size limit, but some libraries queue any number of small packets.
+    """
+    while not finished.wait(_WATCHDOG_INTERVAL):
+        is_late = time.monotonic() >= deadline
+        if is_late or _resident_bytes() > memory_limit:
+            problem = "the device timed out" if is_late else "the device sent too much data"
+            if context.command_sent:
+                os._exit(report(ExitCode.UNCONFIRMED, f"{problem} after a command was sent"))
+            os._exit(report(ExitCode.CONNECTION, f"{problem} before a command was sent"))
 
 
-def _report(code: ExitCode, text: str, message_path: str, context: DriverContext) -> int:
+def _resident_bytes() -> int:
+    """Return the memory that this process uses, or 0 on a system other than Linux."""
+    try:
+        return int(Path("/proc/self/statm").read_bytes().split()[1]) * mmap.PAGESIZE
+    except OSError:
+        return 0
+
+
+def _report(context: DriverContext, log: TextIO, message_path: str, code: ExitCode, text: str) -> int:
     """Write the result to the log and to the termination message file. Return the exit code."""
     line = termination_message(code, text, context)
-    sys.stdout.write(f"{line}\n")
-    sys.stdout.flush()
+    log.write(f"{line}\n")
+    log.flush()
     if message_path:
         Path(message_path).write_text(line, encoding="utf-8")
     return int(code)

@@ -12,6 +12,7 @@ from contextlib import ExitStack, suppress
 from typing import Final
 
 from homelab_autoscaler.power.driver import SettingError
+from homelab_autoscaler.power.replies import MAX_REPLY_BYTES
 
 _POLL_INTERVAL: Final = 0.005
 _BUFFER_SIZE: Final = 65536
@@ -76,7 +77,12 @@ def unary_call(
         listener.bind(f"\0{socket_name}")  # A leading NUL selects the abstract namespace.
         listener.listen()
         tunnel = _Tunnel(listener, connection, stack)
-        options = [("grpc.default_authority", connection.server_hostname), ("grpc.enable_http_proxy", 0)]
+        options = [
+            ("grpc.default_authority", connection.server_hostname),
+            ("grpc.enable_http_proxy", 0),
+            ("grpc.max_receive_message_length", MAX_REPLY_BYTES),
+            ("grpc.per_message_decompression", 0),  # No caller requests compression.
+        ]
         channel = stack.enter_context(grpc.insecure_channel(f"unix-abstract:{socket_name}", options))
         call: grpc.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(method)
         future = call.future(request, timeout=timeout, metadata=metadata)
@@ -100,6 +106,7 @@ class _Tunnel:
     def __init__(self, listener: socket.socket, remote: ssl.SSLSocket, cleanup: ExitStack) -> None:
         self.is_broken = False
         self.has_responded = False
+        self._bytes_left = MAX_REPLY_BYTES
         self._listener = listener
         self._remote = remote
         self._cleanup = cleanup
@@ -135,11 +142,12 @@ class _Tunnel:
                 data = source.recv(_BUFFER_SIZE)
             except ssl.SSLWantReadError:  # An incomplete record or a session ticket.
                 return
-            if data:
+            self._bytes_left -= len(data)
+            if data and self._bytes_left >= 0:
                 self.has_responded |= source is self._remote
                 self._peers[source].sendall(data)
                 return
-        self._disconnect()  # The connection was closed, or an OSError occurred.
+        self._disconnect()  # The connection was closed or carried too much data, or an OSError occurred.
 
     def _disconnect(self) -> None:
         self.is_broken = True

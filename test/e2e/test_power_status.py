@@ -6,9 +6,12 @@ import subprocess
 import sys
 
 import pytest
+from devices.hostile import EchoingTasmota, leaked
+from http_helpers import fetch_response, notification_receiver
 
 from homelab_api import names
 from homelab_simulation.demo import pool
+from kube_sandbox.net import free_port
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300), pytest.mark.slow]
 
@@ -87,3 +90,28 @@ def test_power_test_cleans_up_on_sigterm(bare_sandbox):
         assert process.wait() == 128 + signal.SIGTERM
     assert names.ANNOTATION_POWER_CYCLE_TEST not in lab.get("slots", "rack-1")["metadata"]["annotations"]
     assert all("deletionTimestamp" in claim["metadata"] for claim in lab.get("nodeclaims"))
+
+
+@pytest.mark.requirement("SEC-701")
+def test_password_that_a_device_echoes_is_shown_nowhere(bare_sandbox, tmp_path):
+    """A Tasmota address that ends in /cm gets a 404 page with the query, which contains the password."""
+    lab, port = bare_sandbox, free_port()
+    lab.declare_pool(machines=0)
+    with EchoingTasmota(tmp_path) as plug, notification_receiver() as receiver:
+        slot = pool.slot(1, plug.address)
+        settings = plug.settings() | {"address": f"{plug.address}/cm", "cutRunning": True}
+        slot["spec"]["power"] = {"startup": {"plug": settings}, "shutdown": {"plug": settings}}
+        secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "device"}, "stringData": plug.secrets}
+        lab.apply(secret, pool.group(1, 1), slot)
+        lab.start_manager(f"--notify-url={receiver.url}", f"--web-address=127.0.0.1:{port}")
+        lab.until_phase("rack-1", "off")
+        lab.cli("claim", "rack-1")
+        outputs = {"notification": receiver.next().body.decode()}
+        outputs["power test"] = str(lab.cli("power", "test", "rack-1", "--yes", check=False))
+    for kinds in ("slots,nodeclaims", "events", "jobs,pods"):
+        outputs[kinds] = lab.kubectl("get", kinds, "-o", "json").stdout
+    outputs["web UI"] = fetch_response(port, "/api/v1/machines/default/rack-1").body.decode()
+    outputs["log"] = lab.children.named("manager").log.read_text()
+    shown = {name for name, text in outputs.items() if "returned HTTP 404" in text}
+    assert shown >= outputs.keys() - {"notification", "log"}
+    assert {name: leaked(text) for name, text in outputs.items() if leaked(text)} == {}

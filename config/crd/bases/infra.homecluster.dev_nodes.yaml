@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodes.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '3'
+    homelab-autoscaler.dev/schema: '4'
 spec:
   group: infra.homecluster.dev
   names:
@@ -494,8 +494,6 @@ spec:
                           command:
                             type: string
                             maxLength: 4096
-                          checkSudo:
-                            type: boolean
                           otherHost:
                             type: boolean
                         required:
@@ -670,10 +668,12 @@ spec:
                               message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or
                                 certificateSha256'
                           kind:
-                            description: API of the device.
+                            description: API of the device. A Gen1 Shelly with a password needs `shelly-gen1`, which
+                              sends the password unencrypted.
                             type: string
                             enum:
                             - shelly
+                            - shelly-gen1
                             - tasmota
                             - homeassistant
                           entity:
@@ -818,6 +818,8 @@ spec:
                         x-kubernetes-validations:
                         - rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                           message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
+                        - rule: '!has(self.caSecretName) || self.broker.startsWith(''mqtts:'')'
+                          message: 'caSecretName has no effect without TLS: use mqtts:// in broker, or remove caSecretName'
                       proxmox:
                         description: Use a Proxmox VE virtual machine.
                         type: object
@@ -1239,13 +1241,6 @@ spec:
                             description: Command to run. Defaults to powering off the system.
                             type: string
                             maxLength: 4096
-                          checkSudo:
-                            description: 'Let probes run `sudo -l` to check that the command is permitted.
-
-
-                              Do not set this if sshd has a `ForceCommand` for the user, because sshd would run
-                              that command instead.'
-                            type: boolean
                           otherHost:
                             description: The host controls the machine, as a hypervisor does. A successful command
                               then confirms the operation.
@@ -1411,6 +1406,7 @@ spec:
                             type: string
                             enum:
                             - shelly
+                            - shelly-gen1
                             - tasmota
                             - homeassistant
                           entity:
@@ -1524,6 +1520,8 @@ spec:
                         x-kubernetes-validations:
                         - rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                           message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
+                        - rule: '!has(self.caSecretName) || self.broker.startsWith(''mqtts:'')'
+                          message: 'caSecretName has no effect without TLS: use mqtts:// in broker, or remove caSecretName'
                       proxmox:
                         description: Use a Proxmox VE virtual machine.
                         type: object
@@ -1741,8 +1739,6 @@ spec:
                                 command:
                                   type: string
                                   maxLength: 4096
-                                checkSudo:
-                                  type: boolean
                                 otherHost:
                                   type: boolean
                               required:
@@ -1908,6 +1904,7 @@ spec:
                                   type: string
                                   enum:
                                   - shelly
+                                  - shelly-gen1
                                   - tasmota
                                   - homeassistant
                                 entity:
@@ -2021,6 +2018,9 @@ spec:
                               x-kubernetes-validations:
                               - rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                                 message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
+                              - rule: '!has(self.caSecretName) || self.broker.startsWith(''mqtts:'')'
+                                message: 'caSecretName has no effect without TLS: use mqtts:// in broker, or remove
+                                  caSecretName'
                             proxmox:
                               description: Use a Proxmox VE virtual machine.
                               type: object

@@ -30,6 +30,7 @@ from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.doctor.devices import CHECK_OUTCOMES
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
 from homelab_autoscaler.lifecycle.power_status.probes import ProbeResult
+from homelab_autoscaler.power.replies import describe_error
 from homelab_autoscaler.power.request import Action
 
 _SIGNAL_EXIT_BASE: Final = 128
@@ -181,6 +182,6 @@ def hostkey(
         typer.echo(fetch_host_key(host, port))
     except Exception as error:
         raise CommandError(
-            f"cannot read the host key of {host}:{port} ({type(error).__name__}: {error}). Check that the machine is "
+            f"cannot read the host key of {host}:{port} ({describe_error(error)}). Check that the machine is "
             "on and that its SSH server listens on this port."
         ) from error

@@ -15,6 +15,7 @@ from homelab_autoscaler.cli.errors import CommandError
 from homelab_autoscaler.cli.power_probe import probe_devices
 from homelab_autoscaler.doctor.devices import MAC_ADDRESS
 from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX
+from homelab_autoscaler.power.replies import describe_error
 from homelab_autoscaler.provider.template import LABEL_HOSTNAME
 from homelab_autoscaler.runtime import ApiError
 
@@ -50,7 +51,7 @@ def host_key(host: str, port: int) -> str:
         return fetch_host_key(host, port)
     except (OSError, ValueError, OverflowError, asyncssh.Error) as error:
         raise DiscoveryError(
-            f"this computer cannot reach an SSH server at {host}:{port} ({str(error) or 'timed out'}). Start the "
+            f"this computer cannot reach an SSH server at {host}:{port} ({describe_error(error)}). Start the "
             "server, use --set ssh.host or --set ssh.port, or copy /etc/ssh/ssh_host_ed25519_key.pub from the machine"
         ) from error
 

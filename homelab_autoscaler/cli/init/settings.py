@@ -92,8 +92,7 @@ class DeviceForm:
             self._ask("command", f"Command for the {self.operation} of {self.node.name}.")
         else:
             self._discover("host", lambda: self.node.internal_ip)
-            if self.values.setdefault("user", _SSH_USER) == _SSH_USER:  # The setup commands create this user.
-                self.values.setdefault("checkSudo", True)
+            self.values.setdefault("user", _SSH_USER)  # The setup commands create this user.
         port = self.values.get("port", driver_schema("ssh")["properties"]["port"]["default"])
         self._discover("hostKey", lambda: discovery.host_key(self.values["host"], port))
 

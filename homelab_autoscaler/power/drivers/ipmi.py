@@ -6,6 +6,7 @@ second. See the IPMI 2.0 specification, sections 13 (sessions) and 28 (chassis).
 
 from __future__ import annotations
 
+import struct
 from typing import Any, Final, cast
 
 from pyghmi.exceptions import PyghmiException
@@ -56,6 +57,8 @@ class IpmiDriver(Driver):
     def read(self) -> DeviceState:
         """Return the chassis power state."""
         response = self._send(_GET_CHASSIS_STATUS, data=[])
+        if not response["data"]:
+            return DeviceState.UNKNOWN
         power_is_on = response["data"][0] & 1  # Bit 0 of the first byte.
         return DeviceState.ON if power_is_on else DeviceState.OFF
 
@@ -86,6 +89,11 @@ class IpmiDriver(Driver):
                 # pyghmi reports a timeout as an error with the argument None.
                 detail = "" if error.args == (None,) else str(error)
                 raise self._session_error(detail) from None
+            except (TypeError, IndexError, struct.error):
+                # pyghmi raises TypeError before it starts an IPMI 1.5 login, and the others for a short packet.
+                raise CredentialsError(
+                    f"the BMC at {self._settings.address} offers no valid IPMI 2.0 login. Enable RMCP+ in the BMC"
+                ) from None
         return self._client
 
     def _session_error(self, detail: str) -> PowerError:

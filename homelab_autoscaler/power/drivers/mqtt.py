@@ -10,14 +10,15 @@ acknowledgement (PUBACK) reports whether the MQTT user may publish the command. 
 from __future__ import annotations
 
 import contextlib
-import json
 import ssl
 from threading import Condition
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 from urllib.parse import urlsplit
 
 from paho.mqtt import client as paho
 from paho.mqtt.enums import CallbackAPIVersion, MQTTErrorCode, MQTTProtocolVersion
+from paho.mqtt.packettypes import PacketTypes
+from paho.mqtt.properties import Properties
 
 from homelab_api.drivers import Mqtt
 from homelab_autoscaler.power.driver import (
@@ -30,10 +31,10 @@ from homelab_autoscaler.power.driver import (
     UnconfirmedError,
 )
 from homelab_autoscaler.power.meter import parse_number
+from homelab_autoscaler.power.replies import ReplyTooLargeError, decode_json, describe_error, json_field, json_text
 from homelab_autoscaler.power.tls import context_for_ca
 
 if TYPE_CHECKING:
-    from paho.mqtt.properties import Properties
     from paho.mqtt.reasoncodes import ReasonCode
 
 _PORTS: Final = {"mqtt": 1883, "mqtts": 8883}
@@ -41,6 +42,11 @@ _RESPONSE_TIMEOUT: Final = 5.0
 """Seconds to wait for a response from the broker or the plug."""
 _MAX_STATE_AGE: Final = 60.0
 """Seconds for which the last message is trusted if the plug has no query topic."""
+_MAX_PACKET_BYTES: Final = 64 * 1024
+_MAX_CONNECTION_BYTES: Final = 4 * 1024 * 1024
+"""After this much data the driver connects again, because paho stores messages until the broker releases them."""
+_MIN_READ_BYTES: Final = 1024
+"""Each read counts as at least this much, because even a tiny stored message takes a few KiB of memory."""
 _STATE_VALUES: Final = {
     "on": DeviceState.ON,
     "true": DeviceState.ON,
@@ -54,6 +60,19 @@ _STATE_VALUES: Final = {
 class _PlugStatus(NamedTuple):
     state: DeviceState
     watts: float | None
+
+
+class _LimitedClient(paho.Client):
+    """Drops the connection to a broker that sends too much. paho has no limit, and accepts packets of 256 MiB."""
+
+    _bytes_left = _MAX_CONNECTION_BYTES
+
+    def _sock_recv(self, bufsize: int) -> bytes:
+        if bufsize > _MAX_PACKET_BYTES or self._bytes_left <= 0:  # paho requests the whole rest of the packet.
+            raise ReplyTooLargeError
+        data = super()._sock_recv(bufsize)
+        self._bytes_left -= max(len(data), _MIN_READ_BYTES)
+        return data
 
 
 class MqttDriver(Driver):
@@ -129,7 +148,9 @@ class MqttDriver(Driver):
         self._publish_results.clear()  # The new client reuses message IDs.
 
     def _new_client(self) -> paho.Client:
-        client = paho.Client(CallbackAPIVersion.VERSION2, protocol=MQTTProtocolVersion.MQTTv5)
+        client = _LimitedClient(
+            CallbackAPIVersion.VERSION2, protocol=MQTTProtocolVersion.MQTTv5, reconnect_on_failure=False
+        )
         if self._login is not None:
             client.username_pw_set(*self._login)
         if self._tls is not None:
@@ -147,12 +168,16 @@ class MqttDriver(Driver):
         self.close()  # The thread of an earlier attempt would read from the new socket and close it.
         host = self._broker.hostname or ""
         port = self._broker.port or _PORTS[self._broker.scheme]
+        properties = Properties(PacketTypes.CONNECT)  # type: ignore[no-untyped-call]
+        properties.MaximumPacketSize = _MAX_PACKET_BYTES  # The broker then skips larger messages.
         try:
-            self._client.connect(host, port)
+            self._client.connect(host, port, properties=properties)
         except ssl.SSLError as error:
             raise CredentialsError(f"the certificate of {host} is not trusted. Check caSecretName") from error
         except OSError as error:
-            raise ConnectError(f"cannot connect to {host}:{port} ({error}). Check broker and the network") from error
+            raise ConnectError(
+                f"cannot connect to {host}:{port} ({describe_error(error)}). Check broker and the network"
+            ) from error
         self._client.loop_start()
         with self._updated:
             self._updated.wait_for(lambda: self._connect_result is not None, _RESPONSE_TIMEOUT)
@@ -228,9 +253,8 @@ class MqttDriver(Driver):
     def _on_message(self, _client: paho.Client, _data: object, message: paho.MQTTMessage) -> None:
         if message.retain:
             return
-        text = message.payload.decode("utf-8", "replace")
-        state = _json_field(text, self._settings.state_field)
-        watts = _json_field(text, self._settings.power_field)
+        state = _payload_field(bytes(message.payload), self._settings.state_field)
+        watts = _payload_field(bytes(message.payload), self._settings.power_field)
         with self._updated:
             # A message may contain only one of the two values. The other one keeps its last value.
             new_state = self._state_values.get(str(state).lower(), self._last_status.state)
@@ -245,14 +269,9 @@ class _NoStateError(ConnectError):
     """The broker is reachable, but the plug published no state."""
 
 
-def _json_field(text: str, path: str) -> Any:
-    """Return the JSON field at a dotted path, or None if it is missing. An empty path returns the whole text."""
+def _payload_field(payload: bytes, path: str) -> str | None:
+    """Return the JSON field at a dotted path, or None if it is missing. An empty path returns the whole payload."""
     if not path:
-        return text
-    try:
-        value: Any = json.loads(text)
-    except (ValueError, RecursionError):
-        return None
-    for name in path.split("."):
-        value = value.get(name) if isinstance(value, dict) else None
-    return value
+        return payload.decode("utf-8", "replace")
+    value = json_field(decode_json(payload), *path.split("."))
+    return None if value is None else json_text(value)

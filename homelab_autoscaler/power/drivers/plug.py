@@ -21,8 +21,9 @@ from homelab_autoscaler.power.driver import (
     DriverContext,
     SettingError,
 )
-from homelab_autoscaler.power.http_client import DeviceClient, basic_auth_header
+from homelab_autoscaler.power.http_client import DeviceClient, WeakLoginError, basic_auth_header
 from homelab_autoscaler.power.meter import parse_number
+from homelab_autoscaler.power.replies import json_field, json_list, json_text
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -84,17 +85,32 @@ class _Relay(ABC):
 
 
 class _Shelly(_Relay):
-    """A Shelly plug. The generation is detected on first use, because Gen1 has a different API."""
+    """A Shelly plug. The generation is detected on first use, because Gen1 has a different API.
+
+    The detection is not authenticated, so only the slot's `kind` can permit the Basic authentication of Gen1.
+    """
 
     def __init__(self, settings: Plug, context: DriverContext) -> None:
         super().__init__(settings, context)
-        self._http = DeviceClient(settings, context, headers={}, login=self._credentials())
+        login = self._credentials()
+        if login and settings.kind is PlugKind.SHELLY_GEN1:
+            self._http = DeviceClient(settings, context, basic_auth_header(*login))
+        else:
+            self._http = DeviceClient(settings, context, headers={}, login=login)
         self._index = self._relay_index(first=0)
         self._gen1: bool | None = None
 
+    def _get(self, path: str) -> dict[str, Any]:
+        try:
+            return _require_object(self._http.get(path), "Shelly")
+        except WeakLoginError as error:
+            raise CredentialsError(
+                f"{error}. If it is a Gen1 plug, set kind: shelly-gen1, which sends the password unencrypted"
+            ) from error
+
     def _is_gen1(self) -> bool:
         if self._gen1 is None:
-            self._gen1 = "gen" not in _require_object(self._http.get("/shelly").body, "Shelly")
+            self._gen1 = "gen" not in self._get("/shelly")
         return self._gen1
 
     def turn(self, *, on: bool) -> None:
@@ -106,22 +122,21 @@ class _Shelly(_Relay):
 
     def status(self) -> _RelayStatus:
         if not self._is_gen1():
-            response = _require_object(self._http.get(f"/rpc/Switch.GetStatus?id={self._index}").body, "Shelly")
-            return _RelayStatus(_parse_state(response.get("output")), parse_number(response.get("apower")))
-        response = _require_object(self._http.get("/status").body, "Shelly")
-        relays = response.get("relays") or []
-        meters = response.get("meters") or []
+            response = self._get(f"/rpc/Switch.GetStatus?id={self._index}")
+            return _RelayStatus(
+                _parse_state(json_text(response, "output")), parse_number(json_text(response, "apower"))
+            )
+        response = self._get("/status")
+        relays = json_list(response, "relays")
         if self._index >= len(relays):
             raise SettingError(f"the plug has {len(relays)} relays, numbered from 0. Correct entity")
-        watts = parse_number(meters[self._index].get("power")) if self._index < len(meters) else None
-        return _RelayStatus(_parse_state(relays[self._index].get("ison")), watts)
+        watts = parse_number(json_text(response, "meters", self._index, "power"))
+        return _RelayStatus(_parse_state(json_text(relays, self._index, "ison")), watts)
 
     def watt_hours(self) -> float | None:
         if not self._is_gen1():
-            response = _require_object(self._http.get(f"/rpc/Switch.GetStatus?id={self._index}").body, "Shelly")
-            return parse_number((response.get("aenergy") or {}).get("total"))
-        meters = _require_object(self._http.get("/status").body, "Shelly").get("meters") or []
-        watt_minutes = parse_number(meters[self._index].get("total")) if self._index < len(meters) else None
+            return parse_number(json_text(self._get(f"/rpc/Switch.GetStatus?id={self._index}"), "aenergy", "total"))
+        watt_minutes = parse_number(json_text(self._get("/status"), "meters", self._index, "total"))
         return None if watt_minutes is None else watt_minutes / 60
 
 
@@ -143,10 +158,10 @@ class _Tasmota(_Relay):
     def _send(self, console_command: str, *, changes_power: bool) -> dict[str, Any]:
         """Run a Tasmota console command and return its response."""
         path = f"/cm?{urlencode({**self._query, 'cmnd': console_command}, quote_via=quote)}"
-        response = _require_object(self._http.request("GET", path, command=changes_power).body, "Tasmota")
-        if "password" in str(response.get("WARNING", "")).lower():
+        response = _require_object(self._http.request("GET", path, command=changes_power), "Tasmota")
+        if "password" in json_text(response, "WARNING").lower():
             raise CredentialsError("Tasmota requires its web password. Check the Secret")
-        if response.get("Command") in {"Unknown", "Error"}:
+        if json_text(response, "Command") in {"Unknown", "Error"}:
             raise CommandRejectedError(f'Tasmota rejected the command "{console_command}"')
         return response
 
@@ -156,10 +171,10 @@ class _Tasmota(_Relay):
 
     def status(self) -> _RelayStatus:
         response = self._send("Status 0", changes_power=False)  # 0 selects all status sections.
-        relays = response.get("StatusSTS") or {}
-        unnumbered_state = relays.get("POWER") if self._index == 1 else None  # A plug with one relay omits the number.
-        state = relays.get(f"POWER{self._index}", unnumbered_state)
-        if state is None:
+        state = json_text(response, "StatusSTS", f"POWER{self._index}")
+        if not state and self._index == 1:
+            state = json_text(response, "StatusSTS", "POWER")  # A plug with one relay omits the number.
+        if not state:
             raise SettingError(f"the plug has no relay {self._index}. Correct entity")
         return _RelayStatus(_parse_state(state), self._meter_value(response, "Power"))
 
@@ -169,12 +184,11 @@ class _Tasmota(_Relay):
 
     def _meter_value(self, status: dict[str, Any], field: str) -> float | None:
         """Return this relay's value of a meter field, or None. A list has one value per relay."""
-        meter = (status.get("StatusSNS") or {}).get("ENERGY") or {}
-        value = meter.get(field)
-        if isinstance(value, list):
-            return parse_number(value[self._index - 1]) if self._index <= len(value) else None
+        meter = json_field(status, "StatusSNS", "ENERGY")
+        if values := json_list(meter, field):
+            return parse_number(json_text(values, self._index - 1))
         # If the plug meters several relays, a single value is their sum and cannot be used for this relay.
-        return None if isinstance(meter.get("Power"), list) else parse_number(value)
+        return None if json_list(meter, "Power") else parse_number(json_text(meter, field))
 
 
 class _HomeAssistant(_Relay):
@@ -196,15 +210,15 @@ class _HomeAssistant(_Relay):
     def _entity_state(self, entity: str) -> tuple[str, str]:
         """Return the entity's state and unit of measurement."""
         try:
-            response = _require_object(self._http.get(f"/api/states/{quote(entity)}").body, "Home Assistant")
+            response = _require_object(self._http.get(f"/api/states/{quote(entity)}"), "Home Assistant")
         except BusyError:
             raise  # A subclass of CommandRejectedError. The caller retries it.
         except CommandRejectedError as error:
             raise SettingError(f"Home Assistant has no {entity} ({error}). Check entity and powerEntity") from error
-        state = str(response.get("state"))
+        state = json_text(response, "state")
         if state in {"unavailable", "unknown"}:
             raise ConnectError(f"Home Assistant reports that {entity} is {state}. Check the plug")
-        return state, str((response.get("attributes") or {}).get("unit_of_measurement"))
+        return state, json_text(response, "attributes", "unit_of_measurement")
 
     def status(self) -> _RelayStatus:
         switch_state, _ = self._entity_state(self._entity)
@@ -228,6 +242,7 @@ class _HomeAssistant(_Relay):
 
 _RELAY_CLASSES: Final[Mapping[PlugKind, type[_Relay]]] = {
     PlugKind.SHELLY: _Shelly,
+    PlugKind.SHELLY_GEN1: _Shelly,
     PlugKind.TASMOTA: _Tasmota,
     PlugKind.HOME_ASSISTANT: _HomeAssistant,
 }
@@ -273,5 +288,5 @@ def _require_object(body: object, vendor: str) -> dict[str, Any]:
     return body
 
 
-def _parse_state(value: object) -> DeviceState:
-    return _STATES.get(str(value).lower(), DeviceState.UNKNOWN)
+def _parse_state(value: str) -> DeviceState:
+    return _STATES.get(value.lower(), DeviceState.UNKNOWN)

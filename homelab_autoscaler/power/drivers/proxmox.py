@@ -20,6 +20,7 @@ from homelab_autoscaler.power.driver import (
     SettingError,
 )
 from homelab_autoscaler.power.http_client import DeviceClient
+from homelab_autoscaler.power.replies import json_field, json_text, known_causes
 
 _STATES: Final = {"running": DeviceState.ON, "stopped": DeviceState.OFF}
 _SHUTDOWN_TIMEOUT: Final = 3600
@@ -44,14 +45,16 @@ class ProxmoxDriver(Driver):
     def read(self) -> DeviceState:
         """Return the VM's state. If the last command's task failed, raise `CommandFailedError` once."""
         if self._task_id:
-            task = self._get_data(f"{self._node_path}/tasks/{quote(self._task_id, safe='')}/status")
+            task = self._get_data(f"{self._node_path}/tasks/{quote(self._task_id, safe='', errors='replace')}/status")
             if task.get("status") == "stopped":  # The task has finished. This is not the state of the VM.
                 self._task_id = ""
-                exit_status = str(task.get("exitstatus"))
+                exit_status = json_text(task, "exitstatus")
                 if exit_status != "OK" and not exit_status.startswith("WARNINGS"):
-                    raise CommandFailedError(f"the Proxmox task failed: {exit_status}")
+                    raise CommandFailedError(
+                        f"the Proxmox task failed{known_causes(exit_status)}. See the tasks of {self._description}"
+                    )
         vm = self._get_data(f"{self._status_path}/current")
-        return _STATES.get(str(vm.get("status")), DeviceState.UNKNOWN)
+        return _STATES.get(json_text(vm, "status"), DeviceState.UNKNOWN)
 
     def power_on(self) -> None:
         """Start the VM."""
@@ -75,17 +78,17 @@ class ProxmoxDriver(Driver):
         self._http.close()
 
     def _send_command(self, command: str, form: dict[str, int]) -> None:
-        body = self._http.request("POST", f"{self._status_path}/{command}", form=form).body
-        self._task_id = str(body.get("data") or "") if isinstance(body, dict) else ""
+        body = self._http.request("POST", f"{self._status_path}/{command}", form=form)
+        self._task_id = json_text(body, "data")
 
     def _get_data(self, path: str) -> dict[str, Any]:
         try:
-            body = self._http.get(path).body
+            body = self._http.get(path)
         except CommandRejectedError as error:
             if "does not exist" in str(error) or "no such" in str(error):
                 raise SettingError(f"{self._description} was not found ({error}). Check node and vmid") from error
             raise
-        data = body.get("data") if isinstance(body, dict) else None
+        data = json_field(body, "data")
         if not isinstance(data, dict):
             raise SettingError("the response is not from Proxmox VE. Check address and its port, usually 8006")
         return data

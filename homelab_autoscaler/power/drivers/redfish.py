@@ -22,8 +22,10 @@ from homelab_autoscaler.power.driver import (
     SettingError,
 )
 from homelab_autoscaler.power.http_client import DeviceClient, basic_auth_header
+from homelab_autoscaler.power.replies import json_field, json_list, json_text
 
 _SYSTEMS: Final = "/redfish/v1/Systems"
+_MAX_PAGES: Final = 16
 _STATES: Final = {
     "On": DeviceState.ON,
     "PoweringOff": DeviceState.ON,
@@ -52,7 +54,7 @@ class RedfishDriver(Driver):
 
     def read(self) -> DeviceState:
         """Return the system's PowerState."""
-        return _STATES.get(str(self._fetch_system().get("PowerState")), DeviceState.UNKNOWN)
+        return _STATES.get(json_text(self._fetch_system(), "PowerState"), DeviceState.UNKNOWN)
 
     def power_on(self) -> None:
         """Send the reset type On or ForceOn."""
@@ -74,23 +76,24 @@ class RedfishDriver(Driver):
         """Request the ComputerSystem resource from the BMC. Only its path is cached."""
         if not self._system_path:
             self._system_path = self._find_system_path()
-        return _require_object(self._http.get(self._system_path).body, self._system_path)
+        return self._get(self._system_path)
 
     def _list_system_paths(self) -> list[str]:
         """Return the paths of all systems of the BMC, following the collection's pagination."""
         paths: list[str] = []
-        page_path: object = _SYSTEMS
-        while isinstance(page_path, str):
+        page_path = _SYSTEMS
+        for _ in range(_MAX_PAGES):
             try:
-                collection = _require_object(self._http.get(page_path).body, page_path)
+                collection = self._get(page_path)
             except BusyError:
                 raise  # A CommandRejectedError too, but the caller retries it.
             except CommandRejectedError as error:
                 raise SettingError(f"no Redfish service was found ({error}). Check address") from error
-            members = collection.get("Members") or []
-            paths += [str(entry["@odata.id"]) for entry in members if isinstance(entry, dict) and "@odata.id" in entry]
-            page_path = collection.get("Members@odata.nextLink")
-        return paths
+            paths += filter(None, (json_text(entry, "@odata.id") for entry in json_list(collection, "Members")))
+            page_path = json_text(collection, "Members@odata.nextLink")
+            if not page_path:
+                return paths
+        raise SettingError(f"the BMC lists more than {_MAX_PAGES} pages of systems. Check address")
 
     def _find_system_path(self) -> str:
         """Return the path of the system that the slot names, or of the BMC's only system."""
@@ -101,40 +104,37 @@ class RedfishDriver(Driver):
         if self._system_id is None and len(paths) == 1:
             return paths[0]
         problem = f'no system "{self._system_id}"' if self._system_id else f"{len(paths)} systems"
-        raise SettingError(f"the BMC has {problem}. Set system to one of {', '.join(paths_by_id) or '(none)'}")
+        raise SettingError(f"the BMC has {problem}. Set system to one of the IDs that it lists at {_SYSTEMS}")
 
     def _reset(self, reset_types: tuple[str, ...]) -> None:
         """Send the first of `reset_types` that the BMC supports. If the BMC lists no types, assume it supports all."""
         system = self._fetch_system()
-        actions = system.get("Actions")
-        action = actions.get("#ComputerSystem.Reset") if isinstance(actions, dict) else None
-        if not isinstance(action, dict) or "target" not in action:
+        action = json_field(system, "Actions", "#ComputerSystem.Reset")
+        target = json_text(action, "target")
+        if not target:
             raise NotSupportedError("the BMC does not support power control of this system. Use another driver")
-        allowed = action.get("ResetType@Redfish.AllowableValues")
-        if allowed is None and "@Redfish.ActionInfo" in action:
-            allowed = self._allowed_reset_types(str(action["@Redfish.ActionInfo"]))
+        allowed = json_list(action, "ResetType@Redfish.AllowableValues")
+        if not allowed and (info_path := json_text(action, "@Redfish.ActionInfo")):
+            allowed = self._allowed_reset_types(info_path)
         reset_type = next((candidate for candidate in reset_types if not allowed or candidate in allowed), None)
         if reset_type is None:
+            usable = [name for name in (*_POWER_ON_TYPES, *_SHUTDOWN_TYPES, *_FORCE_OFF_TYPES) if name in allowed]
             raise NotSupportedError(
-                f"the BMC does not support {reset_types[0]}, only {', '.join(map(str, allowed or ()))}"
+                f"the BMC does not support {reset_types[0]}, only {', '.join(usable) or 'other reset types'}"
             )
         if reset_type == _PUSH_BUTTON and system.get("PowerState") != "On":
             raise BusyError("the power state is changing, so pressing the power button could power the machine on")
-        self._http.request("POST", str(action["target"]), {"ResetType": reset_type})
+        self._http.request("POST", target, {"ResetType": reset_type})
 
-    def _allowed_reset_types(self, path: str) -> list[str] | None:
+    def _allowed_reset_types(self, path: str) -> list[object]:
         """Return the allowed values of ResetType from the ActionInfo resource at `path`."""
-        parameters = _require_object(self._http.get(path).body, path).get("Parameters")
-        if not isinstance(parameters, list):
-            return None
-        for entry in parameters:
-            if isinstance(entry, dict) and entry.get("Name") == "ResetType":
-                values = entry.get("AllowableValues")
-                return values if isinstance(values, list) else None
-        return None
+        for entry in json_list(self._get(path), "Parameters"):
+            if json_text(entry, "Name") == "ResetType":
+                return json_list(entry, "AllowableValues")
+        return []
 
-
-def _require_object(body: object, path: str) -> dict[str, Any]:
-    if not isinstance(body, dict):
-        raise CommandRejectedError(f"the response for {path} is not a JSON object")
-    return body
+    def _get(self, path: str) -> dict[str, Any]:
+        body = self._http.get(path)
+        if not isinstance(body, dict):
+            raise CommandRejectedError("the response of the BMC is not a JSON object")
+        return body

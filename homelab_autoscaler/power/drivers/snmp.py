@@ -27,6 +27,7 @@ from homelab_autoscaler.power.driver import (
     SettingError,
     UnconfirmedError,
 )
+from homelab_autoscaler.power.replies import describe_error
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -37,6 +38,9 @@ _PERMISSION_ERRORS: Final = frozenset({4, 6, 16, 17})
 """The SNMP errors readOnly, noAccess, authorizationError and notWritable."""
 _NO_SUCH_NAME: Final = 2
 """The SNMP error noSuchName, which means that the OID is unknown."""
+_GENERAL_ERROR, _LAST_ERROR = 5, 18
+"""The SNMP error genErr, which also stands for undefined errors, and the highest error in RFC 3416."""
+_INTEGER_LIMIT: Final = 2**32
 _LOGIN_ERRORS: Final = (
     errind.UnknownUserName,
     errind.WrongDigest,
@@ -157,13 +161,13 @@ class SnmpDriver(Driver):
 
 
 class _SnmpClient:
-    """A blocking pysnmp client. It uses v2c if the Secret has a community, and otherwise v3 with SHA-1 and AES-128."""
+    """A blocking pysnmp client. It uses v3 with SHA-1 and AES-128, or v2c if the Secret has only a community."""
 
     def __init__(self, settings: Snmp, context: DriverContext) -> None:
         self._host = settings.address
         self._port = settings.port
         community = context.optional_secret(settings.secret_name, "community")
-        if community is not None:
+        if community is not None and context.optional_secret(settings.secret_name, "authPassword") is None:
             self._login = hlapi.CommunityData("pdu", community)  # "pdu" only names the entry inside pysnmp.
         else:
             self._login = hlapi.UsmUserData(
@@ -188,16 +192,21 @@ class _SnmpClient:
         try:
             failure, status, _, bindings = self._runner.run(self._send(oid, value))
         except (OSError, PySnmpError) as error:
-            raise ConnectError(f"no SNMP response from {address} ({error}). Check address and the network") from error
+            raise ConnectError(
+                f"no SNMP response from {address} ({describe_error(error)}). Check address and the network"
+            ) from None
         if isinstance(failure, _LOGIN_ERRORS):
-            raise CredentialsError(f"the PDU rejected the login ({failure}). Check the Secret, and enable SHA and AES")
+            raise CredentialsError(
+                f"the PDU rejected the login ({type(failure).__name__}). Check the Secret, and enable SHA and AES"
+            )
         if failure:
             # A PDU does not respond to a wrong community, so that looks the same as a network problem.
             hint = ", and the community in the Secret" if isinstance(self._login, hlapi.CommunityData) else ""
-            raise ConnectError(f"no SNMP response from {address} ({failure}). Check address and the network{hint}")
+            cause = type(failure).__name__
+            raise ConnectError(f"no SNMP response from {address} ({cause}). Check address and the network{hint}")
         result = bindings[0][1] if bindings else None  # Each binding is a pair of OID and value.
-        number = int(result) if isinstance(result, Integer) else None
-        return int(status), number
+        number = int(result) if isinstance(result, Integer) and abs(int(result)) < _INTEGER_LIMIT else None
+        return int(status) if 0 <= int(status) <= _LAST_ERROR else _GENERAL_ERROR, number
 
     async def _send(self, oid: str, value: int | None) -> Any:
         loop = asyncio.get_running_loop()

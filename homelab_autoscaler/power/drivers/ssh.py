@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import errno
 import os
-import re
 import socket
 from contextlib import suppress
 from typing import ClassVar, Final
@@ -27,18 +26,13 @@ from homelab_autoscaler.power.driver import (
     DriverContext,
     SettingError,
 )
+from homelab_autoscaler.power.replies import describe_error, known_causes
 
 _SELECT_POWER_OFF: Final = (
     "if command -v systemctl >/dev/null; then set -- systemctl poweroff; else set -- poweroff; fi"
 )
 _POWER_OFF_COMMAND: Final = f"""sh -c '{_SELECT_POWER_OFF}; [ "$(id -u)" = 0 ] || set -- sudo -n "$@"; exec "$@"'"""
 """The default command: `systemctl poweroff`, or `poweroff` without systemd. It uses sudo unless the user is root."""
-_CHECK_POWER_OFF_COMMAND: Final = f"""sh -c '{_SELECT_POWER_OFF}; [ "$(id -u)" = 0 ] || exec sudo -n -l -- "$@"'"""
-"""Asks sudo whether it permits the default command. With `-l`, sudo does not run the command."""
-_SIMPLE_SUDO_COMMAND: Final = re.compile(r"sudo +(?:-n +)?(?P<command>[\w/][\w/.@=+: -]*)", re.ASCII)
-"""Matches one command that runs through sudo and has no shell syntax, so that it can be passed to `sudo -l`."""
-_KEY_OPTIONS: Final = re.compile(r": key options:(?P<options>.*)")
-"""Matches the debug message in which OpenSSH lists the options of the key in authorized_keys after a login."""
 _CONNECT_TIMEOUT: Final = 5.0
 _LOGIN_TIMEOUT: Final = 15.0
 _COMMAND_TIMEOUT: Final = 60.0
@@ -46,7 +40,7 @@ _HOST_KEY_TIMEOUT: Final = 15.0
 _NOT_RUN_CODES: Final = frozenset({126, 127})
 """Exit codes with which a shell reports that it could not run the command."""
 _NO_RESPONSE_ERRNOS: Final = frozenset({errno.EHOSTUNREACH, errno.ETIMEDOUT, errno.EHOSTDOWN})
-_MAX_EXCERPT_LENGTH: Final = 120
+_KEPT_STDERR_BYTES: Final = 4096
 
 
 class SshDriver(Driver):
@@ -77,7 +71,6 @@ class SshDriver(Driver):
         os.environ.setdefault("HOME", "/nonexistent")
         self._loop = asyncio.Runner()
         self._connection: asyncssh.SSHClientConnection | None = None
-        self._client = _KeyOptionsClient()
         self._command_sent = False
 
     def read(self) -> DeviceState:
@@ -99,56 +92,18 @@ class SshDriver(Driver):
         return DeviceState.ON
 
     def check(self, state: DeviceState) -> str:
-        """Ask sudo whether it permits the command, if that is safe.
+        """Report the login, without opening a session.
 
-        A server with a forced command runs it for every session, whatever the client requests, and that command usually
-        powers off. A session is therefore opened only if both kinds of forced command are ruled out: the one in
-        authorized_keys by the server's list of key options, and `ForceCommand`, which a client cannot see, by the
-        user's `checkSudo` setting.
+        A server with a forced command runs it for every session, whatever the client requests, and that command may
+        power off. A client cannot detect `ForceCommand` in sshd_config, so no command is safe to run.
         """
         del state
         settings = self._settings
         logged_in = f"logged in to {settings.host} as {settings.user}"
         if not settings.command and settings.user == "root":
             return logged_in
-        sudo_check = _sudo_check_command(settings.command)
-        key_options = self._loop.run(self._read_key_options())
-        if key_options is not None and "command" in key_options:
-            skipped_because = "the forced command of the key cannot be checked without running it"
-        elif sudo_check is None:
-            skipped_because = "a custom command cannot be checked without running it"
-        elif not settings.check_sudo:
-            skipped_because = "sudo was not checked, because ssh.checkSudo is not set"
-        elif key_options is None:
-            skipped_because = "sudo was not checked, because the server does not report forced commands"
-        else:
-            self._check_sudo(sudo_check)
-            return f"{logged_in}, and sudo permits the command"
         self.context.probe_incomplete = True
-        return f"{logged_in}, but {skipped_because}"
-
-    async def _read_key_options(self) -> set[str] | None:
-        assert self._connection is not None, "`read` has logged in"
-        # OpenSSH lists the key options after the login, before its next reply. This request only provokes a reply.
-        with suppress(asyncssh.Error, OSError):
-            async with asyncio.timeout(_LOGIN_TIMEOUT):
-                await self._connection.open_unix_connection("/dev/null")
-        return self._client.key_options
-
-    def _check_sudo(self, sudo_check: str) -> None:
-        assert self._connection is not None, "`read` has logged in"
-        user = self._settings.user
-        try:
-            result = self._loop.run(_execute(self._connection, sudo_check, _LOGIN_TIMEOUT))
-        except (asyncssh.Error, OSError, CommandFailedError) as error:
-            raise CommandRejectedError(f"{self._address} did not run `sudo -l` for {user}. Check its shell") from error
-        if result.exit_status != 0:
-            error_lines = str(result.stderr or "").strip().splitlines()
-            detail = f" ({self._excerpt(error_lines[-1])})" if error_lines else ""
-            raise CommandRejectedError(
-                f"sudo on {self._settings.host} does not let {user} run the command without a password{detail}. Add a "
-                f"rule to /etc/sudoers.d, for example: {user} ALL=(root) NOPASSWD: /usr/bin/systemctl poweroff"
-            )
+        return f"{logged_in}, but did not run the command"
 
     def power_on(self) -> None:
         """Run the command on the other host that controls the machine."""
@@ -181,12 +136,12 @@ class SshDriver(Driver):
             return await asyncssh.connect(
                 self._settings.host,
                 self._settings.port,
-                client_factory=lambda: self._client,
                 username=self._settings.user,
                 client_keys=[self._key],
                 known_hosts=([self._host_key], [], []),  # Trusted keys, trusted CAs and revoked keys.
                 config=None,
                 agent_path=None,
+                compression_algs=None,  # asyncssh would decompress a packet without a size limit.
                 preferred_auth="publickey",
                 connect_timeout=_LOGIN_TIMEOUT,
             )
@@ -201,12 +156,12 @@ class SshDriver(Driver):
                 f"~/.ssh/authorized_keys of the user {self._settings.user}"
             ) from error
         except (OSError, asyncssh.Error) as error:
-            detail = self._excerpt(f"{type(error).__name__}: {error}")
-            raise ConnectError(f"the SSH login to {self._address} failed ({detail}). Check its sshd log") from error
+            detail = describe_error(error)
+            raise ConnectError(f"the SSH login to {self._address} failed ({detail}). Check its sshd log") from None
 
     def _connection_error(self, error: Exception) -> ConnectError:
         """Classify a failed connection. No response suggests that the machine is off. A refusal shows that it is on."""
-        detail = self._excerpt(f"{type(error).__name__}: {error}")
+        detail = describe_error(error)
         no_response = isinstance(error, TimeoutError) or (
             isinstance(error, OSError) and error.errno in _NO_RESPONSE_ERRNOS
         )
@@ -214,9 +169,6 @@ class SshDriver(Driver):
         return error_class(
             f"cannot connect to {self._address} ({detail}). Check host, port and the Helm value networkPolicy.jobEgress"
         )
-
-    def _excerpt(self, text: str) -> str:
-        return self.context.redactor.excerpt(text, _MAX_EXCERPT_LENGTH)
 
     def _probe_port(self) -> DeviceState:
         """Return ON if the port accepts a TCP connection. Otherwise raise `ConnectError`."""
@@ -232,22 +184,20 @@ class SshDriver(Driver):
         try:
             # A command on another host may wait for the machine, so only the Job's timeout limits it.
             max_seconds = None if self._settings.other_host else _COMMAND_TIMEOUT
-            result = self._loop.run(_execute(connection, command, max_seconds))
-        except asyncssh.ChannelOpenError as error:
+            status, stderr = self._loop.run(_execute(connection, command, max_seconds))
+        except asyncssh.ChannelOpenError:
             self._command_sent = False
             raise CommandRejectedError(
-                f"{self._address} denied a session for {self._settings.user} ({error.reason})"
-            ) from error
+                f"{self._address} denied a session for {self._settings.user}. Check its sshd log"
+            ) from None
         except (asyncssh.Error, OSError) as error:
             if self._settings.other_host:
                 raise CommandFailedError(f"{self._address} did not report the exit code of the command") from error
             return  # A system that shuts down may close the connection before it sends the exit status.
-        self._check_exit_status(result)
+        self._check_exit_status(status, stderr)
 
-    def _check_exit_status(self, result: asyncssh.SSHCompletedProcess) -> None:
+    def _check_exit_status(self, status: int | None, stderr: str) -> None:
         """Raise `CommandRejectedError` if the command had no effect, or `CommandFailedError` if it may have had one."""
-        # asyncssh reports -1 if a signal killed the command, which is what a system that shuts down does.
-        status = None if result.exit_status == -1 else result.exit_status
         if status == 0:
             return
         if status is None and not self._settings.other_host:
@@ -255,34 +205,22 @@ class SshDriver(Driver):
         detail = f"the command on {self._address} " + (
             "returned no exit code" if status is None else f"exited with code {status}"
         )
-        error_lines = str(result.stderr or "").strip().splitlines()
-        if error_lines:
-            detail += f": {self._excerpt(error_lines[-1])}"
+        detail += known_causes(stderr)
         # The default command has no effect if it fails. A custom command may have failed halfway.
         if status in _NOT_RUN_CODES or not self._settings.command:
             self._command_sent = False
             raise CommandRejectedError(f"{detail}. Check the sudo rules and permissions of {self._settings.user}")
-        raise CommandFailedError(detail)
+        raise CommandFailedError(f"{detail}. Run it on that host to see its output")
 
 
-class _KeyOptionsClient(asyncssh.SSHClient):
-    """Records the options of the key in authorized_keys. They stay None if the server does not list them."""
+class _Session(asyncssh.SSHClientSession[bytes]):
+    """Keeps the end of a command's stderr, and discards all other output."""
 
-    def __init__(self) -> None:
-        self.key_options: set[str] | None = None
+    stderr = b""
 
-    def debug_msg_received(self, msg: str, lang: str, always_display: bool) -> None:  # noqa: FBT001 - asyncssh's API
-        del lang, always_display
-        if match := _KEY_OPTIONS.search(msg):
-            self.key_options = {*(self.key_options or ()), *match["options"].split()}
-
-
-def _sudo_check_command(command: str) -> str | None:
-    """Return a command that asks sudo whether it permits `command` ("" for the default). None if there is none."""
-    if not command:
-        return _CHECK_POWER_OFF_COMMAND
-    match = _SIMPLE_SUDO_COMMAND.fullmatch(command.strip())
-    return f"sudo -n -l -- {match['command']}" if match else None
+    def data_received(self, data: bytes, datatype: asyncssh.DataType) -> None:
+        if datatype == asyncssh.EXTENDED_DATA_STDERR:
+            self.stderr = (self.stderr + data)[-_KEPT_STDERR_BYTES:]
 
 
 class _NoResponseError(ConnectError):
@@ -291,15 +229,22 @@ class _NoResponseError(ConnectError):
 
 async def _execute(
     connection: asyncssh.SSHClientConnection, command: str, max_seconds: float | None
-) -> asyncssh.SSHCompletedProcess:
+) -> tuple[int | None, str]:
+    """Run a command. Return its exit status, or None if it has none, and the end of its stderr."""
     try:
         async with asyncio.timeout(_COMMAND_TIMEOUT):  # asyncssh's own timeout starts only once the command is running.
-            process: asyncssh.SSHClientProcess[str] = await connection.create_process(command, stdin=asyncssh.DEVNULL)
+            channel, session = await connection.create_session(_Session, command, encoding=None)
     except TimeoutError as error:
         raise CommandFailedError(
             "the login succeeded, but the host did not acknowledge the command. Check the machine"
         ) from error
-    return await process.wait(check=False, timeout=max_seconds)
+    with suppress(BrokenPipeError):  # The command has already ended.
+        channel.write_eof()
+    await asyncio.wait_for(channel.wait_closed(), max_seconds)
+    assert isinstance(session, _Session)
+    status = channel.get_exit_status()
+    # asyncssh reports -1 if a signal killed the command, which is what a system that shuts down does.
+    return None if status == -1 else status, session.stderr.decode("utf-8", "replace")
 
 
 def fetch_host_key(host: str, port: int) -> str:

@@ -30,6 +30,7 @@ from homelab_autoscaler.power.driver import (
     SettingError,
     UnconfirmedError,
 )
+from homelab_autoscaler.power.replies import known_causes
 from homelab_autoscaler.power.tls import ConnectionLostError, context_for_ca, unary_call
 
 if TYPE_CHECKING:
@@ -40,7 +41,6 @@ if TYPE_CHECKING:
 _PORT: Final = 50000
 _CONNECT_TIMEOUT: Final = 10.0
 _CALL_TIMEOUT: Final = 10.0
-_MAX_EXCERPT_LENGTH: Final = 200
 _SERVICE: Final = "/machine.MachineService"
 _SHUTDOWN_ROLES: Final = frozenset({"os:operator", "os:admin"})
 _PERMISSION_CODES: Final = frozenset({grpc.StatusCode.PERMISSION_DENIED, grpc.StatusCode.UNAUTHENTICATED})
@@ -132,7 +132,7 @@ class TalosDriver(Driver):
                 unary_call(connection, path, request.SerializeToString(), metadata=metadata, timeout=_CALL_TIMEOUT)
         except (grpc.RpcError, ConnectionLostError) as error:
             if isinstance(error, grpc.RpcError) and error.code() not in _NO_RESPONSE_CODES:
-                raise self._translate_error(error, is_power_command=is_power_command) from error
+                raise self._translate_error(error, is_power_command=is_power_command) from None
             if is_power_command:
                 # The command may have been delivered, so do not repeat it through the next endpoint.
                 raise UnconfirmedError(f"{endpoint} did not respond to the command") from error
@@ -146,17 +146,17 @@ class TalosDriver(Driver):
     def _translate_error(self, error: grpc.RpcError, *, is_power_command: bool) -> PowerError:
         status = error.code()
         status_text = status.name.lower().replace("_", " ")
-        detail = self.context.redactor.excerpt(f"{status_text}: {error.details()}", _MAX_EXCERPT_LENGTH)
+        detail = status_text + known_causes(error.details() or "")
         if status in _PERMISSION_CODES:
-            return CredentialsError(f"Talos denied the request ({detail}). The certificate needs the role os:operator")
+            return CredentialsError(f"Talos denied the request: {detail}. The certificate needs the role os:operator")
         if status is grpc.StatusCode.UNAVAILABLE and self._settings.endpoints:
-            message = f"{self._settings.node} does not respond to the endpoint ({detail})"
+            message = f"{self._settings.node} does not respond to the endpoint: {detail}"
             if is_power_command:
                 return UnconfirmedError(message)
             if "connection refused" in detail:
                 return ConnectError(message)  # The machine's kernel responded, so the machine is not off.
             return _NoResponseError(message)
-        return CommandRejectedError(f"Talos rejected the request ({detail})")
+        return CommandRejectedError(f"Talos rejected the request: {detail}. See `talosctl dmesg`")
 
 
 class _EndpointDownError(ConnectError):

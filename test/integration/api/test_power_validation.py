@@ -60,6 +60,7 @@ def power_spec(shutdown, startup=None):
             "requires entity and secretName",
         ),
         (power_spec({"mqtt": {**MQTT, "broker": "10.0.0.5"}}), "mqtt.broker", "use mqtts://HOST"),
+        (power_spec({"mqtt": {**MQTT, "caSecretName": "ca", "cutRunning": True}}), "mqtt", "no effect without TLS"),
         (power_spec({"ssh": SSH, "ipmi": IPMI}), "spec.power.shutdown", "set exactly one of"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",

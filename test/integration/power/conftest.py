@@ -1,8 +1,6 @@
 """Runs power requests in the test process against simulated devices."""
 
-import logging
 import time
-import traceback
 
 import pytest
 
@@ -35,12 +33,10 @@ class SkippingClock:
 
 
 class JobRunner:
-    """Runs power requests and checks that no Secret value appears in their output."""
+    """Runs power requests and checks that no Secret value appears in their messages."""
 
-    def __init__(self, folder, capfd, caplog):
+    def __init__(self, folder):
         self._folder = folder
-        self._capfd = capfd
-        self._caplog = caplog
         self.clock = SkippingClock()
         self.messages = []
         self.secrets = set()
@@ -67,26 +63,14 @@ class JobRunner:
         return code
 
     def assert_no_secret_leaked(self):
-        """Assert that no Secret value is in any message, traceback, log or output stream."""
-        out, err = self._capfd.readouterr()
-        everything = "\n".join([*self.messages, out, err, self._caplog.text])
+        """Assert that no Secret value is in any message. A Job discards all other output."""
+        everything = "\n".join(self.messages)
         assert [secret for secret in self.secrets if "-----" not in secret and secret in everything] == []
 
 
 @pytest.fixture
-def runner(tmp_path, capfd, caplog, monkeypatch):
-    caplog.set_level(logging.INFO)
-    job_runner = JobRunner(tmp_path, capfd, caplog)
-    step = run._run_step
-
-    def recorded(*arguments):
-        try:
-            return step(*arguments)
-        except Exception as error:
-            job_runner.messages += traceback.format_exception(error)
-            raise
-
-    monkeypatch.setattr(run, "_run_step", recorded)
+def runner(tmp_path, monkeypatch):
+    job_runner = JobRunner(tmp_path)
     # A short timeout is safe, because the kernel accepts connections even when the host is under load.
     monkeypatch.setattr(ssh, "_CONNECT_TIMEOUT", 0.2)
     monkeypatch.setattr(talos, "_CONNECT_TIMEOUT", 0.2)

@@ -1,6 +1,7 @@
 """Behaviour that every power driver must have."""
 
 import pytest
+from devices.hostile import ECHOING_DEVICES, leaked
 from devices.http import HomeAssistant, Proxmox, Redfish, Shelly, ShellyGen1, Tasmota
 from devices.ipmi import IpmiBmc
 from devices.mqtt import MqttPlug
@@ -10,6 +11,7 @@ from devices.ssh import SshMachine
 from devices.talos import TalosMachine
 
 from homelab_api.driver_catalog import DRIVERS
+from homelab_autoscaler.power import switching
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.drivers import snmp, talos
 from homelab_autoscaler.power.request import Action
@@ -27,6 +29,7 @@ DEVICES = [
 def test_every_driver_is_covered():
     tried = {getattr(entry, "values", [entry])[0].driver for entry in DEVICES}
     assert tried >= DRIVERS.keys() - {"wakeOnLan"}, "wakeOnLan cannot confirm a result and is tested separately"
+    assert {kind.driver for kind in ECHOING_DEVICES} == tried
 
 
 @pytest.fixture(params=DEVICES, ids=lambda kind: kind.__name__)
@@ -80,3 +83,18 @@ def test_ignored_command_is_reported_as_unconfirmed(runner, device, action):
 def test_rejected_command_is_reported_as_rejected(runner, device, action):
     device.machine.rejects_commands = True
     assert runner.switch(device, action) is ExitCode.REJECTED, runner.messages
+
+
+@pytest.mark.requirement("SEC-701")
+@pytest.mark.parametrize("kind", ECHOING_DEVICES, ids=lambda kind: kind.__name__)
+def test_driver_quotes_nothing_from_a_device_that_echoes_its_credentials(runner, tmp_path, monkeypatch, kind):
+    monkeypatch.setattr(switching, "INITIAL_READ_TIMEOUT", 0)
+    monkeypatch.setattr(switching, "POLL_INTERVAL", 60)
+    with kind(tmp_path) as device:
+        if device.driver == "talos":
+            monkeypatch.setattr(talos, "_PORT", device.port)
+        for device.place in kind.places:
+            device.machine.on = device.off_only
+            for action in (Action.QUERY, Action.OFF if device.off_only else Action.ON):
+                runner.switch(device, action)
+                assert leaked(runner.messages[-1]) == [], device.place

@@ -2,6 +2,7 @@
 
 import pwd
 
+import pytest
 from devices.http import HomeAssistant, Proxmox, Redfish, Shelly
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
@@ -33,11 +34,11 @@ def test_redfish_without_graceful_shutdown_forces_off_only_if_allowed(runner, tm
         assert bmc.commands() == ["off"]
 
 
-def test_redfish_error_includes_the_message_from_the_bmc(runner, tmp_path):
+def test_redfish_error_names_a_standard_message_of_the_bmc(runner, tmp_path):
     with Redfish(tmp_path) as bmc:
         bmc.machine.rejects_commands = True
         runner.switch(bmc, Action.ON)
-        assert "returned HTTP 400: The lid is open." in runner.messages[-1]
+        assert "returned HTTP 400 (ResourceInStandby)" in runner.messages[-1]
 
 
 def test_redfish_command_with_a_lost_response_is_not_repeated(runner, tmp_path):
@@ -59,7 +60,10 @@ def test_redfish_follows_pagination_and_trailing_slash_redirects(runner, tmp_pat
 
     with Chassis(tmp_path) as bmc:
         assert runner.switch(bmc, Action.ON) is ExitCode.SETTING
-        assert "the BMC has 2 systems. Set system to one of 0, 1" in runner.messages[-1]
+        assert (
+            "the BMC has 2 systems. Set system to one of the IDs that it lists at /redfish/v1/Systems"
+            in runner.messages[-1]
+        )
         assert runner.switch(bmc, Action.ON, system="1") is ExitCode.DONE, runner.messages
 
 
@@ -80,7 +84,7 @@ def test_proxmox_reports_a_failed_task_and_an_unknown_vm(runner, tmp_path):
         host.machine.ignores_commands = True
         host.failure = "volume 'local:101/disk.qcow2' does not exist"
         assert runner.switch(host, Action.ON) is ExitCode.UNCONFIRMED
-        assert "the Proxmox task failed: volume 'local:101/disk.qcow2' does not exist" in runner.messages[-1]
+        assert "the Proxmox task failed (does not exist). See the tasks of virtual machine 101" in runner.messages[-1]
         assert runner.switch(host, Action.ON, vmid=102) is ExitCode.SETTING
         assert "virtual machine 102 on node pve1 was not found" in runner.messages[-1]
 
@@ -120,9 +124,10 @@ def test_ssh_command_on_another_host_powers_the_machine_on(runner, tmp_path):
         assert host.received_commands == ["virsh start rack-1"]
         host.machine.rejects_commands = True
         assert runner.switch(host, Action.ON, otherHost=True, command="virsh start rack-1") is ExitCode.UNCONFIRMED
-        assert "exited with code 1: sudo: a password is required" in runner.messages[-1]
+        assert "exited with code 1 (a password is required)" in runner.messages[-1]
 
 
+@pytest.mark.requirement("SEC-707")
 def test_ssh_rejects_a_host_with_a_different_key(runner, tmp_path):
     with SshMachine(tmp_path) as host:
         result = CliRunner().invoke(app, ["hostkey", "127.0.0.1", "--port", str(host.port)])

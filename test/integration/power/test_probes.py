@@ -1,11 +1,15 @@
 """A probe checks that a power command would work, and never sends one."""
 
+import re
+import shlex
+
 import pytest
 from devices.http import Redfish
 from devices.openssh import OpenSshMachine
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
 
+from homelab_autoscaler.install.machine_setup import ssh_commands
 from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import DriverContext, ExitCode
 from homelab_autoscaler.power.drivers import talos
@@ -24,21 +28,12 @@ def probe_device(runner, device, secrets=None, **settings):
 
 @pytest.mark.partners
 @pytest.mark.parametrize("command", ["", "sudo -n systemctl suspend", "halt"])
-@pytest.mark.parametrize("check_sudo", [False, True])
-def test_probe_does_not_trigger_the_forced_command_of_a_key(runner, tmp_path, command, check_sudo):
-    with OpenSshMachine(tmp_path) as host:
-        code, message = probe_device(runner, host, user="nobody", command=command, checkSudo=check_sudo)
+@pytest.mark.parametrize("forced_by", ["authorized_keys", "sshd_config"])
+def test_probe_does_not_trigger_a_forced_command(runner, tmp_path, command, forced_by):
+    with OpenSshMachine(tmp_path, forced_by) as host:
+        code, message = probe_device(runner, host, user="nobody", command=command)
         assert (code, host.commands()) == (ExitCode.DONE, []), message
         assert INCOMPLETE_MARKER in message
-
-
-@pytest.mark.partners
-@pytest.mark.parametrize("user", ["root", "nobody"])
-def test_probe_does_not_trigger_force_command_by_default(runner, tmp_path, user):
-    with OpenSshMachine(tmp_path, forced_by="sshd_config") as host:
-        code, message = probe_device(runner, host, user=user)
-        assert (code, host.commands()) == (ExitCode.DONE, []), message
-        assert (INCOMPLETE_MARKER in message) == (user != "root")
 
 
 @pytest.mark.partners
@@ -49,42 +44,13 @@ def test_probe_reports_a_key_that_is_not_authorized(runner, tmp_path):
     assert "authorized_keys" in message
 
 
-@pytest.mark.partners
-@pytest.mark.parametrize(
-    ("command", "rule", "expected"),
-    [
-        ("", "NOPASSWD: {bin}/systemctl poweroff", ExitCode.DONE),
-        ("", "NOPASSWD: {bin}/systemctl suspend", ExitCode.REJECTED),
-        ("", "ALL", ExitCode.REJECTED),
-        ("sudo -n systemctl suspend", "NOPASSWD: {bin}/systemctl suspend", ExitCode.DONE),
-        ("sudo -n systemctl suspend", "NOPASSWD: {bin}/systemctl poweroff", ExitCode.REJECTED),
-    ],
-)
-def test_probe_asks_sudo_without_running_the_command(runner, tmp_path, command, rule, expected):
-    with OpenSshMachine(tmp_path, forced_by=None, sudo_rule=rule) as host:
-        code, message = probe_device(runner, host, user="nobody", command=command, checkSudo=True)
-        assert (code, host.commands()) == (expected, []), message
-        assert INCOMPLETE_MARKER not in message
-        assert ("/etc/sudoers.d" in message) == (expected is ExitCode.REJECTED)
-        # The probe must predict the real command.
-        real_code = runner.switch(host, Action.OFF, user="nobody", command=command)
-        assert (real_code is ExitCode.DONE) == bool(host.commands()) == (expected is ExitCode.DONE), runner.messages
-
-
-@pytest.mark.partners
-@pytest.mark.parametrize("command", ["sudo true; sudo systemctl poweroff", "sudo true\nsudo systemctl poweroff"])
-def test_probe_does_not_pass_shell_syntax_to_the_host(runner, tmp_path, command):
-    with OpenSshMachine(tmp_path, forced_by=None, sudo_rule="NOPASSWD: ALL") as host:
-        code, message = probe_device(runner, host, user="nobody", command=command, checkSudo=True)
-        assert (code, host.commands()) == (ExitCode.DONE, []), message
-        assert INCOMPLETE_MARKER in message
-
-
-def test_probe_opens_no_session_on_a_server_that_does_not_list_key_options(runner, tmp_path):
+@pytest.mark.parametrize("user", ["root", "admin"])
+@pytest.mark.requirement("SEC-708")
+def test_probe_opens_no_session(runner, tmp_path, user):
     with SshMachine(tmp_path) as host:
-        code, message = probe_device(runner, host, user="admin", checkSudo=True)
+        code, message = probe_device(runner, host, user=user)
         assert (code, host.received_commands) == (ExitCode.DONE, [])
-        assert INCOMPLETE_MARKER in message
+        assert (INCOMPLETE_MARKER in message) == (user != "root")
 
 
 def test_probe_names_a_missing_secret_or_key(runner, tmp_path):
@@ -115,3 +81,23 @@ def test_talos_probe_checks_the_role_of_the_certificate(runner, tmp_path, monkey
         monkeypatch.setattr(talos, "_PORT", machine.port)
         code, message = probe_device(runner, machine)
         assert (code, machine.commands()) == (expected, []), message
+
+
+@pytest.mark.partners
+@pytest.mark.requirement("SEC-708")
+@pytest.mark.parametrize("user", ["root", "nobody"])
+def test_key_from_init_can_only_power_off(runner, tmp_path, user):
+    with OpenSshMachine(tmp_path, forced_by=None, sudo_rule="NOPASSWD: {bin}/systemctl poweroff") as host:
+        setup = ssh_commands({"user": user}, (tmp_path / "user.pub").read_text().strip())
+        (line,) = shlex.split(re.search(r"(?m)^key=(.*)", setup)[1])
+        (tmp_path / "allowed").write_text(f"{line}\n")
+        for command in ("touch /mnt/shell", "ssh other-host systemctl poweroff"):
+            assert runner.switch(host, Action.OFF, user=user, command=command) is ExitCode.REJECTED
+            assert "(this key can only power off)" in runner.messages[-1]
+        assert host.commands() == []
+        command = "touch /mnt/shell; set -- systemctl poweroff"
+        (tmp_path / "ignores_commands").touch()
+        runner.switch(host, Action.ON, user=user, command=command, otherHost=True)
+        assert not (tmp_path / "shell").exists()
+        runner.switch(host, Action.OFF, user=user)
+        assert host.commands() == ["off", "off"], runner.messages

@@ -83,11 +83,9 @@ def main(bmc, capsys):
     def call(request, *, released="lease/1/claim", **options):
         variables, message = environment(bmc, **{ENV_REQUEST: request, ENV_UNSUSPEND_TOKEN: released})
         handlers = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGINT)}
-        streams = sys.stdout, sys.stderr
         try:
-            code = run.main(variables, **options)
+            code = run.main(variables, sys.stdout, **options)
         finally:
-            sys.stdout, sys.stderr = streams
             for number, handler in handlers.items():
                 signal.signal(number, handler)
         assert capsys.readouterr().out == message.read_text() + "\n"

@@ -1,16 +1,12 @@
 """Requests that the drivers send and their handling of each response, checked against scripted loopback servers."""
 
 import contextlib
-import hashlib
-import hmac
-import json
 import socket
 import socketserver
-import threading
 
 import pytest
-from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
-from devices.http import PASSWORD, HttpDevice
+from devices.http import PASSWORD
+from devices.scripted import ScriptedServer, ipmi_bmc, serving
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
 from pyasn1.codec.ber import decoder, encoder
@@ -47,32 +43,6 @@ def assert_result(actual, expected):
         assert str(actual).startswith(f"{kind}: ") and message in actual, actual  # noqa: PT018
     else:
         assert actual == expected
-
-
-class ScriptedServer(HttpDevice):
-    """Serves `pages`: the end of a URL maps to a body, to (status, body, *headers), or to None to disconnect."""
-
-    def __init__(self, pages):
-        super().__init__(None)
-        self.pages = pages
-        self.bodies = []
-        self.logins = []
-
-    def serve(self, request, method):
-        body = request.rfile.read(int(request.headers.get("Content-Length", 0))).decode()
-        if method == "POST":
-            self.bodies.append(body)
-        self.logins.append(request.headers.get("Authorization"))
-        page = next((page for end, page in self.pages.items() if (request.path + body).endswith(end)), (404, ""))
-        request.close_connection = page is None
-        if page is not None:
-            status, content, *headers = page if isinstance(page, tuple) else (200, page)
-            data = (content if isinstance(content, str) else json.dumps(content)).encode()
-            request.send_response(status)
-            for header in (*headers, ("Content-Length", len(data))):
-                request.send_header(*header)
-            request.end_headers()
-            request.wfile.write(data)
 
 
 def system(power="On", **reset):
@@ -116,13 +86,13 @@ ALL_READINGS = "read watts watt_hours"
 @pytest.mark.parametrize(
     ("device", "pages", "methods", "expected"),
     [
-        (VM, {"": (500, "  busy\nnow")}, "read", "BusyError: returned HTTP 500: busy now"),
-        (VM, {"": (502, " <html>")}, "read", "BusyError: returned HTTP 502: Bad Gateway"),
-        (VM, {"": (500, {"errors": "locked"})}, "power_on", "CommandRejectedError: returned HTTP 500: locked"),
-        (VM, {"": (409, {"error": "locked"})}, "power_on", "BusyError: returned HTTP 409: locked"),
-        (VM, {"": (300, [])}, "read", "CommandRejectedError: returned HTTP 300: Multiple Choices"),
+        (VM, {"": (500, "  busy\nnow")}, "read", "BusyError: returned HTTP 500. See the device's log"),
+        (VM, {"": (502, " <html>")}, "read", "BusyError: returned HTTP 502."),
+        (VM, {"": (500, {"errors": "locked"})}, "power_on", "CommandRejectedError: returned HTTP 500 (locked)"),
+        (VM, {"": (409, {"error": "locked"})}, "power_on", "BusyError: returned HTTP 409 (locked)"),
+        (VM, {"": (300, [])}, "read", "CommandRejectedError: returned HTTP 300. Check address"),
         (VM, {"": (403, "")}, "read", "CredentialsError: (HTTP 403)"),
-        (VM, {"": None}, "read", "ConnectError: (ProtocolError"),
+        (VM, {"": None}, "read", "ConnectError: (ProtocolError (closed connection without response)"),
         (VM, {"": None}, "power_on", "UnconfirmedError: did not respond to the command"),
         (VM, MOVED, "read", ["off"]),
         (VM, MOVED, "power_on", "CommandRejectedError: returned HTTP 301"),
@@ -136,7 +106,7 @@ ALL_READINGS = "read watts watt_hours"
         (("redfish", {"system": "1"}), system("PoweringOn"), "read", ["off"]),
         (("redfish", {"system": "2"}), system(), "read", 'SettingError: no system "2"'),
         (BMC, {"": "text"}, "read", "SettingError: no Redfish service was found"),
-        (BMC, {"": {}}, "read", "SettingError: 0 systems. Set system to one of (none)"),
+        (BMC, {"": {}}, "read", "SettingError: 0 systems. Set system to one of the IDs"),
         (BMC, system(target="http://127.0.0.2/"), "force_off", "CommandRejectedError: refers to another host"),
         (BMC, {**system(), "/1/": {}}, "force_off", "NotSupportedError: does not support power control"),
         (BMC, button_only("PoweringOff"), "power_off", "BusyError: power state is changing"),
@@ -193,24 +163,7 @@ def test_http_command_uses_the_parameters_that_the_device_supports(run, device, 
     assert server.bodies == bodies
 
 
-def test_digest_login_without_qop_follows_rfc_2069(run):
-    def md5(text):
-        return hashlib.md5(text.encode(), usedforsecurity=False).hexdigest()
-
-    with ScriptedServer({"": (401, "", ("WWW-Authenticate", 'Digest realm="r", nonce=n, opaque="o"'))}) as server:
-        assert_result(run("plug", {"kind": "shelly", "address": server.address}, "read"), "CredentialsError: 401")
-    response = md5(f"{md5(f'user:r:{PASSWORD}')}:n:{md5('GET:/shelly')}")
-    fields = f'username="user", realm="r", nonce="n", uri="/shelly", response="{response}", opaque="o"'
-    assert server.logins == [None, f"Digest {fields}"]
-
-
-@pytest.mark.parametrize("challenge", ["Digest realm=r", "Digest nonce=n", "Digest realm=r, nonce=n, algorithm=X"])
-def test_unusable_digest_challenge_does_not_reveal_the_password(run, challenge):
-    with ScriptedServer({"": (401, "", ("WWW-Authenticate", challenge))}) as server:
-        assert_result(run("plug", {"kind": "shelly", "address": server.address}, "read"), "CredentialsError: ")
-    assert set(server.logins) == {None}
-
-
+@pytest.mark.requirement("SEC-704")
 def test_proxy_from_the_environment_is_ignored(run, monkeypatch):
     with ScriptedServer({}) as proxy, ScriptedServer(MOVED) as server:
         monkeypatch.setenv("http_proxy", proxy.address)
@@ -218,17 +171,6 @@ def test_proxy_from_the_environment_is_ignored(run, monkeypatch):
         monkeypatch.delenv("NO_PROXY", raising=False)
         assert run("proxmox", {"address": server.address, **VM[1]}, "read") == ["off"]
     assert proxy.logins == []
-
-
-@contextlib.contextmanager
-def serving(kind, handle):
-    """Run `handle(request, client_address)` for each request to a loopback port, and yield the port."""
-    with kind(("127.0.0.1", 0), lambda request, client, _: handle(request, client)) as server:
-        threading.Thread(target=server.serve_forever, args=(0.005,), daemon=True).start()
-        try:
-            yield server.server_address[1]
-        finally:
-            server.shutdown()
 
 
 def snmp_agent(values, written, error=0):
@@ -302,7 +244,9 @@ def test_unreachable_device_is_a_connection_error_unless_a_command_may_have_arri
     pdu = {"address": "127.0.0.1", "port": closed_port, "outlet": 3}
     assert_result(run("snmp", pdu, "read"), f"ConnectError: no SNMP response from {address} ")
     assert_result(run("snmp", pdu, "power_on"), "UnconfirmedError: no response to the command")
-    assert_result(run("proxmox", {"address": f"http://{address}", **VM[1]}, "power_on"), "ConnectError: NewConnection")
+    assert_result(
+        run("proxmox", {"address": f"http://{address}", **VM[1]}, "power_on"), "ConnectError: (Connection refused)"
+    )
     assert_result(
         run("mqtt", {"broker": f"mqtt://{address}", **TOPICS}, "read"), f"ConnectError: cannot connect to {address} "
     )
@@ -370,53 +314,6 @@ def test_mqtt_command_succeeds_only_if_the_broker_accepts_every_step(run, reject
     with mqtt_broker([], commands, rejects=rejects) as port:
         assert_result(run("mqtt", {"broker": f"mqtt://127.0.0.1:{port}", **TOPICS}, "power_on power_off"), expected)
     assert commands == [("set", payload) for payload in payloads]
-
-
-def ipmi_bmc(requests, code=0, power=0, login=0):
-    """A BMC with only cipher suite 3 (IPMI 2.0, section 13). It answers chassis commands with `code` and `power`."""
-    session, zeros = {}, bytes(16)  # The BMC's random number, GUID and IV are all zero.
-
-    def sign(key, data):
-        return hmac.digest(key, data, "sha1")
-
-    def answer(message):
-        function, command = message[1] >> 2, message[5]
-        if (function, command) == (6, 0x3C):
-            requests.append("Close Session")
-        data = {0x38: [0, 1, 0x80, 4, 2, 0, 0, 0, 0], 0x3B: [0, 4], 0x3C: [0]}.get(command, [code, power, 0, 0])
-        if function != 6:
-            requests.append((function, command, *message[6:-1]))
-        parts = ([0x81, (function + 1) << 2], [0x20, message[4], command, *data])
-        return b"".join(bytes([*part, -sum(part) % 256]) for part in parts)
-
-    def respond(packet):
-        if packet[4] == 0:  # Get Channel Authentication Capabilities precedes the session.
-            return bytes(9) + b"\x10" + answer(packet[14:])
-        kind, body = packet[5], packet[16 : 16 + packet[14]]
-        if kind == 0x10:  # Open Session
-            session["id"] = body[4:8]
-            requests.append({1: "HMAC-SHA1", 3: "HMAC-SHA256"}[body[12]])
-            status = login if body[12] == 1 else 0x11  # No cipher suite matches.
-            data = bytes([body[0], status, 4, 0]) + body[4:8] + b"BMC1" + body[8:]
-        elif kind == 0x12:  # RAKP 1
-            random, user = body[8:24], body[24:25] + body[27:]
-            session.update(random=random, key=sign(PASSWORD.encode(), random + zeros + user))
-            proof = sign(PASSWORD.encode(), session["id"] + b"BMC1" + random + zeros * 2 + user)
-            data = bytes([body[0], 0, 0, 0]) + session["id"] + zeros * 2 + proof
-        elif kind == 0x14:  # RAKP 3
-            proof = sign(session["key"], session["random"] + b"BMC1" + zeros)[:12]
-            data = bytes([body[0], 0, 0, 0]) + session["id"] + proof
-        else:
-            key = algorithms.AES(sign(session["key"], b"\2" * 20)[:16])
-            plain = Cipher(key, modes.CBC(body[:16])).decryptor().update(body[16:])
-            data = answer(plain[: -plain[-1] - 1])
-            data += bytes([*range(1, 16 - len(data)), 15 - len(data)])
-            data = zeros + Cipher(key, modes.CBC(zeros)).encryptor().update(data)
-            signed = b"\6\xc0" + session["id"] + packet[10:14] + b"\x20\0" + data + b"\xff\xff\2\7"
-            return signed + sign(sign(session["key"], b"\1" * 20), signed)[:12]
-        return bytes([6, kind + 1, *bytes(8), len(data), 0]) + data
-
-    return serving(socketserver.UDPServer, lambda got, client: got[1].sendto(got[0][:4] + respond(got[0]), client))
 
 
 @pytest.mark.parametrize(
@@ -515,9 +412,19 @@ def test_default_ssh_command_that_is_killed_by_the_shutdown_counts_as_sent(runne
 @pytest.mark.parametrize(
     ("status", "other_host", "code", "message"),
     [
-        (126, True, ExitCode.REJECTED, "exited with code 126: last. Check the sudo rules and permissions of root"),
-        (127, False, ExitCode.REJECTED, "exited with code 127: last. Check the sudo rules and permissions of root"),
-        (1, False, ExitCode.UNCONFIRMED, "exited with code 1: last"),
+        (
+            126,
+            True,
+            ExitCode.REJECTED,
+            "exited with code 126 (not found). Check the sudo rules and permissions of root",
+        ),
+        (
+            127,
+            False,
+            ExitCode.REJECTED,
+            "exited with code 127 (not found). Check the sudo rules and permissions of root",
+        ),
+        (1, False, ExitCode.UNCONFIRMED, "exited with code 1 (not found). Run it on"),
         (None, True, ExitCode.UNCONFIRMED, "returned no exit code"),
         (None, False, ExitCode.UNCONFIRMED, "after the power-off command"),
     ],
@@ -525,7 +432,7 @@ def test_default_ssh_command_that_is_killed_by_the_shutdown_counts_as_sent(runne
 def test_ssh_exit_status_shows_whether_the_command_may_have_run(runner, tmp_path, status, other_host, code, message):
     class Failing(SshMachine):
         async def _run(self, process):
-            process.stderr.write("first\nsecond\nthird\nlast\n")
+            process.stderr.write("first\nsecond\nhalt: not found\n")
             if status is None:
                 process.close()
             else:

@@ -25,6 +25,7 @@ def test_slow_bmc_is_polled_until_the_machine_is_on(runner, bmc):
     assert "powered on" in runner.messages[-1]
 
 
+@pytest.mark.requirement("SEC-707")
 def test_certificate_is_verified_by_ca_or_fingerprint_unless_disabled(runner, bmc):
     assert runner.switch(bmc, Action.OFF, {**bmc.secrets, "ca.crt": bmc.stranger}) is ExitCode.CREDENTIALS
     assert "is not trusted" in runner.messages[-1]
@@ -38,4 +39,4 @@ def test_certificate_is_verified_by_ca_or_fingerprint_unless_disabled(runner, bm
     wrong = {"username": "admin", "password": "an0ther"}
     assert runner.switch(bmc, Action.OFF, wrong, **pinned) is ExitCode.CREDENTIALS
     assert runner.switch(bmc, Action.OFF, **pinned, system="rack-9") is ExitCode.SETTING
-    assert 'no system "rack-9". Set system to one of rack-1' in runner.messages[-1]
+    assert 'no system "rack-9". Set system to one of the IDs' in runner.messages[-1]

@@ -109,7 +109,7 @@ class ShellyGen1(HttpDevice):
     driver = "plug"
 
     def settings(self):
-        return {"kind": "shelly", "address": self.address, "secretName": "device"}
+        return {"kind": "shelly-gen1", "address": self.address, "secretName": "device"}
 
     def challenge(self, request, method, path, query):
         return None if path == "/shelly" else super().challenge(request, method, path, query)
@@ -169,7 +169,7 @@ class Tasmota(HttpDevice):
         return None
 
     def answer(self, method, path, query, body):
-        if (query.get("user"), query.get("password")) != (USER, PASSWORD):
+        if (query.get("user"), query.get("password")) != (self.secrets["username"], self.secrets["password"]):
             return 200, {"WARNING": "Need user=<username>&password=<password>"}
         command, _, value = query["cmnd"].partition(" ")
         if command == "Status":
@@ -268,5 +268,5 @@ class Redfish(HttpDevice):
         return 204, None
 
     def rejection_response(self):
-        extended_info = {"@Message.ExtendedInfo": [{"Message": "The lid is open.", "Severity": "Critical"}]}
+        extended_info = {"@Message.ExtendedInfo": [{"MessageId": "Base.1.8.ResourceInStandby", "Message": "Standby."}]}
         return 400, {"error": {"code": "Base.1.8.GeneralError", "message": "See ExtendedInfo", **extended_info}}

@@ -81,6 +81,7 @@ class SshMachine(Device):
         options = asyncssh.SSHServerConnectionOptions(
             server_host_keys=[self._host_key, asyncssh.generate_private_key("ecdsa-sha2-nistp256")],
             authorized_client_keys=asyncssh.import_authorized_keys(self._allowed),
+            compression_algs=["zlib@openssh.com", "none"],
             **self._handler,
         )
         self._server = socket.create_server(("127.0.0.1", self.port))

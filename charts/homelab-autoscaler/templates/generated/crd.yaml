@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '3'
+    homelab-autoscaler.dev/schema: '4'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -576,7 +576,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '3'
+    homelab-autoscaler.dev/schema: '4'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -950,7 +950,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '3'
+    homelab-autoscaler.dev/schema: '4'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1134,7 +1134,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '3'
+    homelab-autoscaler.dev/schema: '4'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1767,6 +1767,8 @@ spec:
                           x-kubernetes-validations:
                             - message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
                               rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
+                            - message: 'caSecretName has no effect without TLS: use mqtts:// in broker, or remove caSecretName'
+                              rule: '!has(self.caSecretName) || self.broker.startsWith(''mqtts:'')'
                         nodeSelector:
                           additionalProperties:
                             maxLength: 63
@@ -1830,6 +1832,7 @@ spec:
                             kind:
                               enum:
                                 - shelly
+                                - shelly-gen1
                                 - tasmota
                                 - homeassistant
                               type: string
@@ -2091,6 +2094,8 @@ spec:
                                 x-kubernetes-validations:
                                   - message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
                                     rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
+                                  - message: 'caSecretName has no effect without TLS: use mqtts:// in broker, or remove caSecretName'
+                                    rule: '!has(self.caSecretName) || self.broker.startsWith(''mqtts:'')'
                               plug:
                                 description: 'Use a smart plug.'
                                 properties:
@@ -2139,6 +2144,7 @@ spec:
                                   kind:
                                     enum:
                                       - shelly
+                                      - shelly-gen1
                                       - tasmota
                                       - homeassistant
                                     type: string
@@ -2335,8 +2341,6 @@ spec:
                               ssh:
                                 description: 'Run a command over SSH.'
                                 properties:
-                                  checkSudo:
-                                    type: boolean
                                   command:
                                     maxLength: 4096
                                     type: string
@@ -2493,12 +2497,6 @@ spec:
                         ssh:
                           description: 'Run a command over SSH. The default command powers off the system.'
                           properties:
-                            checkSudo:
-                              description: |-
-                                Let probes run `sudo -l` to check that the command is permitted.
-
-                                Do not set this if sshd has a `ForceCommand` for the user, because sshd would run that command instead.
-                              type: boolean
                             command:
                               description: 'Command to run. Defaults to powering off the system.'
                               maxLength: 4096
@@ -2930,6 +2928,8 @@ spec:
                           x-kubernetes-validations:
                             - message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
                               rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
+                            - message: 'caSecretName has no effect without TLS: use mqtts:// in broker, or remove caSecretName'
+                              rule: '!has(self.caSecretName) || self.broker.startsWith(''mqtts:'')'
                         nodeSelector:
                           additionalProperties:
                             maxLength: 63
@@ -3002,9 +3002,10 @@ spec:
                                 - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
                                   rule: self
                             kind:
-                              description: 'API of the device.'
+                              description: 'API of the device. A Gen1 Shelly with a password needs `shelly-gen1`, which sends the password unencrypted.'
                               enum:
                                 - shelly
+                                - shelly-gen1
                                 - tasmota
                                 - homeassistant
                               type: string
@@ -3213,8 +3214,6 @@ spec:
                         ssh:
                           description: 'Run a command on a host that controls the machine, such as a hypervisor. Requires `otherHost: true`.'
                           properties:
-                            checkSudo:
-                              type: boolean
                             command:
                               maxLength: 4096
                               type: string
@@ -4843,7 +4842,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '3'
+    homelab-autoscaler.dev/schema: '4'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}

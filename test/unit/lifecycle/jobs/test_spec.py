@@ -193,6 +193,7 @@ def test_token_is_mounted_only_for_allowed_service_accounts(make):
         ({"serviceAccount": "power"}, False),
     ],
 )
+@pytest.mark.requirement("SEC-709")
 def test_failed_script_reports_its_log_only_if_it_has_no_credentials(make, pod_fields, reports_log):
     (container,) = build_pod_spec(make, JobOptions(token_accounts=("*",)), **pod_fields)["containers"]
     assert (container.get("terminationMessagePolicy") == "FallbackToLogsOnError") == reports_log
