@@ -19,10 +19,12 @@ from homelab_autoscaler.install.agent import agent_daemon_set, agent_namespace_a
 from homelab_autoscaler.install.policies import default_policies
 from homelab_autoscaler.install.policies.agent import agent_policies
 from homelab_autoscaler.install.policies.builder import policy_manifests
+from homelab_autoscaler.install.policies.operator import cluster_api_policy
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_policies
 from homelab_autoscaler.install.roles import (
     InstallNamespaces,
     agent_roles,
+    all_namespaces_roles,
     autoscaler_roles,
     cluster_api_roles,
     manager_roles,
@@ -55,11 +57,10 @@ class _NoAliasDumper(yaml.SafeDumper):
 
 def rendered() -> dict[Path, str]:
     """Return the content of each generated file, by path."""
-    all_namespaces = InstallNamespaces(pools=None)
     files = {
         CONFIG / "rbac" / "role.yaml": manager_roles(InstallNamespaces()),
         CONFIG / "pool" / "role.yaml": pool_roles(InstallNamespaces()),
-        CONFIG / "components" / "all-namespaces" / "role.yaml": pool_roles(all_namespaces),
+        CONFIG / "components" / "all-namespaces" / "role.yaml": all_namespaces_roles(InstallNamespaces()),
         CONFIG / "components" / "cluster-api" / "role.yaml": cluster_api_roles(InstallNamespaces()),
         CONFIG / "components" / "web-ui" / "role.yaml": web_ui_roles(InstallNamespaces()),
         CONFIG / "agent" / "role.yaml": agent_roles(InstallNamespaces()),
@@ -70,6 +71,7 @@ def rendered() -> dict[Path, str]:
     }
     policies = {
         CONFIG / "rbac" / "policies.yaml": default_policies(InstallNamespaces()),
+        CONFIG / "components" / "cluster-api" / "policy.yaml": [cluster_api_policy(InstallNamespaces())],
         CONFIG / "agent" / "policy.yaml": agent_policies(),
         CONFIG / "components" / "wake-on-lan" / "policy.yaml": wake_on_lan_policies(InstallNamespaces()),
     }

@@ -31,6 +31,9 @@ LABEL_MANAGER: Final = f"{OPERATOR_DOMAIN}/manager"
 LABEL_LAN: Final = f"{GROUP}/wake"
 """Set by users on nodes outside all pools: the LAN that their Wake-on-LAN packets reach. `true` if there is one LAN."""
 
+LABEL_WAKE_ON_LAN: Final = f"{GROUP}/wake-on-lan"
+"""On a namespace: the Wake-on-LAN admission policies apply, and the operator's Jobs may use `hostNetwork`."""
+
 LABEL_RECLAIM_AGENT: Final = "5spot.finos.org/reclaim-agent"
 """On nodes that can be reclaimed by starting a process. The agent's DaemonSet selects this label."""
 RECLAIM_AGENT_ENABLED: Final = "enabled"

@@ -29,7 +29,7 @@ pools:
 allNamespaces:
   # Manage pools in all namespaces, not only in `pools.namespace`.
   enabled: false
-  # Additional namespaces that contain pools. Each gets the ServiceAccount and NetworkPolicy for power Jobs.
+  # Additional namespaces with pools. The operator can run power Jobs only in these and `pools.namespace`.
   namespaces: []
 
 clusterAutoscaler:
@@ -152,6 +152,8 @@ agent:
 clusterAPI:
   # Allow ScheduledMachines to create and delete Cluster API Machines.
   enabled: false
+  # Namespaces in which the operator can write Cluster API objects. Empty allows all.
+  namespaces: []
 
 certManager:
   # Get the webhook certificate from cert-manager instead of the built-in CA.

@@ -45,11 +45,7 @@ rules:
   resources:
   - jobs
   verbs:
-  - create
-  - delete
-  - get
   - list
-  - patch
   - watch
 - apiGroups:
   - ''
@@ -57,7 +53,6 @@ rules:
   - events
   verbs:
   - create
-  - list
   - patch
 - apiGroups:
   - 5spot.finos.org
@@ -73,6 +68,21 @@ rules:
   - scheduledmachines/status
   verbs:
   - patch
+- apiGroups:
+  - batch
+  resources:
+  - jobs
+  verbs:
+  - create
+  - delete
+  - get
+  - patch
+- apiGroups:
+  - ''
+  resources:
+  - events
+  verbs:
+  - list
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

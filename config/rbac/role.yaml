@@ -9,6 +9,15 @@ metadata:
     app.kubernetes.io/name: homelab-autoscaler
 rules:
 - apiGroups:
+  - admissionregistration.k8s.io
+  resources:
+  - validatingwebhookconfigurations
+  resourceNames:
+  - homelab-autoscaler
+  verbs:
+  - get
+  - patch
+- apiGroups:
   - ''
   resources:
   - nodes
@@ -87,15 +96,6 @@ rules:
   - subjectaccessreviews
   verbs:
   - create
-- apiGroups:
-  - admissionregistration.k8s.io
-  resources:
-  - validatingwebhookconfigurations
-  resourceNames:
-  - homelab-autoscaler
-  verbs:
-  - get
-  - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

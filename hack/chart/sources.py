@@ -100,7 +100,6 @@ def read_config() -> list[Manifest]:
     extra_pool_manifests = [
         Manifest("extra-namespaces", kind, name, body, ["range $pools := .Values.allNamespaces.namespaces", "with $"])
         for (kind, _, name), body in _kustomize_build(["pool"]).items()
-        if not kind.startswith("Role")
     ]
     return [*manifests.values(), *extra_pool_manifests]
 
@@ -143,4 +142,6 @@ def _merge_conditional(merged: Any, before: Any, after: Any, action: str) -> Any
     if isinstance(merged, list) and len(before) <= len(after):
         common = [_merge_conditional(*versions, action) for versions in zip(merged, before, after, strict=False)]
         return [*common, *merged[len(before) :], *(InAction(action, value) for value in after[len(before) :])]
+    if isinstance(merged, list) and before[1:] == after:
+        return [InAction(f"if not ({action.removeprefix('if ')})", merged[0]), *merged[1:]]
     return InAction(action, after, merged)

@@ -6,6 +6,8 @@ from typing import TYPE_CHECKING, Any
 
 from chart.template import Block, ExtraEntries, InAction, Inline
 from homelab_api.names import DEFAULT_NAMESPACE, LABEL_MANAGER
+from homelab_autoscaler.install.policies.operator import CLUSTER_API_POLICY
+from homelab_autoscaler.install.policies.operator_jobs import JOBS_POLICY
 from homelab_autoscaler.install.roles import (
     AGENT,
     AUTOSCALER,
@@ -24,6 +26,11 @@ def _include(helper: str) -> str:
 
 def _include_quoted(helper: str) -> Inline:
     return Inline(f"{_include(helper)} | quote")
+
+
+def _flag_values(flag: str) -> Inline:
+    """Return the values of a flag in `extraArgs` as a CEL list."""
+    return Inline(f'include "homelab-autoscaler.flagValues" (list . "{flag}") | quote')
 
 
 _POD = "spec template spec"
@@ -88,6 +95,13 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
     ("CustomResourceDefinition", "*"): {_RESOURCE_POLICY: InAction("if .Values.crds.keep", "keep")},
     ("Namespace", POOLS_NAMESPACE): {_RESOURCE_POLICY: "keep"},
     ("ValidatingAdmissionPolicyBinding", f"{MANAGER}-wake-image"): {"spec paramRef name": _include_quoted("fullname")},
+    ("ValidatingAdmissionPolicy", JOBS_POLICY): {
+        "spec variables 0 expression": _flag_values("--allowed-service-account"),
+        "spec variables 1 expression": _flag_values("--allowed-secret"),
+    },
+    ("ValidatingAdmissionPolicy", CLUSTER_API_POLICY): {
+        "spec variables 0 expression": Inline("default list .Values.clusterAPI.namespaces | toJson | quote")
+    },
     # The operator and `doctor` look it up by this fixed name.
     ("ValidatingWebhookConfiguration", MANAGER): {"metadata name": MANAGER},
     ("NetworkPolicy", f"{MANAGER}-jobs"): {"spec egress -1 to": Block(".Values.networkPolicy.jobEgress")},

@@ -94,7 +94,7 @@ VALUES = (
     ChartValue(
         "allNamespaces.namespaces",
         [],
-        "Additional namespaces that contain pools. Each gets the ServiceAccount and NetworkPolicy for power Jobs.",
+        "Additional namespaces with pools. The operator can run power Jobs only in these and `pools.namespace`.",
         {"items": _NAME, "uniqueItems": True},
     ),
     ChartValue(
@@ -166,6 +166,12 @@ VALUES = (
     ),
     *_workload_values("agent.", "agent"),
     ChartValue("clusterAPI.enabled", False, "Allow ScheduledMachines to create and delete Cluster API Machines."),
+    ChartValue(
+        "clusterAPI.namespaces",
+        [],
+        "Namespaces in which the operator can write Cluster API objects. Empty allows all.",
+        {"items": _NAME, "uniqueItems": True},
+    ),
     ChartValue(
         "certManager.enabled", False, "Get the webhook certificate from cert-manager instead of the built-in CA."
     ),

@@ -11,7 +11,12 @@ from typing import TYPE_CHECKING, Final
 from homelab_api.crd import definitions
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
 from homelab_autoscaler.doctor.state import INVALID_TEST_FIELD
+from homelab_autoscaler.install.policies import default_policies
+from homelab_autoscaler.install.policies.agent import agent_policies
 from homelab_autoscaler.install.policies.slots import SLOT_POLICY_NAME
+from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_policies
+from homelab_autoscaler.install.roles import InstallNamespaces
+from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
 from homelab_autoscaler.runtime import ForbiddenError
 from homelab_autoscaler.views.snapshot import is_unreconciled
 
@@ -147,6 +152,24 @@ def check_admission_policy(state: DoctorState) -> Iterator[Finding]:
             yield check.passed(f"Only the operator can write its slot annotations in namespace {namespace}.")
         else:
             yield check.skipped(f"The test request did not reach the admission policy: {error.message}")
+
+
+def check_policies_installed(state: DoctorState) -> Iterator[Finding]:
+    """Check that the default admission policies, and those of the features in use, exist and deny requests."""
+    check = DoctorCheck.ADMISSION_POLICY
+    if state.enforced_policies is None:
+        yield check.skipped("You do not have permission to list ValidatingAdmissionPolicies and their bindings.")
+        return
+    expected = [
+        *default_policies(InstallNamespaces()),
+        *(wake_on_lan_policies(InstallNamespaces()) if any(map(uses_wake_on_lan, state.slots)) else ()),
+        *(agent_policies() if state.agent_pods else ()),
+    ]
+    if missing := [policy.name for policy in expected if policy.name not in state.enforced_policies]:
+        yield check.warning(
+            f"These admission policies are missing or have no binding that denies requests: {', '.join(missing)}.",
+            fix="Install or upgrade the Helm chart. With Kustomize, apply your overlay again.",
+        )
 
 
 def check_certificates(state: DoctorState) -> Iterator[Finding]:

@@ -30,6 +30,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.power_status.probes import ProbeResult
     from homelab_autoscaler.runtime import Client, Clock
 
+_ADMISSION_GROUP: Final = "admissionregistration.k8s.io"
+
 
 class CrdVersion(KubeModel):
     """One version of a CRD, with its schema."""
@@ -53,6 +55,28 @@ class CrdWithSchemas(KubeObject):
     read_limit: ClassVar[int] = 4 * 1024 * 1024  # The schemas of a CRD are one list.
 
     spec: CrdSpec = Field(default_factory=CrdSpec)
+
+
+class AdmissionPolicy(KubeObject):
+    """A ValidatingAdmissionPolicy, reduced to its metadata."""
+
+    resource: ClassVar[ResourceInfo] = ResourceInfo(
+        _ADMISSION_GROUP, "v1", "ValidatingAdmissionPolicy", "validatingadmissionpolicies", namespaced=False
+    )
+
+
+class AdmissionPolicyBinding(KubeObject):
+    """A ValidatingAdmissionPolicyBinding."""
+
+    resource: ClassVar[ResourceInfo] = ResourceInfo(
+        _ADMISSION_GROUP,
+        "v1",
+        "ValidatingAdmissionPolicyBinding",
+        "validatingadmissionpolicybindings",
+        namespaced=False,
+    )
+
+    spec: JsonObject = Field(default_factory=dict)
 
 
 R = TypeVar("R")
@@ -90,6 +114,7 @@ class DoctorState:
         webhook_errors: By namespace, the API server's error for a test slot that only the webhook rejects. None if
             the slot was accepted. It can also be an unrelated error, such as a missing permission.
         policy_errors: The same for a test slot that also has annotations that only the operator may write.
+        enforced_policies: The admission policies that are bound with `Deny`, or None if they may not be read.
         webhook: The webhook configuration, or None if it is missing or may not be read.
         leader_leases: The operator's leader election Leases, or None if they may not be read.
         kubelet_leases: The kubelet Leases by node name, or None if they may not be read.
@@ -109,6 +134,7 @@ class DoctorState:
     crds: dict[str, CrdWithSchemas] | None = None
     webhook_errors: dict[str, ApiError | None] = field(default_factory=dict)
     policy_errors: dict[str, ApiError | None] = field(default_factory=dict)
+    enforced_policies: frozenset[str] | None = None
     webhook: ValidatingWebhookConfiguration | None = None
     leader_leases: Sequence[Lease] | None = None
     kubelet_leases: dict[str, Lease] | None = None
@@ -145,6 +171,7 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
         policy_errors={
             namespace: _test_admission(client, namespace, OPERATOR_ONLY_ANNOTATIONS) for namespace in target.namespaces
         },
+        enforced_policies=_read_if_permitted(lambda: _read_enforced_policies(client)),
         webhook=_read_if_available(lambda: client.get(ValidatingWebhookConfiguration, WEBHOOK_CONFIGURATION_NAME)),
         leader_leases=_read_if_permitted(
             lambda: client.list(Lease, target.operator_namespace, field_selector=f"metadata.name={LEADER_LEASE}").items
@@ -161,6 +188,12 @@ def _list_in_pools(client: Client, kind: type[K], target: DoctorTarget) -> tuple
         return tuple(obj for namespace in target.namespaces for obj in client.list(kind, namespace).items)
     except KindNotServedError:
         return ()  # The check of the CRDs reports this.
+
+
+def _read_enforced_policies(client: Client) -> frozenset[str]:
+    bindings = [binding.spec for binding in client.list(AdmissionPolicyBinding).items]
+    bound = {spec.get("policyName") for spec in bindings if "Deny" in spec.get("validationActions", ())}
+    return frozenset(policy.name for policy in client.list(AdmissionPolicy).items if policy.name in bound)
 
 
 def _read_autoscaler(client: Client, target: DoctorTarget) -> Deployment | None:

@@ -38,7 +38,9 @@ class PermissionScope(StrEnum):
 
     CLUSTER = "cluster"
     POOLS = "pools"
-    """The namespace of the Groups, slots and claims."""
+    """The namespace of the Groups, slots and claims, or all namespaces if the operator watches all."""
+    JOBS = "jobs"
+    """Only the namespaces that are prepared for pools. A user who can create Jobs can read a namespace's Secrets."""
     MANAGER = "own"
     """The namespace in which the operator runs."""
     NODE_LEASES = "node-leases"
@@ -105,20 +107,16 @@ MANAGER_PERMISSIONS: Final = (
         "informer; uncached check; owners' reclaim requests; finalizer; cleanup when the slot is deleted",
     ),
     Permission(PermissionScope.POOLS, _INFRA_GROUP, "nodereclaims/status", ("patch",), "status updates"),
+    Permission(PermissionScope.POOLS, "batch", "jobs", ("list", "watch"), "informer; uncached check"),
     Permission(
-        PermissionScope.POOLS,
+        PermissionScope.JOBS,
         "batch",
         "jobs",
-        ("create", "delete", "get", "list", "patch", "watch"),
+        ("create", "delete", "get", "patch"),
         "lifecycle Jobs: create suspended, find an earlier attempt, uncached check, unsuspend, delete",
     ),
-    Permission(
-        PermissionScope.POOLS,
-        "",
-        "events",
-        ("create", "list", "patch"),
-        "events of claims, slots and groups; find out why a lifecycle Job has no pod",
-    ),
+    Permission(PermissionScope.POOLS, "", "events", ("create", "patch"), "events of claims, slots and groups"),
+    Permission(PermissionScope.JOBS, "", "events", ("list",), "find out why a lifecycle Job has no pod"),
     Permission(
         PermissionScope.POOLS,
         _SCHEDULE_GROUP,
@@ -148,7 +146,15 @@ MANAGER_PERMISSIONS: Final = (
         ("create", "delete", "get", "patch"),
         "each agent's list of programs to watch for",
     ),
-    # Cluster-wide.
+    # Cluster-wide. The cert-manager component removes the first rule.
+    Permission(
+        PermissionScope.CLUSTER,
+        "admissionregistration.k8s.io",
+        "validatingwebhookconfigurations",
+        ("get", "patch"),
+        "keep the webhook's caBundle up to date",
+        (WEBHOOK_CONFIGURATION,),
+    ),
     Permission(
         PermissionScope.CLUSTER,
         "",
@@ -204,14 +210,6 @@ MANAGER_PERMISSIONS: Final = (
         "subjectaccessreviews",
         ("create",),
         "validating webhook: check that the user may reclaim machines",
-    ),
-    Permission(
-        PermissionScope.CLUSTER,
-        "admissionregistration.k8s.io",
-        "validatingwebhookconfigurations",
-        ("get", "patch"),
-        "keep the webhook's caBundle up to date",
-        (WEBHOOK_CONFIGURATION,),
     ),
 )
 

@@ -37,6 +37,8 @@ AGENT: Final = "reclaim-agent"
 
 AUTOSCALER: Final = "homelab-cluster-autoscaler"
 """The name of the bundled Cluster Autoscaler's Deployment, ServiceAccount, roles and Lease. Not the upstream name."""
+AUTOSCALER_STATUS: Final = "cluster-autoscaler-status"
+"""The ConfigMap to which Cluster Autoscaler writes its status."""
 MIN_AUTOSCALER_MINOR_BY_RESOURCE: Final = {
     "volumeattachments": 32,
     "deviceclasses": 35,
@@ -73,7 +75,6 @@ AUTOSCALER_PERMISSIONS: Final = (
     ),
     Permission(PermissionScope.CLUSTER, "", "nodes", ("get", "list", "update", "watch"), "taint nodes for scale-down"),
     Permission(PermissionScope.CLUSTER, "", "pods/eviction", ("create",), "drain"),
-    Permission(PermissionScope.CLUSTER, "", "pods/status", ("update",), "conditions of pending pods"),
     Permission(PermissionScope.CLUSTER, "", "events", ("create", "patch"), "report whether a pod triggered a scale-up"),
     Permission(
         PermissionScope.MANAGER,
@@ -88,7 +89,7 @@ AUTOSCALER_PERMISSIONS: Final = (
         "configmaps",
         ("delete", "get", "update"),
         "status",
-        names=("cluster-autoscaler-status",),
+        names=(AUTOSCALER_STATUS,),
     ),
     Permission(PermissionScope.MANAGER, "coordination.k8s.io", "leases", ("create",), "leader election"),
     Permission(
@@ -112,11 +113,11 @@ class InstallNamespaces:
 
     Attributes:
         manager: The operator's namespace.
-        pools: The namespace of Groups, slots, claims and lifecycle Jobs. None grants access in all namespaces.
+        pools: The namespace of Groups, slots, claims and lifecycle Jobs.
     """
 
     manager: str = names.DEFAULT_NAMESPACE
-    pools: str | None = POOLS_NAMESPACE
+    pools: str = POOLS_NAMESPACE
 
 
 def rbac_rules(permissions: Iterable[Permission]) -> list[JsonObject]:
@@ -147,8 +148,14 @@ def manager_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
 
 
 def pool_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
-    """Return the role and binding for the pools' namespace. They are cluster-wide if `namespaces.pools` is None."""
-    return _grant_to_manager("pools", _in_scope(PermissionScope.POOLS), namespaces.pools, namespaces)
+    """Return the role and binding that prepare a namespace for pools."""
+    permissions = [*_in_scope(PermissionScope.POOLS), *_in_scope(PermissionScope.JOBS)]
+    return _grant_to_manager("pools", permissions, namespaces.pools, namespaces)
+
+
+def all_namespaces_roles(namespaces: InstallNamespaces) -> list[JsonObject]:
+    """Return the ClusterRole and binding for pools in all namespaces. Running Jobs still requires `pool_roles`."""
+    return _grant_to_manager("pools", _in_scope(PermissionScope.POOLS), _CLUSTER_WIDE, namespaces)
 
 
 def cluster_api_roles(namespaces: InstallNamespaces) -> list[JsonObject]:

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 AGENT_LABELS: Final = {"app.kubernetes.io/name": "homelab-autoscaler", "app.kubernetes.io/component": "reclaim-agent"}
 """The labels on all of the agent's objects."""
+CONFIG_MAP_PREFIX: Final = "reclaim-agent-"
 CONFIG_KEY: Final = "reclaim.toml"
 """The only key in the ConfigMap."""
 POLL_INTERVAL_MS: Final = 250
@@ -64,4 +65,4 @@ _MAX_NAME_LENGTH: Final = 253
 def config_map_name(node: str) -> str:
     """Return `reclaim-agent-<node>`, shortened to the maximum length of an object name."""
     # `uid` only provides the suffix that keeps shortened names distinct, and the node's name is unique too.
-    return truncate_name(f"reclaim-agent-{node}", uid=node, limit=_MAX_NAME_LENGTH)
+    return truncate_name(f"{CONFIG_MAP_PREFIX}{node}", uid=node, limit=_MAX_NAME_LENGTH)

@@ -93,7 +93,7 @@ def test_helm_lint_passes(helm):
     for values in ({}, helm.parse_set_string(",".join([*ALL_OPTION_VALUES, "clusterAutoscaler.kubernetesMinor=33"]))):
         report = helm.lint(CHART, values, strict=True, kube_version="v1.30.0")
         assert [message for message in report["messages"] if message["severity"] > 1] == []
-    assert not [path for path in CHART.rglob("*.*") if "caBundle" in path.read_text()]
+    assert not [path for path in CHART.rglob("*.*") if "caBundle:" in path.read_text()]
 
 
 def leaves(schema, defaults, path=""):
@@ -143,7 +143,7 @@ def test_name_and_namespace_overrides_apply_to_all_objects(render):
     text, manifests = "".join(rendered), objects(*rendered)
     assert OPERATOR_NAMESPACE not in text
     assert POOLS_NAMESPACE not in text
-    assert set(re.findall(r"system:serviceaccount:ops:([\w-]+)", text)) == {"robot"}
+    assert set(re.findall(r"system:serviceaccount:ops:([\w-]+)", text)) == {"robot", "homelab-cluster-autoscaler"}
     pod = manifests["Deployment", "ops", "switch"]["spec"]["template"]
     assert pod["spec"]["serviceAccountName"] == "robot"
     assert LABEL_MANAGER in pod["metadata"]["labels"]
@@ -167,6 +167,24 @@ def test_name_and_namespace_overrides_apply_to_all_objects(render):
         == "restricted"
     )
     assert ("ServiceAccount", "attic", f"{MANAGER}-job") in manifests
+    assert ("RoleBinding", "attic", f"{MANAGER}-pools") in manifests
+
+
+@pytest.mark.requirement("SEC-609")
+def test_permissions_and_policies_follow_the_values(render):
+    flags = "--allowed-service-account=power-*,--allowed-secret,*-ipmi,--allowed-secret=*-ssh"
+    values = ["certManager.enabled=true", "clusterAPI.enabled=true", "clusterAPI.namespaces={lab}", "dryRun=true"]
+    manifests = objects(*render(*values, f"extraArgs={{{flags}}}"))
+
+    def expressions(policy, field="variables"):
+        entries = manifests["ValidatingAdmissionPolicy", None, f"{MANAGER}-operator-{policy}"]["spec"][field]
+        return {entry["name"]: entry["expression"] for entry in entries}
+
+    assert expressions("jobs")["allowedServiceAccounts"] == '["power-*"]'
+    assert expressions("jobs")["allowedSecrets"] == '["*-ipmi","*-ssh"]'
+    assert expressions("cluster-api")["allowedNamespaces"] == '["lab"]'
+    assert expressions("dry-run", "matchConditions")["is-dry-run"] == "true"
+    assert "validatingwebhookconfigurations" not in str(manifests["ClusterRole", None, MANAGER])
 
 
 def test_admission_policies_for_privileged_namespace_survive_uninstall(render):

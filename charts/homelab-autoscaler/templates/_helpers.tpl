@@ -38,3 +38,13 @@
 {{- $first := get (.Files.Get "cluster-autoscaler-tags.yaml" | fromYaml) $minor | default (printf "v1.%s.0" $minor) }}
 {{- $image.repository }}:{{ $image.tag | default $first }}{{ with $image.digest }}@{{ . }}{{ end }}
 {{- end }}
+
+{{- /* The values of a repeatable flag in extraArgs, as a JSON list. The argument is (list CONTEXT FLAG). */}}
+{{- define "homelab-autoscaler.flagValues" -}}
+{{- $flag := printf "%s[= ]" (last .) }}
+{{- $values := list }}
+{{- range regexFindAll (print $flag "[^ ]+") (join " " (first .).Values.extraArgs) -1 }}
+  {{- $values = append $values (regexReplaceAll $flag . "") }}
+{{- end }}
+{{- toJson $values }}
+{{- end }}

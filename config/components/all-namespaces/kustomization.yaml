@@ -1,5 +1,5 @@
-# Manages pools in all namespaces. Each namespace with pools needs the objects of config/pool, except the role. Cluster
-# Autoscaler sees each pool as <namespace>/<name>.
+# Manages pools in all namespaces. The operator can run power Jobs only in a namespace that has the objects of
+# config/pool. Cluster Autoscaler sees each pool as <namespace>/<name>.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -44,11 +44,7 @@ rules:
   resources:
   - jobs
   verbs:
-  - create
-  - delete
-  - get
   - list
-  - patch
   - watch
 - apiGroups:
   - ''
@@ -56,7 +52,6 @@ rules:
   - events
   verbs:
   - create
-  - list
   - patch
 - apiGroups:
   - 5spot.finos.org

@@ -4,6 +4,16 @@ kind: Component
 resources:
   - certificate.yaml
 patches:
+  # cert-manager maintains caBundle, so the operator needs no access to the webhook configuration.
+  - target:
+      kind: ClusterRole
+      name: homelab-autoscaler
+    patch: |-
+      - op: test
+        path: /rules/0/resources/0
+        value: validatingwebhookconfigurations
+      - op: remove
+        path: /rules/0
   - target:
       kind: ValidatingWebhookConfiguration
       name: homelab-autoscaler

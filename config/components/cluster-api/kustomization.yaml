@@ -4,6 +4,7 @@ apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
   - role.yaml
+  - policy.yaml
 patches:
   - target:
       kind: Deployment

@@ -87,12 +87,6 @@ rules:
 - apiGroups:
   - ''
   resources:
-  - pods/status
-  verbs:
-  - update
-- apiGroups:
-  - ''
-  resources:
   - events
   verbs:
   - create

@@ -3,6 +3,13 @@ apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
   - target:
+      kind: ValidatingAdmissionPolicy
+      name: homelab-autoscaler-operator-dry-run
+    patch: |-
+      - op: replace
+        path: /spec/matchConditions/0/expression
+        value: "true"
+  - target:
       kind: Deployment
       name: homelab-autoscaler
     patch: |-

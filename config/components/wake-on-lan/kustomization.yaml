@@ -15,6 +15,7 @@ patches:
       metadata:
         name: homelab-pools
         labels:
+          infra.homecluster.dev/wake-on-lan: "true"
           pod-security.kubernetes.io/enforce: privileged
           pod-security.kubernetes.io/audit: restricted
           pod-security.kubernetes.io/warn: restricted

@@ -29,19 +29,24 @@ spec:
   - name: spec-changed
     expression: request.operation != 'UPDATE' || object.spec != oldObject.spec
   variables:
+  - name: spec
+    expression: object.spec
   - name: containers
-    expression: 'object.spec.containers + ((has(object.spec.initContainers) ? object.spec.initContainers : []))
-      + ((has(object.spec.ephemeralContainers) ? object.spec.ephemeralContainers : []))'
+    expression: 'object.spec.containers + (has(object.spec.initContainers) ? object.spec.initContainers : []) +
+      (has(object.spec.ephemeralContainers) ? object.spec.ephemeralContainers : [])'
+  - name: volumes
+    expression: '(has(object.spec.volumes) ? object.spec.volumes : [])'
+  - name: annotations
+    expression: 'has(object.metadata) && has(object.metadata.annotations) ? object.metadata.annotations : {}'
   - name: pod
     expression: '(has(object.spec.securityContext) ? object.spec.securityContext : {})'
   - name: each
     expression: 'variables.containers.map(c, (has(c.securityContext) ? c.securityContext : {}))'
   - name: all
     expression: variables.each + [variables.pod]
-  - name: annotations
-    expression: '(has(object.metadata.annotations) ? object.metadata.annotations : {})'
   validations:
-  - expression: '!(has(object.spec.hostPID) && object.spec.hostPID) && !(has(object.spec.hostIPC) && object.spec.hostIPC)'
+  - expression: '!(has(variables.spec.hostPID) ? variables.spec.hostPID : false) && !(has(variables.spec.hostIPC)
+      ? variables.spec.hostIPC : false)'
     message: pods in this namespace must meet Pod Security restricted, which requires no hostPID and no hostIPC
     reason: Forbidden
   - expression: variables.each.all(s, !has(s.privileged) || !s.privileged)
@@ -85,8 +90,8 @@ spec:
   - expression: variables.all.all(s, !has(s.windowsOptions) || !has(s.windowsOptions.hostProcess) || !s.windowsOptions.hostProcess)
     message: pods in this namespace must meet Pod Security restricted, which requires no hostProcess
     reason: Forbidden
-  - expression: '!has(object.spec.volumes) || object.spec.volumes.all(v, has(v.configMap) || has(v.csi) || has(v.downwardAPI)
-      || has(v.emptyDir) || has(v.ephemeral) || has(v.persistentVolumeClaim) || has(v.projected) || has(v.secret))'
+  - expression: variables.volumes.all(v, has(v.configMap) || has(v.csi) || has(v.downwardAPI) || has(v.emptyDir)
+      || has(v.ephemeral) || has(v.persistentVolumeClaim) || has(v.projected) || has(v.secret))
     message: pods in this namespace must meet Pod Security restricted, which requires no volumes except configMap,
       csi, downwardAPI, emptyDir, ephemeral, persistentVolumeClaim, projected, secret
     reason: Forbidden
@@ -113,10 +118,8 @@ spec:
     matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
-      - key: kubernetes.io/metadata.name
-        operator: In
-        values:
-        - homelab-pools
+      - key: infra.homecluster.dev/wake-on-lan
+        operator: Exists
     objectSelector: {}
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -138,30 +141,26 @@ spec:
       - '*'
       operations:
       - CREATE
-      - UPDATE
       resources:
       - pods
-      - pods/ephemeralcontainers
       scope: '*'
   matchConditions:
-  - name: spec-changed
-    expression: request.operation != 'UPDATE' || object.spec != oldObject.spec
   - name: uses-host-network
     expression: has(object.spec.hostNetwork) && object.spec.hostNetwork
   variables:
   - name: container
     expression: object.spec.containers[0]
+  - name: annotations
+    expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
   - name: powerRequest
-    expression: 'has(object.metadata.annotations) && ''infra.homecluster.dev/power-order'' in object.metadata.annotations
-      ? object.metadata.annotations[''infra.homecluster.dev/power-order''] : '''''
+    expression: '''infra.homecluster.dev/power-order'' in variables.annotations ? variables.annotations[''infra.homecluster.dev/power-order'']
+      : '''''
   - name: env
-    expression: 'has(variables.container.env) ? variables.container.env : []'
-  - name: volumes
-    expression: 'has(object.spec.volumes) ? object.spec.volumes : []'
+    expression: '(has(variables.container.env) ? variables.container.env : [])'
+  - name: fieldPaths
+    expression: '{''HOMELAB_POWER_ORDER'': "metadata.annotations[''infra.homecluster.dev/power-order'']", ''HOMELAB_POWER_RELEASED'':
+      "metadata.annotations[''infra.homecluster.dev/released'']"}'
   validations:
-  - expression: request.operation == 'CREATE'
-    message: only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod cannot be modified
-    reason: Forbidden
   - expression: request.userInfo.username in ['system:serviceaccount:kube-system:job-controller', 'system:kube-controller-manager']
       && has(object.metadata.ownerReferences) && object.metadata.ownerReferences.exists(o, o.kind == 'Job' && has(o.controller)
       && o.controller) && has(object.metadata.labels) && 'type' in object.metadata.labels && object.metadata.labels['type']
@@ -175,20 +174,33 @@ spec:
       without ports
     reason: Forbidden
   - expression: 'has(variables.container.command) && variables.container.command in [[''homelab-autoscaler'', ''power'',
-      ''run''], [''homelab-autoscaler'', ''power'', ''probe'']] && !has(variables.container.args) && variables.powerRequest.contains(''"driver":
-      "wakeOnLan"'')'
+      ''run''], [''homelab-autoscaler'', ''power'', ''probe'']] && !has(variables.container.args) && !has(variables.container.workingDir)
+      && variables.powerRequest.contains(''"driver": "wakeOnLan"'') && variables.powerRequest.split(''"driver"'').size()
+      == 2 && !variables.powerRequest.contains(''\\'')'
     message: only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must run `homelab-autoscaler
       power run` with the wakeOnLan driver
     reason: Forbidden
-  - expression: has(object.spec.automountServiceAccountToken) && !object.spec.automountServiceAccountToken
+  - expression: '!(has(object.spec.automountServiceAccountToken) ? object.spec.automountServiceAccountToken : true)'
     message: only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must not mount a ServiceAccount
       token
     reason: Forbidden
-  - expression: 'variables.volumes.all(v, has(v.secret) && variables.powerRequest.contains(''"secureOnSecretName":
+  - expression: '(has(object.spec.volumes) ? object.spec.volumes : []).all(v, has(v.secret) && variables.powerRequest.contains(''"secureOnSecretName":
       "'' + v.secret.secretName + ''"'')) && !has(variables.container.envFrom) && variables.env.all(e, !has(e.valueFrom)
       || has(e.valueFrom.fieldRef))'
     message: only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must not use any Secret
       except the one in secureOnSecretName
+    reason: Forbidden
+  - expression: '!(has(object.spec.enableServiceLinks) ? object.spec.enableServiceLinks : true) && variables.env.all(e,
+      has(e.valueFrom) ? e.name in variables.fieldPaths && e.valueFrom.fieldRef.fieldPath == variables.fieldPaths[e.name]
+      : e.name in [''HOMELAB_SLOT'', ''HOMELAB_SLOT_UID'', ''HOMELAB_OPERATION'', ''HOMELAB_CLAIM_UID'', ''HOMELAB_CLAIM'',
+      ''HOMELAB_NODE'', ''JOB_NAME'', ''HOMELAB_POWER_SECRETS'', ''HOMELAB_POWER_MESSAGE''])'
+    message: only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must have only the operator's
+      environment variables
+    reason: Forbidden
+  - expression: '(has(variables.container.volumeMounts) ? variables.container.volumeMounts : []).all(m, m.mountPath.matches(''^/var/run/homelab/secrets/[a-z0-9][-.a-z0-9]*$''))
+      && variables.container.terminationMessagePath == ''/dev/termination-log'''
+    message: only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must mount files only in
+      /var/run/homelab/secrets
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -205,10 +217,72 @@ spec:
     matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
-      - key: kubernetes.io/metadata.name
-        operator: In
-        values:
-        - homelab-pools
+      - key: infra.homecluster.dev/wake-on-lan
+        operator: Exists
+    objectSelector: {}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: homelab-autoscaler-wake-updates
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - ''
+      apiVersions:
+      - '*'
+      operations:
+      - UPDATE
+      resources:
+      - pods
+      - pods/ephemeralcontainers
+      - pods/status
+      scope: '*'
+    - apiGroups:
+      - ''
+      apiVersions:
+      - '*'
+      operations:
+      - CREATE
+      resources:
+      - bindings
+      - pods/binding
+      scope: '*'
+  matchConditions:
+  - name: uses-host-network
+    expression: 'request.kind.kind == ''Binding'' || (has(dyn(object).spec.hostNetwork) ? dyn(object).spec.hostNetwork
+      : false)'
+  validations:
+  - expression: 'request.kind.kind == ''Binding'' ? (object != null && has(object.metadata.annotations) ? object.metadata.annotations
+      : {}).all(key, !key.startsWith(''infra.homecluster.dev/'')) : dyn(object).spec == dyn(oldObject).spec && has(object.metadata.annotations)
+      == has(oldObject.metadata.annotations) && (!has(object.metadata.annotations) || object.metadata.annotations
+      == oldObject.metadata.annotations)'
+    message: the spec and the annotations of a pod that uses hostNetwork cannot be changed in this namespace
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: homelab-autoscaler-wake-updates
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  policyName: homelab-autoscaler-wake-updates
+  validationActions:
+  - Deny
+  matchResources:
+    matchPolicy: Equivalent
+    namespaceSelector:
+      matchExpressions:
+      - key: infra.homecluster.dev/wake-on-lan
+        operator: Exists
     objectSelector: {}
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -260,13 +334,15 @@ spec:
     matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
-      - key: kubernetes.io/metadata.name
+      - key: infra.homecluster.dev/wake-on-lan
+        operator: Exists
+    objectSelector:
+      matchExpressions:
+      - key: type
         operator: In
         values:
-        - homelab-pools
-    objectSelector:
-      matchLabels:
-        type: startup
+        - startup
+        - probe
   paramRef:
     name: homelab-autoscaler
     namespace: homelab-autoscaler-system
@@ -300,7 +376,9 @@ spec:
     expression: has(object.spec.template.spec.hostNetwork) && object.spec.template.spec.hostNetwork
   validations:
   - expression: request.userInfo.username == 'system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler'
-      || request.operation == 'UPDATE' && object.spec.template == oldObject.spec.template
+      || request.operation == 'UPDATE' && dyn(object.spec).all(key, key in ['suspend'] || key in dyn(oldObject.spec)
+      && dyn(oldObject.spec)[key] == dyn(object.spec)[key]) && dyn(oldObject.spec).all(key, key in ['suspend'] ||
+      key in dyn(object.spec))
     message: only the operator can create or change Jobs that use hostNetwork in this namespace
     reason: Forbidden
 ---
@@ -318,10 +396,8 @@ spec:
     matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
-      - key: kubernetes.io/metadata.name
-        operator: In
-        values:
-        - homelab-pools
+      - key: infra.homecluster.dev/wake-on-lan
+        operator: Exists
     objectSelector: {}
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -348,6 +424,7 @@ spec:
       - pods/exec
       - pods/portforward
       - pods/proxy
+      - services/proxy
       scope: '*'
   validations:
   - expression: 'false'
@@ -369,8 +446,6 @@ spec:
     matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
-      - key: kubernetes.io/metadata.name
-        operator: In
-        values:
-        - homelab-pools
+      - key: infra.homecluster.dev/wake-on-lan
+        operator: Exists
     objectSelector: {}

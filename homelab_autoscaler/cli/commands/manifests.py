@@ -24,7 +24,14 @@ from homelab_autoscaler.install.migrate import OLD_VERSION, migrate_object
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_objects
 from homelab_autoscaler.install.pool import exclusion_reason, group_manifest, pool_warnings, slot_manifest, slot_name
 from homelab_autoscaler.install.power_method import PowerMethod
-from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces, manager_roles, pool_roles
+from homelab_autoscaler.install.roles import (
+    MANAGER,
+    POOLS_NAMESPACE,
+    InstallNamespaces,
+    all_namespaces_roles,
+    manager_roles,
+    pool_roles,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -61,23 +68,27 @@ def rbac(
     namespace: Annotated[str, typer.Option(help="The pools' namespace.")] = POOLS_NAMESPACE,
     own_namespace: Annotated[str, typer.Option(help="The operator's namespace.")] = names.DEFAULT_NAMESPACE,
     all_namespaces: Annotated[
-        bool, typer.Option("--all-namespaces", help="Grant access to pools in all namespaces.")
+        bool,
+        typer.Option("--all-namespaces", help="Also grant access to pools, but not to their Jobs, in all namespaces."),
     ] = False,
 ) -> None:
-    """Print the operator's ServiceAccount and least-privilege RBAC roles.
+    """Print the operator's ServiceAccount and RBAC roles.
+
+    The Helm chart and `config/default` also install admission policies that restrict these roles.
 
     Examples:
         # Print the roles for pools in the namespace lab
         homelab-autoscaler manifests rbac --namespace lab
     """
-    namespaces = InstallNamespaces(manager=own_namespace, pools=None if all_namespaces else namespace)
+    namespaces = InstallNamespaces(manager=own_namespace, pools=namespace)
     account: JsonObject = {
         "apiVersion": "v1",
         "kind": "ServiceAccount",
         "metadata": {"name": MANAGER, "namespace": own_namespace},
         "automountServiceAccountToken": False,
     }
-    typer.echo(as_yaml([account, *manager_roles(namespaces), *pool_roles(namespaces)]), nl=False)
+    cluster_wide = all_namespaces_roles(namespaces) if all_namespaces else []
+    typer.echo(as_yaml([account, *manager_roles(namespaces), *pool_roles(namespaces), *cluster_wide]), nl=False)
 
 
 @app.command()

@@ -105,6 +105,15 @@ def _invalid_slot_condition(
     return None
 
 
+def namespace_not_prepared_condition(slot: Node) -> Condition:
+    """Return the condition of a slot in a namespace where the operator has no permission to run Jobs."""
+    message = (
+        f'the operator has no permission to run power Jobs in namespace "{slot.namespace}". Add the namespace to the '
+        "Helm value allNamespaces.namespaces. With Kustomize, apply config/pool in that namespace"
+    )
+    return new_condition(SlotCondition.INVALID_SLOT, True, "NamespaceNotPrepared", message)
+
+
 def token_not_mounted_condition(slot: Node, policy: PodPolicy) -> Condition | None:
     """Return a condition if a pod of the slot names a ServiceAccount but gets no token, or None."""
     problems = list(policy.tokens_not_mounted(slot))

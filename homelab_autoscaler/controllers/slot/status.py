@@ -53,6 +53,8 @@ def check_config(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepRe
     """Report a misconfigured slot and skip the remaining steps, so that no operation runs for it."""
     node_slots = deps.slots_for_node(snapshot.slot.spec.kubernetes_node_name)
     error = conditions.find_config_error(snapshot, node_slots, deps.options.pod_policy)
+    if error is None and deps.options.namespace is None and not deps.jobs.is_permitted_in(snapshot.slot.namespace):
+        error = conditions.namespace_not_prepared_condition(snapshot.slot)  # The denied request causes the retries.
     if error is None:
         return CONTINUE
     publish_if_changed(deps, snapshot, error, reason=error.type)

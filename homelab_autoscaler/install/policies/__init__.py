@@ -8,6 +8,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from homelab_autoscaler.install.policies.operator import dry_run_policy, fields_policy, names_policy
+from homelab_autoscaler.install.policies.operator_jobs import jobs_policy
+from homelab_autoscaler.install.policies.operator_nodes import nodes_policy
 from homelab_autoscaler.install.policies.slots import slot_annotations_policy
 
 if TYPE_CHECKING:
@@ -18,5 +21,10 @@ if TYPE_CHECKING:
 def default_policies(install: InstallNamespaces) -> list[Policy]:
     """Return the policies that every installation has."""
     return [
+        fields_policy(install),
+        names_policy(install),
+        jobs_policy(install),
+        nodes_policy(install),
+        dry_run_policy(install),
         slot_annotations_policy(install),
     ]

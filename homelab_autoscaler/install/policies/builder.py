@@ -30,9 +30,9 @@ class Policy:
             fail with an error, because that denies the request of any user.
         variables: CEL expressions by name. Later variables and the validations read them as `variables.<name>`.
         validations: The requirements, from `require`.
-        namespaces: The namespaces in which the policy applies, or empty for all.
+        namespace_label: A label that a namespace must have for the policy to apply in it, or "" for all namespaces.
         deployment: The namespace and name of a Deployment that the expressions read as `params`.
-        object_labels: Labels that an object must have for the policy to apply.
+        object_labels: Labels, each with its possible values, that an object must have for the policy to apply.
         labels: The labels of both objects. The uninstall guide finds the objects by these labels.
     """
 
@@ -41,9 +41,9 @@ class Policy:
     conditions: Mapping[str, str] = field(default_factory=dict)
     variables: Mapping[str, str] = field(default_factory=dict)
     validations: Sequence[JsonObject]
-    namespaces: Sequence[str] = ()
+    namespace_label: str = ""
     deployment: tuple[str, str] | None = None
-    object_labels: Mapping[str, str] = field(default_factory=dict)
+    object_labels: Mapping[str, Sequence[str]] = field(default_factory=dict)
     labels: Mapping[str, str] = field(default_factory=lambda: {"app.kubernetes.io/name": MANAGER})
 
     def manifests(self) -> list[JsonObject]:
@@ -56,12 +56,12 @@ class Policy:
             "validations": list(self.validations),
         }
         binding: JsonObject = {"policyName": self.name, "validationActions": ["Deny"]}
-        if self.namespaces:
-            # No user can change this label of a namespace.
-            by_name = {"key": "kubernetes.io/metadata.name", "operator": "In", "values": list(self.namespaces)}
-            binding["matchResources"] = _match(namespaceSelector={"matchExpressions": [by_name]})
+        if self.namespace_label:
+            has_label = {"key": self.namespace_label, "operator": "Exists"}
+            binding["matchResources"] = _match(namespaceSelector={"matchExpressions": [has_label]})
         if self.object_labels:
-            binding["matchResources"]["objectSelector"] = {"matchLabels": dict(self.object_labels)}
+            terms = [{"key": key, "operator": "In", "values": values} for key, values in self.object_labels.items()]
+            binding.setdefault("matchResources", _match())["objectSelector"] = {"matchExpressions": terms}
         if self.deployment:
             namespace, name = self.deployment
             policy["paramKind"] = {"apiVersion": "apps/v1", "kind": "Deployment"}
@@ -130,6 +130,29 @@ def changed_keys(before: str, after: str) -> str:
         f"({after}.filter(key, !(key in {before}) || {before}[key] != {after}[key])"
         f" + {before}.filter(key, !(key in {after})))"
     )
+
+
+def changes_only(before: str, after: str, keys: Sequence[str]) -> str:
+    """Return a CEL expression that is true if two maps or objects differ at most in the given keys."""
+    return (
+        f"{after}.all(key, key in {list(keys)} || key in {before} && {before}[key] == {after}[key])"
+        f" && {before}.all(key, key in {list(keys)} || key in {after})"
+    )
+
+
+def changes_only_metadata(*fields: str) -> str:
+    """Return a CEL expression that is true if an update changes at most these fields of the metadata.
+
+    The others matter too. For example, an owner reference to a missing object makes Kubernetes delete the object.
+    """
+    set_by_server = ("generation", "managedFields", "resourceVersion")
+    return changes_only("dyn(oldObject.metadata)", "dyn(object.metadata)", [*fields, *set_by_server])
+
+
+def matches_glob(text: str, patterns: str) -> str:
+    """Return a CEL expression that is true if a string matches any entry of a list of shell patterns."""
+    regex = "string(glob).replace('.', '\\\\.').replace('*', '.*').replace('?', '.').replace('[!', '[^')"
+    return f"{patterns}.exists(glob, {text}.matches('^' + {regex} + '$'))"
 
 
 def _match(**fields: object) -> JsonObject:

@@ -21,6 +21,7 @@ from homelab_autoscaler.runtime import (
     AlreadyExistsError,
     BadRequestError,
     ConflictError,
+    ForbiddenError,
     JsonPatch,
     NotFoundError,
     PatchTestError,
@@ -53,6 +54,18 @@ class JobClient:
         self._client = client
         self._clock = clock
         self._settings = settings
+        self._permitted_namespaces: set[str] = set()
+
+    def is_permitted_in(self, namespace: str) -> bool:
+        """Return whether the operator has its Role for Jobs in the namespace. Only True is cached."""
+        if namespace not in self._permitted_namespaces:
+            try:
+                with suppress(NotFoundError):
+                    self._client.get(Job, "permission-check", namespace)
+            except ForbiddenError:
+                return False
+            self._permitted_namespaces.add(namespace)
+        return True
 
     def ensure(self, body: JsonObject, requester_uid: str) -> Job:
         """Create the Job, or return the one that an earlier attempt created.

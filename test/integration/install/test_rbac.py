@@ -1,6 +1,10 @@
 """Runs a manager through all its operations to check that its roles are sufficient and minimal."""
 
+from contextlib import closing
+
 import pytest
+import yaml
+from harness.pool import PoolClient
 from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, RESTRICTED_SECURITY_CONTEXT, ROOT
 
 from homelab_api import names
@@ -11,7 +15,7 @@ from homelab_api.fivespot.v1alpha1 import MachinePhase, ScheduledMachine
 from homelab_api.v2alpha1 import Node, NodeReclaim, ReclaimPhase
 from homelab_autoscaler.claim.names import next_claim_name
 from homelab_autoscaler.install.permissions import MANAGER_PERMISSIONS, PermissionScope
-from homelab_autoscaler.install.roles import POOLS_NAMESPACE
+from homelab_autoscaler.install.roles import POOLS_NAMESPACE, InstallNamespaces, all_namespaces_roles, pool_roles
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.reclaim.agent_config import config_map_name
 from homelab_autoscaler.runtime import MergePatch, NotFoundError, StrategicMergePatch
@@ -21,6 +25,7 @@ from kube_sandbox.apiserver import Fault
 pytestmark = [pytest.mark.timeout(400), pytest.mark.slow]
 NAMESPACES = {
     PermissionScope.POOLS: POOLS_NAMESPACE,
+    PermissionScope.JOBS: POOLS_NAMESPACE,
     PermissionScope.MANAGER: OPERATOR_NAMESPACE,
     PermissionScope.NODE_LEASES: names.NODE_LEASE_NAMESPACE,
     PermissionScope.NODE_EVENTS: "default",
@@ -225,3 +230,23 @@ def test_manager_needs_exactly_the_permissions_in_its_roles(inspected):
 
     assert sorted({str(decision) for decision in inspected.decisions if not decision.allowed}) == []
     assert unused_permissions(inspected.decisions) == []
+
+
+@pytest.mark.requirement("SEC-603")
+def test_slot_in_an_unprepared_namespace_names_the_fix_and_recovers(inspected):
+    inspected.kubectl("create", "namespace", "attic")
+    inspected.kubectl("apply", "-f", "-", stdin=yaml.safe_dump_all(all_namespaces_roles(InstallNamespaces())))
+    pool = PoolClient(inspected.kubeconfig, "attic", inspected.settings)
+    pool.create_group()
+    machine = inspected.add_machine(pool)
+
+    def problem():
+        conditions = pool.slot(machine).status.conditions
+        return next((f"{entry.reason}: {entry.message}" for entry in conditions if entry.type == "InvalidSlot"), "")
+
+    with closing(pool.client), inspected.manager("--namespace=", "--all-namespaces"):
+        pool.until("the slot is invalid", problem)
+        assert problem().startswith("NamespaceNotPrepared")
+        assert "allNamespaces.namespaces" in problem()
+        inspected.kubectl("apply", "-f", "-", stdin=yaml.safe_dump_all(pool_roles(InstallNamespaces(pools="attic"))))
+        pool.until("the slot is valid", lambda: not problem())

@@ -8,16 +8,10 @@ from doc_snippets import code_blocks, documented_commands
 from installed.cluster import OPERATOR_NAMESPACE, ROOT, InstalledCluster
 
 from homelab_api import names
-from homelab_autoscaler.install.policies.wake_on_lan import (
-    CONNECTIONS_POLICY,
-    POOL_PODS_POLICY,
-    WAKE_IMAGE_POLICY,
-    WAKE_JOBS_POLICY,
-    WAKE_PODS_POLICY,
-)
-from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
+from homelab_autoscaler.install.policies.wake_on_lan import WAKE_IMAGE_POLICY, wake_on_lan_policies
+from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces
 
-POLICIES = {CONNECTIONS_POLICY, POOL_PODS_POLICY, WAKE_IMAGE_POLICY, WAKE_JOBS_POLICY, WAKE_PODS_POLICY}
+POLICIES = {policy.name for policy in wake_on_lan_policies(InstallNamespaces())}
 
 
 def component_state(world):

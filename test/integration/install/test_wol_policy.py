@@ -21,12 +21,13 @@ from homelab_autoscaler.install.policies.wake_on_lan import (
     WAKE_IMAGE_POLICY,
     WAKE_JOBS_POLICY,
     WAKE_PODS_POLICY,
+    WAKE_UPDATES_POLICY,
     wake_on_lan_objects,
 )
 from homelab_autoscaler.install.roles import MANAGER, InstallNamespaces
 from homelab_autoscaler.lifecycle.jobs.command import build_mac_lookup_command, build_power_command
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions, build_job
-from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.power.request import ENV_REQUEST, SECRETS_PATH, Action
 from homelab_autoscaler.runtime.testing import eventually
 
 MANAGER_NAMESPACE, POOLS = "wake-system", "wake-pools"
@@ -85,7 +86,7 @@ def with_field(body, path, value):
     """Return a copy with one field set, or removed if the value is None."""
     found = copy.deepcopy(body)
     parent = found
-    *parents, last = path.split("/")
+    *parents, last = (part.replace("~1", "/") for part in path.split("/"))
     for part in parents:
         parent = parent[int(part)] if isinstance(parent, list) else parent.setdefault(part, {})
     if value is None:
@@ -220,6 +221,8 @@ def test_privileged_container_is_denied(send):
     assert is_denied_by(POOL_PODS_POLICY, response) or "disallowed by cluster policy" in response[1]
 
 
+REQUEST_KEY = names.ANNOTATION_POWER_REQUEST.replace("/", "~1")
+TWO_DRIVERS = json.dumps({"steps": [{"driver": "ssh"}, {"driver": "wakeOnLan", "secureOnSecretName": "rack-1"}]})
 TOKEN = {"name": "t", "projected": {"sources": [{"serviceAccountToken": {"path": "token"}}]}}
 RESTRICTED_CONTAINER = {
     **PLAIN_POD["spec"]["containers"][0],
@@ -251,15 +254,29 @@ RESTRICTED_CONTAINER = {
         ),
         (f"{CONTAINER}/envFrom", [{"secretRef": {"name": "root"}}], "not use any Secret"),
         ("metadata/annotations", None, "with the wakeOnLan driver"),
+        (f"metadata/annotations/{REQUEST_KEY}", TWO_DRIVERS, "with the wakeOnLan driver"),
+        (f"metadata/annotations/{REQUEST_KEY}", TWO_DRIVERS.replace("dr", "\\u0064r", 1), "with the wakeOnLan driver"),
+        (f"{CONTAINER}/env/99", {"name": "PYTHONPATH", "value": "/tmp"}, "environment variables"),
+        (f"{CONTAINER}/env/99", {"name": ENV_REQUEST, "value": TWO_DRIVERS}, "environment variables"),
+        ("spec/enableServiceLinks", True, "environment variables"),
+        (f"{CONTAINER}/volumeMounts/0/mountPath", "/venv/lib", "mount files only in"),
+        (f"{CONTAINER}/volumeMounts/0/mountPath", f"{SECRETS_PATH}/../../../../venv", "mount files only in"),
         ("metadata/labels/type", "shutdown", "belong to a startup Job"),
         ("metadata/ownerReferences", None, "belong to a startup Job"),
     ],
     ids=lambda value: value.rpartition("/")[2] if isinstance(value, str) and "/" in value else "",
 )
+@pytest.mark.requirement("SEC-611")
 def test_host_network_is_denied_for_modified_wake_pod(send, path, value, expected_error):
     response = create_pod(send, CONTROLLER, with_field(pod(), path, value))
     assert re.search(expected_error, response[1])
     assert response[0] == 403
+
+
+@pytest.mark.requirement("SEC-611")
+def test_probe_pod_must_use_the_operator_image(send):
+    probe = with_field(pod(action=Action.QUERY), f"{CONTAINER}/image", "busybox")
+    assert is_denied_by(WAKE_IMAGE_POLICY, create_pod(send, CONTROLLER, probe))
 
 
 def test_wake_pod_cannot_use_host_pid(send):
@@ -278,9 +295,11 @@ def test_host_network_pod_is_immutable_except_for_finalizers(send, admin):
     assert send(CONTROLLER, "POST", PODS_PATH, body)[0] == 201
     merge = "application/strategic-merge-patch+json"
     image = {"spec": {"containers": [{"name": "power", "image": "busybox"}]}}
-    assert is_denied_by(WAKE_PODS_POLICY, send(PERSON, "PATCH", f"{PODS_PATH}/kept", image, merge))
+    assert is_denied_by(WAKE_UPDATES_POLICY, send(PERSON, "PATCH", f"{PODS_PATH}/kept", image, merge))
     debug = {"spec": {"ephemeralContainers": [{**RESTRICTED_CONTAINER, "name": "debug"}]}}
-    assert is_denied_by(WAKE_PODS_POLICY, send(PERSON, "PATCH", f"{PODS_PATH}/kept/ephemeralcontainers", debug, merge))
+    assert is_denied_by(
+        WAKE_UPDATES_POLICY, send(PERSON, "PATCH", f"{PODS_PATH}/kept/ephemeralcontainers", debug, merge)
+    )
     # Finalizers must be removable even if the Deployment has changed its image or was deleted.
     admin.delete(f"/apis/apps/v1/namespaces/{MANAGER_NAMESPACE}/deployments/{MANAGER}")
     try:

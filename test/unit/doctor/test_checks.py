@@ -14,12 +14,18 @@ from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotPower
 from homelab_autoscaler.cli.commands.doctor import run_checks
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck
 from homelab_autoscaler.doctor.state import INVALID_TEST_FIELD, CrdWithSchemas, DoctorState, DoctorTarget
+from homelab_autoscaler.install.policies import default_policies
+from homelab_autoscaler.install.policies.agent import agent_policies
+from homelab_autoscaler.install.policies.operator_jobs import JOBS_POLICY
+from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_policies
+from homelab_autoscaler.install.roles import InstallNamespaces
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
 from homelab_autoscaler.lifecycle.power_status.probes import ProbeResult
 from homelab_autoscaler.runtime import ApiError, ForbiddenError
 from homelab_autoscaler.runtime.certs import create_ca
 from homelab_autoscaler.runtime.certs.serving import ValidatingWebhookConfiguration
 
+ALL_POLICIES = [*default_policies(InstallNamespaces()), *wake_on_lan_policies(InstallNamespaces()), *agent_policies()]
 NOW = datetime(2027, 3, 1, 12, tzinfo=UTC)
 POD = {"image": "power"}
 
@@ -108,6 +114,7 @@ def healthy(bundle):
         webhook_errors={
             "pool": ForbiddenError("denied", status=403, details={"causes": [{"field": INVALID_TEST_FIELD}]})
         },
+        enforced_policies=frozenset(policy.name for policy in ALL_POLICIES),
         policy_errors={"pool": ForbiddenError("policy homelab-autoscaler-slot-annotations denied it", status=403)},
         claims=(NodeClaim.from_json(CLAIM | {"status": {"readyAt": timestamp(-450)}}),),
         probes=[(slot("one", "w1"), ProbeResult(ProbeOutcome.PASSED, "logged in"))],
@@ -188,6 +195,10 @@ CASES = {
     "no admission policy": (
         lambda state: {"policy_errors": state.webhook_errors},
         (DoctorCheck.ADMISSION_POLICY, WARN, "not active"),
+    ),
+    "missing admission policy": (
+        lambda state: {"enforced_policies": state.enforced_policies - {JOBS_POLICY}},
+        (DoctorCheck.ADMISSION_POLICY, WARN, JOBS_POLICY),
     ),
     "no CA": (lambda _: {"webhook": webhook(b"")}, (DoctorCheck.CERTIFICATES, FAIL, "no CA")),
     "CA expires soon": (lambda _: {"at": NOW + timedelta(days=3645)}, (DoctorCheck.CERTIFICATES, WARN, "expires on")),

@@ -23,7 +23,14 @@ from homelab_autoscaler.install.permissions import (
     MANAGER_PERMISSIONS,
     WEBHOOK_CONFIGURATION,
 )
-from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE, InstallNamespaces, manager_roles, pool_roles
+from homelab_autoscaler.install.roles import (
+    MANAGER,
+    POOLS_NAMESPACE,
+    InstallNamespaces,
+    all_namespaces_roles,
+    manager_roles,
+    pool_roles,
+)
 from homelab_autoscaler.lifecycle.jobs.spec import JobOptions
 from homelab_autoscaler.provider.server import ProviderOptions
 from homelab_autoscaler.runtime import ObjectList
@@ -156,7 +163,7 @@ def test_bindings_use_service_account_in_manager_namespace():
 
 
 def test_all_namespaces_mode_uses_cluster_role():
-    assert {body["kind"] for body in pool_roles(InstallNamespaces(pools=None))} == {"ClusterRole", "ClusterRoleBinding"}
+    assert {body["kind"] for body in all_namespaces_roles(InstallNamespaces())} == {"ClusterRole", "ClusterRoleBinding"}
 
 
 def test_deployment_args_are_valid_manager_flags():

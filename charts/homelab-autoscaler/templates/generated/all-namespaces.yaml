@@ -48,11 +48,7 @@ rules:
     resources:
       - jobs
     verbs:
-      - create
-      - delete
-      - get
       - list
-      - patch
       - watch
   - apiGroups:
       - ''
@@ -60,7 +56,6 @@ rules:
       - events
     verbs:
       - create
-      - list
       - patch
   - apiGroups:
       - '5spot.finos.org'

@@ -182,12 +182,6 @@ rules:
   - apiGroups:
       - ''
     resources:
-      - pods/status
-    verbs:
-      - update
-  - apiGroups:
-      - ''
-    resources:
       - events
     verbs:
       - create

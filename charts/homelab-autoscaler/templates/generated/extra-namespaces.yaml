@@ -41,6 +41,123 @@ imagePullSecrets:
 {{- end }}
 {{- range $pools := .Values.allNamespaces.namespaces }}
 {{- with $ }}
+{{- if .Values.rbac.create }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-pools
+  namespace: '{{ $pools }}'
+rules:
+  - apiGroups:
+      - infra.homecluster.dev
+    resources:
+      - groups
+      - nodes
+    verbs:
+      - get
+      - list
+      - patch
+      - watch
+  - apiGroups:
+      - infra.homecluster.dev
+    resources:
+      - groups/status
+      - nodes/status
+      - nodeclaims/status
+      - nodereclaims/status
+    verbs:
+      - patch
+  - apiGroups:
+      - infra.homecluster.dev
+    resources:
+      - nodeclaims
+      - nodereclaims
+    verbs:
+      - create
+      - delete
+      - get
+      - list
+      - patch
+      - watch
+  - apiGroups:
+      - batch
+    resources:
+      - jobs
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - ''
+    resources:
+      - events
+    verbs:
+      - create
+      - patch
+  - apiGroups:
+      - '5spot.finos.org'
+    resources:
+      - scheduledmachines
+    verbs:
+      - list
+      - patch
+      - watch
+  - apiGroups:
+      - '5spot.finos.org'
+    resources:
+      - scheduledmachines/status
+    verbs:
+      - patch
+  - apiGroups:
+      - batch
+    resources:
+      - jobs
+    verbs:
+      - create
+      - delete
+      - get
+      - patch
+  - apiGroups:
+      - ''
+    resources:
+      - events
+    verbs:
+      - list
+{{- end }}
+{{- end }}
+{{- end }}
+{{- range $pools := .Values.allNamespaces.namespaces }}
+{{- with $ }}
+{{- if .Values.rbac.create }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-pools
+  namespace: '{{ $pools }}'
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: homelab-autoscaler-pools
+subjects:
+  - kind: ServiceAccount
+    name: {{ include "homelab-autoscaler.serviceAccountName" . | quote }}
+    namespace: '{{ .Release.Namespace }}'
+{{- end }}
+{{- end }}
+{{- end }}
+{{- range $pools := .Values.allNamespaces.namespaces }}
+{{- with $ }}
 {{- if .Values.networkPolicy.enabled }}
 ---
 apiVersion: networking.k8s.io/v1

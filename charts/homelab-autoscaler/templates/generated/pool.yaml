@@ -13,6 +13,9 @@ metadata:
     {{- end }}
     pod-security.kubernetes.io/warn: restricted
     {{- if .Values.wakeOnLan.enabled }}
+    infra.homecluster.dev/wake-on-lan: 'true'
+    {{- end }}
+    {{- if .Values.wakeOnLan.enabled }}
     pod-security.kubernetes.io/audit: restricted
     {{- end }}
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
@@ -87,11 +90,7 @@ rules:
     resources:
       - jobs
     verbs:
-      - create
-      - delete
-      - get
       - list
-      - patch
       - watch
   - apiGroups:
       - ''
@@ -99,7 +98,6 @@ rules:
       - events
     verbs:
       - create
-      - list
       - patch
   - apiGroups:
       - '5spot.finos.org'
@@ -115,6 +113,21 @@ rules:
       - scheduledmachines/status
     verbs:
       - patch
+  - apiGroups:
+      - batch
+    resources:
+      - jobs
+    verbs:
+      - create
+      - delete
+      - get
+      - patch
+  - apiGroups:
+      - ''
+    resources:
+      - events
+    verbs:
+      - list
 {{- end }}
 {{- if .Values.rbac.create }}
 ---

@@ -132,6 +132,17 @@ metadata:
     {{- end }}
   name: {{ include "homelab-autoscaler.fullname" . | quote }}
 rules:
+  {{- if not (.Values.certManager.enabled) }}
+  - apiGroups:
+      - admissionregistration.k8s.io
+    resourceNames:
+      - homelab-autoscaler
+    resources:
+      - validatingwebhookconfigurations
+    verbs:
+      - get
+      - patch
+  {{- end }}
   - apiGroups:
       - ''
     resources:
@@ -211,15 +222,6 @@ rules:
       - subjectaccessreviews
     verbs:
       - create
-  - apiGroups:
-      - admissionregistration.k8s.io
-    resourceNames:
-      - homelab-autoscaler
-    resources:
-      - validatingwebhookconfigurations
-    verbs:
-      - get
-      - patch
 {{- end }}
 {{- if .Values.rbac.create }}
 ---
@@ -482,6 +484,487 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+  name: homelab-autoscaler-operator-dry-run
+spec:
+  failurePolicy: Fail
+  matchConditions:
+    -
+      {{- if .Values.dryRun }}
+      expression: 'true'
+      {{- else }}
+      expression: 'false'
+      {{- end }}
+      name: is-dry-run
+    - expression: 'request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'''
+      name: is-operator
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - ''
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+          - DELETE
+        resources:
+          - configmaps
+          - nodes
+          - nodes/status
+          - pods/eviction
+        scope: '*'
+      - apiGroups:
+          - ''
+        apiVersions:
+          - '*'
+        operations:
+          - DELETE
+        resources:
+          - pods
+        scope: '*'
+      - apiGroups:
+          - batch
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+          - DELETE
+        resources:
+          - jobs
+        scope: '*'
+      - apiGroups:
+          - infra.homecluster.dev
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - DELETE
+        resources:
+          - nodeclaims
+          - nodereclaims
+        scope: '*'
+      - apiGroups:
+          - bootstrap.cluster.x-k8s.io
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+          - DELETE
+        resources:
+          - '*/*'
+        scope: '*'
+      - apiGroups:
+          - cluster.x-k8s.io
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+          - DELETE
+        resources:
+          - '*/*'
+        scope: '*'
+      - apiGroups:
+          - infrastructure.cluster.x-k8s.io
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+          - DELETE
+        resources:
+          - '*/*'
+        scope: '*'
+      - apiGroups:
+          - k0smotron.io
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+          - DELETE
+        resources:
+          - '*/*'
+        scope: '*'
+  validations:
+    - expression: 'false'
+      message: 'the installation is in dry-run mode. To end it, set the Helm value dryRun=false'
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-operator-fields
+spec:
+  failurePolicy: Fail
+  matchConditions:
+    - expression: 'request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'''
+      name: is-operator
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - admissionregistration.k8s.io
+        apiVersions:
+          - '*'
+        operations:
+          - UPDATE
+        resources:
+          - validatingwebhookconfigurations
+        scope: '*'
+      - apiGroups:
+          - ''
+        apiVersions:
+          - '*'
+        operations:
+          - UPDATE
+        resources:
+          - pods
+        scope: '*'
+      - apiGroups:
+          - infra.homecluster.dev
+        apiVersions:
+          - '*'
+        operations:
+          - UPDATE
+        resources:
+          - groups
+          - nodes
+        scope: '*'
+      - apiGroups:
+          - '5spot.finos.org'
+        apiVersions:
+          - '*'
+        operations:
+          - UPDATE
+        resources:
+          - scheduledmachines
+        scope: '*'
+      - apiGroups:
+          - ''
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+        resources:
+          - events
+        scope: '*'
+  validations:
+    - expression: '!(request.resource.resource in [''validatingwebhookconfigurations'']) || (dyn(object.metadata).all(key, key in [''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && has(variables.new.webhooks) && variables.new.webhooks.map(w, w.name) == variables.old.webhooks.map(w, w.name) && variables.new.webhooks.all(hook, variables.new.webhooks.filter(w, w.name == hook.name)[0].all(key, key in [''clientConfig''] || key in variables.old.webhooks.filter(w, w.name == hook.name)[0] && variables.old.webhooks.filter(w, w.name == hook.name)[0][key] == variables.new.webhooks.filter(w, w.name == hook.name)[0][key]) && variables.old.webhooks.filter(w, w.name == hook.name)[0].all(key, key in [''clientConfig''] || key in variables.new.webhooks.filter(w, w.name == hook.name)[0]) && hook.clientConfig.all(key, key in [''caBundle''] || key in variables.old.webhooks.filter(w, w.name == hook.name)[0].clientConfig && variables.old.webhooks.filter(w, w.name == hook.name)[0].clientConfig[key] == hook.clientConfig[key]) && variables.old.webhooks.filter(w, w.name == hook.name)[0].clientConfig.all(key, key in [''caBundle''] || key in hook.clientConfig)))'
+      message: 'the operator can change only caBundle in the webhook configuration'
+      reason: Forbidden
+    - expression: '!(request.resource.resource in [''pods'']) || (variables.new.spec == variables.old.spec && dyn(object.metadata).all(key, key in [''labels'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''labels'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && (object != null && has(object.metadata.labels) ? object.metadata.labels : {}).all(key, key in [''infra.homecluster.dev/leader''] || key in (oldObject != null && has(oldObject.metadata.labels) ? oldObject.metadata.labels : {}) && (oldObject != null && has(oldObject.metadata.labels) ? oldObject.metadata.labels : {})[key] == (object != null && has(object.metadata.labels) ? object.metadata.labels : {})[key]) && (oldObject != null && has(oldObject.metadata.labels) ? oldObject.metadata.labels : {}).all(key, key in [''infra.homecluster.dev/leader''] || key in (object != null && has(object.metadata.labels) ? object.metadata.labels : {})))'
+      message: 'the operator can change only the label infra.homecluster.dev/leader of a pod'
+      reason: Forbidden
+    - expression: '!(request.resource.resource in [''groups'', ''nodes'']) || (variables.new.spec == variables.old.spec && dyn(object.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)))'
+      message: 'the operator can change only the annotations, finalizers and status of a pool or a slot'
+      reason: Forbidden
+    - expression: '!(request.resource.resource in [''scheduledmachines'']) || (dyn(object.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec.all(key, key in [''schedule''] || key in variables.old.spec && variables.old.spec[key] == variables.new.spec[key]) && variables.old.spec.all(key, key in [''schedule''] || key in variables.new.spec) && (has(variables.new.spec.schedule) ? variables.new.spec.schedule : {}).all(key, key in [''enabled''] || key in (has(variables.old.spec.schedule) ? variables.old.spec.schedule : {}) && (has(variables.old.spec.schedule) ? variables.old.spec.schedule : {})[key] == (has(variables.new.spec.schedule) ? variables.new.spec.schedule : {})[key]) && (has(variables.old.spec.schedule) ? variables.old.spec.schedule : {}).all(key, key in [''enabled''] || key in (has(variables.new.spec.schedule) ? variables.new.spec.schedule : {})))'
+      message: 'the operator can change only schedule.enabled in the spec of a ScheduledMachine'
+      reason: Forbidden
+    - expression: '!(request.resource.resource in [''events'']) || ([variables.old, variables.new].all(event, event == null || has(event.reportingComponent) && event.reportingComponent == ''homelab-autoscaler''))'
+      message: 'the operator can write only its own events'
+      reason: Forbidden
+  variables:
+    - expression: 'dyn(oldObject)'
+      name: old
+    - expression: 'dyn(object)'
+      name: new
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-operator-jobs
+spec:
+  failurePolicy: Fail
+  matchConditions:
+    - expression: 'request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'''
+      name: is-operator
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - batch
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+        resources:
+          - jobs
+        scope: '*'
+  validations:
+    - expression: '!(request.namespace in [''kube-system'', ''{{ .Release.Namespace }}'', ''homelab-autoscaler-agent''])'
+      message: 'the operator''s Jobs cannot run in the namespaces kube-system, {{ .Release.Namespace }}, homelab-autoscaler-agent. Move the pool to its own namespace'
+      reason: Forbidden
+    - expression: '!(has(variables.spec.hostPID) ? variables.spec.hostPID : false) && !(has(variables.spec.hostIPC) ? variables.spec.hostIPC : false)'
+      message: 'the operator''s Jobs must meet Pod Security restricted, which requires no hostPID and no hostIPC'
+      reason: Forbidden
+    - expression: 'variables.each.all(s, !has(s.privileged) || !s.privileged)'
+      message: 'the operator''s Jobs must meet Pod Security restricted, which requires no privileged container'
+      reason: Forbidden
+    - expression: 'variables.each.all(s, has(s.allowPrivilegeEscalation) && !s.allowPrivilegeEscalation)'
+      message: 'the operator''s Jobs must meet Pod Security restricted, which requires allowPrivilegeEscalation: false in each container'
+      reason: Forbidden
+    - expression: 'variables.each.all(s, has(s.capabilities) && has(s.capabilities.drop) && ''ALL'' in s.capabilities.drop && (!has(s.capabilities.add) || s.capabilities.add.all(added, added == ''NET_BIND_SERVICE'')))'
+      message: 'the operator''s Jobs must meet Pod Security restricted, which requires capabilities.drop: [ALL] in each container, and no added capability except NET_BIND_SERVICE'
+      reason: Forbidden
+    - expression: 'variables.each.all(s, has(s.runAsNonRoot) ? s.runAsNonRoot : has(variables.pod.runAsNonRoot) && variables.pod.runAsNonRoot)'
+      message: 'the operator''s Jobs must meet Pod Security restricted, which requires runAsNonRoot: true for each container'
+      reason: Forbidden
+    - expression: 'variables.all.all(s, !has(s.runAsUser) || s.runAsUser != 0)'
+      message: 'the operator''s Jobs must meet Pod Security restricted, which requires no runAsUser: 0'
+      reason: Forbidden
+    - expression: 'variables.each.all(s, has(s.seccompProfile) || has(variables.pod.seccompProfile)) && variables.all.all(s, !has(s.seccompProfile) || s.seccompProfile.type != ''Unconfined'')'
+      message: 'the operator''s Jobs must meet Pod Security restricted, which requires seccompProfile RuntimeDefault or Localhost for each container'
+      reason: Forbidden
+    - expression: 'variables.all.all(s, !has(s.appArmorProfile) || s.appArmorProfile.type != ''Unconfined'') && variables.annotations.all(key, !key.startsWith(''container.apparmor.security.beta.kubernetes.io/'') || variables.annotations[key] != ''unconfined'')'
+      message: 'the operator''s Jobs must meet Pod Security restricted, which requires no appArmorProfile Unconfined'
+      reason: Forbidden
+    - expression: 'variables.all.all(s, !has(s.seLinuxOptions))'
+      message: 'the operator''s Jobs must meet Pod Security restricted, which requires no seLinuxOptions'
+      reason: Forbidden
+    - expression: 'variables.each.all(s, !has(s.procMount) || s.procMount == ''Default'')'
+      message: 'the operator''s Jobs must meet Pod Security restricted, which requires no procMount'
+      reason: Forbidden
+    - expression: '!has(variables.pod.sysctls) || variables.pod.sysctls.size() == 0'
+      message: 'the operator''s Jobs must meet Pod Security restricted, which requires no sysctls'
+      reason: Forbidden
+    - expression: 'variables.all.all(s, !has(s.windowsOptions) || !has(s.windowsOptions.hostProcess) || !s.windowsOptions.hostProcess)'
+      message: 'the operator''s Jobs must meet Pod Security restricted, which requires no hostProcess'
+      reason: Forbidden
+    - expression: 'variables.volumes.all(v, has(v.configMap) || has(v.emptyDir) || has(v.projected) || has(v.secret))'
+      message: 'the operator''s Jobs must meet Pod Security restricted, which requires no volumes except configMap, emptyDir, projected, secret'
+      reason: Forbidden
+    - expression: 'variables.containers.all(c, !has(c.ports) || c.ports.all(p, !has(p.hostPort) || p.hostPort == 0))'
+      message: 'the operator''s Jobs must meet Pod Security restricted, which requires no hostPort'
+      reason: Forbidden
+    - expression: 'variables.containers.all(c, !has(c.lifecycle) && !has(c.livenessProbe) && !has(c.readinessProbe) && !has(c.startupProbe))'
+      message: 'the operator''s Jobs must meet Pod Security restricted, which requires no probes and no lifecycle hooks'
+      reason: Forbidden
+    - expression: '!(has(variables.spec.hostNetwork) ? variables.spec.hostNetwork : false) || ''infra.homecluster.dev/wake-on-lan'' in (namespaceObject != null && has(namespaceObject.metadata.labels) ? namespaceObject.metadata.labels : {})'
+      message: 'the operator''s Jobs can use hostNetwork only in a namespace with the label infra.homecluster.dev/wake-on-lan. Apply the output of `homelab-autoscaler manifests wake-on-lan --namespace=NAME`'
+      reason: Forbidden
+    - expression: '!has(variables.spec.nodeName) && !has(variables.spec.resourceClaims) && !(has(object.spec.manualSelector) ? object.spec.manualSelector : false)'
+      message: 'the operator''s Jobs cannot set nodeName, resourceClaims or manualSelector'
+      reason: Forbidden
+    - expression: '!(has(variables.spec.automountServiceAccountToken) ? variables.spec.automountServiceAccountToken : true) && (!variables.projections.exists(sources, sources.exists(s, has(s.serviceAccountToken))) || variables.allowedServiceAccounts.exists(glob, (has(variables.spec.serviceAccountName) ? variables.spec.serviceAccountName : ''default'').matches(''^'' + string(glob).replace(''.'', ''\\.'').replace(''*'', ''.*'').replace(''?'', ''.'').replace(''[!'', ''[^'') + ''$'')))'
+      message: 'the operator''s Jobs can mount only the token of an allowed ServiceAccount. Add --allowed-service-account to the Helm value extraArgs. With Kustomize, also set the variable allowedServiceAccounts of this policy'
+      reason: Forbidden
+    - expression: 'variables.projections.all(sources, sources.all(s, has(s.serviceAccountToken) || has(s.configMap) || has(s.downwardAPI))) && variables.containers.all(c, !has(c.envFrom) && (has(c.env) ? c.env : []).all(e, !has(e.valueFrom) || !has(e.valueFrom.secretKeyRef)))'
+      message: 'the operator''s Jobs can read Secrets only through secret volumes'
+      reason: Forbidden
+    - expression: 'variables.allowedSecrets.size() == 0 || variables.volumes.all(v, !has(v.secret) || variables.allowedSecrets.exists(glob, v.secret.secretName.matches(''^'' + string(glob).replace(''.'', ''\\.'').replace(''*'', ''.*'').replace(''?'', ''.'').replace(''[!'', ''[^'') + ''$'')))'
+      message: 'the operator''s Jobs can mount only allowed Secrets. Add --allowed-secret to the Helm value extraArgs. With Kustomize, also set the variable allowedSecrets of this policy'
+      reason: Forbidden
+  variables:
+    - expression: {{ include "homelab-autoscaler.flagValues" (list . "--allowed-service-account") | quote }}
+      name: allowedServiceAccounts
+    - expression: {{ include "homelab-autoscaler.flagValues" (list . "--allowed-secret") | quote }}
+      name: allowedSecrets
+    - expression: object.spec.template.spec
+      name: spec
+    - expression: 'object.spec.template.spec.containers + (has(object.spec.template.spec.initContainers) ? object.spec.template.spec.initContainers : []) + (has(object.spec.template.spec.ephemeralContainers) ? object.spec.template.spec.ephemeralContainers : [])'
+      name: containers
+    - expression: '(has(object.spec.template.spec.volumes) ? object.spec.template.spec.volumes : [])'
+      name: volumes
+    - expression: 'has(object.spec.template.metadata) && has(object.spec.template.metadata.annotations) ? object.spec.template.metadata.annotations : {}'
+      name: annotations
+    - expression: '(has(object.spec.template.spec.securityContext) ? object.spec.template.spec.securityContext : {})'
+      name: pod
+    - expression: 'variables.containers.map(c, (has(c.securityContext) ? c.securityContext : {}))'
+      name: each
+    - expression: 'variables.each + [variables.pod]'
+      name: all
+    - expression: 'variables.volumes.filter(v, has(v.projected)).map(v, v.projected.sources)'
+      name: projections
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-operator-names
+spec:
+  failurePolicy: Fail
+  matchConditions:
+    - expression: 'request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'' || request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:homelab-cluster-autoscaler'''
+      name: is-operator-or-autoscaler
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - ''
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+          - DELETE
+        resources:
+          - configmaps
+          - secrets
+        scope: '*'
+      - apiGroups:
+          - coordination.k8s.io
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+        resources:
+          - leases
+        scope: '*'
+  validations:
+    - expression: 'request.resource.resource != ''secrets'' || variables.name in [''homelab-autoscaler-grpc-ca'', ''homelab-autoscaler-grpc-client'', ''homelab-autoscaler-grpc-server'', ''homelab-autoscaler-webhook'', ''homelab-autoscaler-web-ui''] && variables.subject.type in [''Opaque'', ''kubernetes.io/tls'']'
+      message: 'the operator can write only the Secrets with its own certificates'
+      reason: Forbidden
+    - expression: 'request.resource.resource != ''leases'' || variables.name == (request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'' ? ''homelab-autoscaler'' : ''homelab-cluster-autoscaler'')'
+      message: 'the operator and Cluster Autoscaler can create only their own leader election Lease'
+      reason: Forbidden
+    - expression: 'request.resource.resource != ''configmaps'' || (request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'' ? variables.name.startsWith(''reclaim-agent-'') : variables.name == ''cluster-autoscaler-status'')'
+      message: 'the operator can write only the agents'' ConfigMaps, and Cluster Autoscaler only its status'
+      reason: Forbidden
+  variables:
+    - expression: 'dyn(object != null ? object : oldObject)'
+      name: subject
+    - expression: variables.subject.metadata.name
+      name: name
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-operator-nodes
+spec:
+  failurePolicy: Fail
+  matchConditions:
+    - expression: 'request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'' || request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:homelab-cluster-autoscaler'''
+      name: is-operator-or-autoscaler
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - ''
+        apiVersions:
+          - '*'
+        operations:
+          - UPDATE
+          - DELETE
+        resources:
+          - nodes
+          - nodes/status
+        scope: '*'
+      - apiGroups:
+          - ''
+        apiVersions:
+          - '*'
+        operations:
+          - DELETE
+        resources:
+          - pods
+        scope: '*'
+  validations:
+    - expression: '!(request.resource.resource == ''pods'') || variables.node != '''' && variables.isAllowed || authorizer.group(''batch'').resource(''jobs'').namespace(request.namespace).check(''delete'').allowed()'
+      message: 'outside the pools'' namespaces, the operator can delete only pods that run on an allowed node'
+      reason: Forbidden
+    - expression: '!(request.operation == ''DELETE'') || request.resource.resource == ''pods'' || variables.isAllowed && !variables.isControlPlane'
+      message: 'the operator cannot delete a control plane node or a node that the installation does not allow'
+      reason: Forbidden
+    - expression: 'request.operation == ''DELETE'' || (dyn(object.metadata).all(key, key in [''labels'', ''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''labels'', ''annotations'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec.all(key, key in [''providerID'', ''taints'', ''unschedulable''] || key in variables.old.spec && variables.old.spec[key] == variables.new.spec[key]) && variables.old.spec.all(key, key in [''providerID'', ''taints'', ''unschedulable''] || key in variables.new.spec) && (has(variables.new.spec.providerID) == has(variables.old.spec.providerID) && (!has(variables.new.spec.providerID) || variables.new.spec.providerID == variables.old.spec.providerID) || variables.new.spec.providerID.startsWith(''homelab://'')))'
+      message: 'the operator can change only the labels, annotations, taints, cordon and providerID of a node'
+      reason: Forbidden
+    - expression: 'request.operation == ''DELETE'' || (variables.new.status.all(key, key in [''conditions''] || key in variables.old.status && variables.old.status[key] == variables.new.status[key]) && variables.old.status.all(key, key in [''conditions''] || key in variables.new.status) && (has(variables.old.status.conditions) ? variables.old.status.conditions : []).filter(c, c.type != ''Suspended'') == (has(variables.new.status.conditions) ? variables.new.status.conditions : []).filter(c, c.type != ''Suspended''))'
+      message: 'the operator can change only the condition Suspended in the status of a node'
+      reason: Forbidden
+    - expression: 'request.operation == ''DELETE'' || (variables.labels.all(key, (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''5spot.finos.org/'') || key.startsWith(''node-restriction.kubernetes.io/homelab-'')) || key in variables.newLabels && !(key in [''node-role.kubernetes.io/control-plane'', ''node-role.kubernetes.io/master'', ''node-role.kubernetes.io/controlplane'', ''node-role.kubernetes.io/etcd'', ''node-role.kubernetes.io/arbiter'']) && !key.contains(''node-restriction.kubernetes.io/'')))'
+      message: 'the operator cannot set control plane labels or labels in node-restriction.kubernetes.io, or remove others'' labels'
+      reason: Forbidden
+    - expression: 'request.operation == ''DELETE'' || ((variables.addedTaints + variables.removedTaints).all(key, !(key in [''node-role.kubernetes.io/control-plane'', ''node-role.kubernetes.io/master'', ''node-role.kubernetes.io/controlplane'', ''node-role.kubernetes.io/etcd'', ''node-role.kubernetes.io/arbiter'']) && !key.startsWith(''node.kubernetes.io/'')))'
+      message: 'the operator cannot add or remove control plane taints or taints in node.kubernetes.io'
+      reason: Forbidden
+    - expression: 'request.operation == ''DELETE'' || (!variables.isProtected || has(variables.new.spec.providerID) == has(variables.old.spec.providerID) && (!has(variables.new.spec.providerID) || variables.new.spec.providerID == variables.old.spec.providerID) && variables.labels.all(key, !(key in variables.newLabels)) && variables.annotations.all(key, !(key in variables.newAnnotations) && ((key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''5spot.finos.org/'') || key.startsWith(''node-restriction.kubernetes.io/homelab-'')) || key == ''cluster-autoscaler.kubernetes.io/scale-down-disabled'' && ''infra.homecluster.dev/scale-down-disabled'' in variables.oldAnnotations)) && variables.addedTaints.size() == 0 && variables.removedTaints.all(key, (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''5spot.finos.org/'') || key.startsWith(''node-restriction.kubernetes.io/homelab-'')) || key in [''ToBeDeletedByClusterAutoscaler'', ''DeletionCandidateOfClusterAutoscaler''] || ''5spot.finos.org/applied-taints'' in variables.oldAnnotations && variables.oldAnnotations[''5spot.finos.org/applied-taints''].contains(''"'' + key + ''"'')) && ((has(variables.old.spec.unschedulable) ? variables.old.spec.unschedulable : false) == (has(variables.new.spec.unschedulable) ? variables.new.spec.unschedulable : false) || (has(variables.old.spec.unschedulable) ? variables.old.spec.unschedulable : false) && (''infra.homecluster.dev/cordoned-by'' in variables.oldAnnotations || variables.oldTaints.exists(t, t.key == ''ToBeDeletedByClusterAutoscaler''))) && (has(variables.new.status.conditions) ? variables.new.status.conditions : []).all(c, c.type != ''Suspended'' || c.status == ''False'' || c in (has(variables.old.status.conditions) ? variables.old.status.conditions : [])))'
+      message: 'the node is protected, so the operator can only remove its own changes. See the Helm values under nodes'
+      reason: Forbidden
+    - expression: '!(request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:homelab-cluster-autoscaler'') || variables.labels.size() + variables.annotations.size() == 0 && has(variables.new.spec.providerID) == has(variables.old.spec.providerID) && (!has(variables.new.spec.providerID) || variables.new.spec.providerID == variables.old.spec.providerID) && (variables.addedTaints + variables.removedTaints).all(key, key in [''ToBeDeletedByClusterAutoscaler'', ''DeletionCandidateOfClusterAutoscaler''])'
+      message: 'Cluster Autoscaler can change only its own taints and the cordon of a node'
+      reason: Forbidden
+  variables:
+    - expression: 'false'
+      name: allowControlPlane
+    - expression: '[]'
+      name: allowedNodes
+    - expression: 'dyn(oldObject)'
+      name: old
+    - expression: 'dyn(object)'
+      name: new
+    - expression: 'request.resource.resource == ''pods'' ? (has(variables.old.spec.nodeName) ? variables.old.spec.nodeName : '''') : oldObject.metadata.name'
+      name: node
+    - expression: 'variables.allowedNodes.size() == 0 || variables.allowedNodes.exists(glob, variables.node.matches(''^'' + string(glob).replace(''.'', ''\\.'').replace(''*'', ''.*'').replace(''?'', ''.'').replace(''[!'', ''[^'') + ''$''))'
+      name: isAllowed
+    - expression: '(oldObject != null && has(oldObject.metadata.labels) ? oldObject.metadata.labels : {})'
+      name: oldLabels
+    - expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
+      name: oldAnnotations
+    - expression: '(object != null && has(object.metadata.labels) ? object.metadata.labels : {})'
+      name: newLabels
+    - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
+      name: newAnnotations
+    - expression: '[''node-role.kubernetes.io/control-plane'', ''node-role.kubernetes.io/master'', ''node-role.kubernetes.io/controlplane'', ''node-role.kubernetes.io/etcd'', ''node-role.kubernetes.io/arbiter''].exists(key, key in variables.oldLabels)'
+      name: isControlPlane
+    - expression: '!variables.isAllowed || variables.isControlPlane && !variables.allowControlPlane'
+      name: isProtected
+    - expression: '(variables.newLabels.filter(key, !(key in variables.oldLabels) || variables.oldLabels[key] != variables.newLabels[key]) + variables.oldLabels.filter(key, !(key in variables.newLabels)))'
+      name: labels
+    - expression: '(variables.newAnnotations.filter(key, !(key in variables.oldAnnotations) || variables.oldAnnotations[key] != variables.newAnnotations[key]) + variables.oldAnnotations.filter(key, !(key in variables.newAnnotations)))'
+      name: annotations
+    - expression: '(has(variables.old.spec.taints) ? variables.old.spec.taints : [])'
+      name: oldTaints
+    - expression: '(has(variables.new.spec.taints) ? variables.new.spec.taints : [])'
+      name: newTaints
+    - expression: 'variables.newTaints.filter(t, !variables.oldTaints.exists(o, o.key == t.key && o.effect == t.effect && (has(o.value) ? o.value : '''') == (has(t.value) ? t.value : ''''))).map(t, t.key)'
+      name: addedTaints
+    - expression: 'variables.oldTaints.filter(t, !variables.newTaints.exists(o, o.key == t.key && o.effect == t.effect && (has(o.value) ? o.value : '''') == (has(t.value) ? t.value : ''''))).map(t, t.key)'
+      name: removedTaints
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   name: homelab-autoscaler-slot-annotations
 spec:
   failurePolicy: Fail
@@ -515,6 +998,76 @@ spec:
       name: before
     - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
       name: after
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-operator-dry-run
+spec:
+  policyName: homelab-autoscaler-operator-dry-run
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-operator-fields
+spec:
+  policyName: homelab-autoscaler-operator-fields
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-operator-jobs
+spec:
+  policyName: homelab-autoscaler-operator-jobs
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-operator-names
+spec:
+  policyName: homelab-autoscaler-operator-names
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-operator-nodes
+spec:
+  policyName: homelab-autoscaler-operator-nodes
+  validationActions:
+    - Deny
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -30,6 +30,7 @@ spec:
           - pods/exec
           - pods/portforward
           - pods/proxy
+          - services/proxy
         scope: '*'
   validations:
     - expression: 'false'
@@ -71,7 +72,7 @@ spec:
           - pods/ephemeralcontainers
         scope: '*'
   validations:
-    - expression: '!(has(object.spec.hostPID) && object.spec.hostPID) && !(has(object.spec.hostIPC) && object.spec.hostIPC)'
+    - expression: '!(has(variables.spec.hostPID) ? variables.spec.hostPID : false) && !(has(variables.spec.hostIPC) ? variables.spec.hostIPC : false)'
       message: 'pods in this namespace must meet Pod Security restricted, which requires no hostPID and no hostIPC'
       reason: Forbidden
     - expression: 'variables.each.all(s, !has(s.privileged) || !s.privileged)'
@@ -107,7 +108,7 @@ spec:
     - expression: 'variables.all.all(s, !has(s.windowsOptions) || !has(s.windowsOptions.hostProcess) || !s.windowsOptions.hostProcess)'
       message: 'pods in this namespace must meet Pod Security restricted, which requires no hostProcess'
       reason: Forbidden
-    - expression: '!has(object.spec.volumes) || object.spec.volumes.all(v, has(v.configMap) || has(v.csi) || has(v.downwardAPI) || has(v.emptyDir) || has(v.ephemeral) || has(v.persistentVolumeClaim) || has(v.projected) || has(v.secret))'
+    - expression: 'variables.volumes.all(v, has(v.configMap) || has(v.csi) || has(v.downwardAPI) || has(v.emptyDir) || has(v.ephemeral) || has(v.persistentVolumeClaim) || has(v.projected) || has(v.secret))'
       message: 'pods in this namespace must meet Pod Security restricted, which requires no volumes except configMap, csi, downwardAPI, emptyDir, ephemeral, persistentVolumeClaim, projected, secret'
       reason: Forbidden
     - expression: 'variables.containers.all(c, !has(c.ports) || c.ports.all(p, !has(p.hostPort) || p.hostPort == 0))'
@@ -117,16 +118,20 @@ spec:
       message: 'pods in this namespace must meet Pod Security restricted, which requires no probes and no lifecycle hooks'
       reason: Forbidden
   variables:
-    - expression: 'object.spec.containers + ((has(object.spec.initContainers) ? object.spec.initContainers : [])) + ((has(object.spec.ephemeralContainers) ? object.spec.ephemeralContainers : []))'
+    - expression: object.spec
+      name: spec
+    - expression: 'object.spec.containers + (has(object.spec.initContainers) ? object.spec.initContainers : []) + (has(object.spec.ephemeralContainers) ? object.spec.ephemeralContainers : [])'
       name: containers
+    - expression: '(has(object.spec.volumes) ? object.spec.volumes : [])'
+      name: volumes
+    - expression: 'has(object.metadata) && has(object.metadata.annotations) ? object.metadata.annotations : {}'
+      name: annotations
     - expression: '(has(object.spec.securityContext) ? object.spec.securityContext : {})'
       name: pod
     - expression: 'variables.containers.map(c, (has(c.securityContext) ? c.securityContext : {}))'
       name: each
     - expression: 'variables.each + [variables.pod]'
       name: all
-    - expression: '(has(object.metadata.annotations) ? object.metadata.annotations : {})'
-      name: annotations
 {{- end }}
 {{- if .Values.wakeOnLan.enabled }}
 ---
@@ -202,7 +207,7 @@ spec:
           - jobs
         scope: '*'
   validations:
-    - expression: 'request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'' || request.operation == ''UPDATE'' && object.spec.template == oldObject.spec.template'
+    - expression: 'request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'' || request.operation == ''UPDATE'' && dyn(object.spec).all(key, key in [''suspend''] || key in dyn(oldObject.spec) && dyn(oldObject.spec)[key] == dyn(object.spec)[key]) && dyn(oldObject.spec).all(key, key in [''suspend''] || key in dyn(object.spec))'
       message: 'only the operator can create or change Jobs that use hostNetwork in this namespace'
       reason: Forbidden
 {{- end }}
@@ -222,8 +227,6 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConditions:
-    - expression: 'request.operation != ''UPDATE'' || object.spec != oldObject.spec'
-      name: spec-changed
     - expression: 'has(object.spec.hostNetwork) && object.spec.hostNetwork'
       name: uses-host-network
   matchConstraints:
@@ -237,39 +240,91 @@ spec:
           - '*'
         operations:
           - CREATE
-          - UPDATE
         resources:
           - pods
-          - pods/ephemeralcontainers
         scope: '*'
   validations:
-    - expression: 'request.operation == ''CREATE'''
-      message: 'only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod cannot be modified'
-      reason: Forbidden
     - expression: 'request.userInfo.username in [''system:serviceaccount:kube-system:job-controller'', ''system:kube-controller-manager''] && has(object.metadata.ownerReferences) && object.metadata.ownerReferences.exists(o, o.kind == ''Job'' && has(o.controller) && o.controller) && has(object.metadata.labels) && ''type'' in object.metadata.labels && object.metadata.labels[''type''] in [''startup'', ''probe'']'
       message: 'only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must belong to a startup Job or a probe Job'
       reason: Forbidden
     - expression: 'object.spec.containers.size() == 1 && !has(object.spec.initContainers) && !has(object.spec.ephemeralContainers) && !has(variables.container.ports)'
       message: 'only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must have one container, without ports'
       reason: Forbidden
-    - expression: 'has(variables.container.command) && variables.container.command in [[''homelab-autoscaler'', ''power'', ''run''], [''homelab-autoscaler'', ''power'', ''probe'']] && !has(variables.container.args) && variables.powerRequest.contains(''"driver": "wakeOnLan"'')'
+    - expression: 'has(variables.container.command) && variables.container.command in [[''homelab-autoscaler'', ''power'', ''run''], [''homelab-autoscaler'', ''power'', ''probe'']] && !has(variables.container.args) && !has(variables.container.workingDir) && variables.powerRequest.contains(''"driver": "wakeOnLan"'') && variables.powerRequest.split(''"driver"'').size() == 2 && !variables.powerRequest.contains(''\\'')'
       message: 'only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must run `homelab-autoscaler power run` with the wakeOnLan driver'
       reason: Forbidden
-    - expression: 'has(object.spec.automountServiceAccountToken) && !object.spec.automountServiceAccountToken'
+    - expression: '!(has(object.spec.automountServiceAccountToken) ? object.spec.automountServiceAccountToken : true)'
       message: 'only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must not mount a ServiceAccount token'
       reason: Forbidden
-    - expression: 'variables.volumes.all(v, has(v.secret) && variables.powerRequest.contains(''"secureOnSecretName": "'' + v.secret.secretName + ''"'')) && !has(variables.container.envFrom) && variables.env.all(e, !has(e.valueFrom) || has(e.valueFrom.fieldRef))'
+    - expression: '(has(object.spec.volumes) ? object.spec.volumes : []).all(v, has(v.secret) && variables.powerRequest.contains(''"secureOnSecretName": "'' + v.secret.secretName + ''"'')) && !has(variables.container.envFrom) && variables.env.all(e, !has(e.valueFrom) || has(e.valueFrom.fieldRef))'
       message: 'only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must not use any Secret except the one in secureOnSecretName'
+      reason: Forbidden
+    - expression: '!(has(object.spec.enableServiceLinks) ? object.spec.enableServiceLinks : true) && variables.env.all(e, has(e.valueFrom) ? e.name in variables.fieldPaths && e.valueFrom.fieldRef.fieldPath == variables.fieldPaths[e.name] : e.name in [''HOMELAB_SLOT'', ''HOMELAB_SLOT_UID'', ''HOMELAB_OPERATION'', ''HOMELAB_CLAIM_UID'', ''HOMELAB_CLAIM'', ''HOMELAB_NODE'', ''JOB_NAME'', ''HOMELAB_POWER_SECRETS'', ''HOMELAB_POWER_MESSAGE''])'
+      message: 'only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must have only the operator''s environment variables'
+      reason: Forbidden
+    - expression: '(has(variables.container.volumeMounts) ? variables.container.volumeMounts : []).all(m, m.mountPath.matches(''^/var/run/homelab/secrets/[a-z0-9][-.a-z0-9]*$'')) && variables.container.terminationMessagePath == ''/dev/termination-log'''
+      message: 'only Wake-on-LAN pods can use hostNetwork in this namespace, and such a pod must mount files only in /var/run/homelab/secrets'
       reason: Forbidden
   variables:
     - expression: 'object.spec.containers[0]'
       name: container
-    - expression: 'has(object.metadata.annotations) && ''infra.homecluster.dev/power-order'' in object.metadata.annotations ? object.metadata.annotations[''infra.homecluster.dev/power-order''] : '''''
+    - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
+      name: annotations
+    - expression: '''infra.homecluster.dev/power-order'' in variables.annotations ? variables.annotations[''infra.homecluster.dev/power-order''] : '''''
       name: powerRequest
-    - expression: 'has(variables.container.env) ? variables.container.env : []'
+    - expression: '(has(variables.container.env) ? variables.container.env : [])'
       name: env
-    - expression: 'has(object.spec.volumes) ? object.spec.volumes : []'
-      name: volumes
+    - expression: '{''HOMELAB_POWER_ORDER'': "metadata.annotations[''infra.homecluster.dev/power-order'']", ''HOMELAB_POWER_RELEASED'': "metadata.annotations[''infra.homecluster.dev/released'']"}'
+      name: fieldPaths
+{{- end }}
+{{- if .Values.wakeOnLan.enabled }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-wake-updates
+  annotations:
+    helm.sh/resource-policy: keep
+spec:
+  failurePolicy: Fail
+  matchConditions:
+    - expression: 'request.kind.kind == ''Binding'' || (has(dyn(object).spec.hostNetwork) ? dyn(object).spec.hostNetwork : false)'
+      name: uses-host-network
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - ''
+        apiVersions:
+          - '*'
+        operations:
+          - UPDATE
+        resources:
+          - pods
+          - pods/ephemeralcontainers
+          - pods/status
+        scope: '*'
+      - apiGroups:
+          - ''
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+        resources:
+          - bindings
+          - pods/binding
+        scope: '*'
+  validations:
+    - expression: 'request.kind.kind == ''Binding'' ? (object != null && has(object.metadata.annotations) ? object.metadata.annotations : {}).all(key, !key.startsWith(''infra.homecluster.dev/'')) : dyn(object).spec == dyn(oldObject).spec && has(object.metadata.annotations) == has(oldObject.metadata.annotations) && (!has(object.metadata.annotations) || object.metadata.annotations == oldObject.metadata.annotations)'
+      message: 'the spec and the annotations of a pod that uses hostNetwork cannot be changed in this namespace'
+      reason: Forbidden
 {{- end }}
 {{- if .Values.wakeOnLan.enabled }}
 ---
@@ -289,10 +344,8 @@ spec:
     matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
-        - key: kubernetes.io/metadata.name
-          operator: In
-          values:
-            - '{{ .Values.pools.namespace }}'
+        - key: infra.homecluster.dev/wake-on-lan
+          operator: Exists
     objectSelector: {}
   policyName: homelab-autoscaler-pool-connections
   validationActions:
@@ -316,10 +369,8 @@ spec:
     matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
-        - key: kubernetes.io/metadata.name
-          operator: In
-          values:
-            - '{{ .Values.pools.namespace }}'
+        - key: infra.homecluster.dev/wake-on-lan
+          operator: Exists
     objectSelector: {}
   policyName: homelab-autoscaler-pool-pods
   validationActions:
@@ -343,13 +394,15 @@ spec:
     matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
-        - key: kubernetes.io/metadata.name
+        - key: infra.homecluster.dev/wake-on-lan
+          operator: Exists
+    objectSelector:
+      matchExpressions:
+        - key: type
           operator: In
           values:
-            - '{{ .Values.pools.namespace }}'
-    objectSelector:
-      matchLabels:
-        type: startup
+            - startup
+            - probe
   paramRef:
     name: {{ include "homelab-autoscaler.fullname" . | quote }}
     namespace: '{{ .Release.Namespace }}'
@@ -376,10 +429,8 @@ spec:
     matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
-        - key: kubernetes.io/metadata.name
-          operator: In
-          values:
-            - '{{ .Values.pools.namespace }}'
+        - key: infra.homecluster.dev/wake-on-lan
+          operator: Exists
     objectSelector: {}
   policyName: homelab-autoscaler-wake-jobs
   validationActions:
@@ -403,12 +454,35 @@ spec:
     matchPolicy: Equivalent
     namespaceSelector:
       matchExpressions:
-        - key: kubernetes.io/metadata.name
-          operator: In
-          values:
-            - '{{ .Values.pools.namespace }}'
+        - key: infra.homecluster.dev/wake-on-lan
+          operator: Exists
     objectSelector: {}
   policyName: homelab-autoscaler-wake-pods
+  validationActions:
+    - Deny
+{{- end }}
+{{- if .Values.wakeOnLan.enabled }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-wake-updates
+  annotations:
+    helm.sh/resource-policy: keep
+spec:
+  matchResources:
+    matchPolicy: Equivalent
+    namespaceSelector:
+      matchExpressions:
+        - key: infra.homecluster.dev/wake-on-lan
+          operator: Exists
+    objectSelector: {}
+  policyName: homelab-autoscaler-wake-updates
   validationActions:
     - Deny
 {{- end }}
