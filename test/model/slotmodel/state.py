@@ -303,8 +303,8 @@ class State(NamedTuple):
         history: Claims whose startup Job was unsuspended, requests that disabled a schedule, and an automatic return
             since the schedule was enabled.
         created_names: Names of the claims that exist or existed.
-        powered_on_by_user: Whether a user powered the idle machine on, and nobody has asked to power it off since. A
-            user's delete of its claim, the kill switch and a return all ask for that.
+        powered_on_by_user: Whether a user powered the idle machine on. Reset when a user deletes the machine's claim,
+            sets the kill switch or returns the machine.
         manually_switched: Whether a user powered the machine on or off manually.
         false_shutdown: Whether a shutdown script reported success without doing anything.
         fault_free: Whether no fault has happened yet.
