@@ -31,7 +31,7 @@ from homelab_autoscaler.power.driver import (
     UnconfirmedError,
 )
 from homelab_autoscaler.power.meter import parse_number
-from homelab_autoscaler.power.replies import ReplyTooLargeError, decode_json, describe_error, json_field, json_text
+from homelab_autoscaler.power.replies import decode_json, describe_error, json_field, json_text
 from homelab_autoscaler.power.tls import context_for_ca
 
 if TYPE_CHECKING:
@@ -43,10 +43,7 @@ _RESPONSE_TIMEOUT: Final = 5.0
 _MAX_STATE_AGE: Final = 60.0
 """Seconds for which the last message is trusted if the plug has no query topic."""
 _MAX_PACKET_BYTES: Final = 64 * 1024
-_MAX_CONNECTION_BYTES: Final = 4 * 1024 * 1024
-"""After this much data the driver connects again, because paho stores messages until the broker releases them."""
-_MIN_READ_BYTES: Final = 1024
-"""Each read counts as at least this much, because even a tiny stored message takes a few KiB of memory."""
+"""A broker can ignore this, and paho has no limit of its own. The Job's watchdog then bounds the memory."""
 _STATE_VALUES: Final = {
     "on": DeviceState.ON,
     "true": DeviceState.ON,
@@ -60,19 +57,6 @@ _STATE_VALUES: Final = {
 class _PlugStatus(NamedTuple):
     state: DeviceState
     watts: float | None
-
-
-class _LimitedClient(paho.Client):
-    """Drops the connection to a broker that sends too much. paho has no limit, and accepts packets of 256 MiB."""
-
-    _bytes_left = _MAX_CONNECTION_BYTES
-
-    def _sock_recv(self, bufsize: int) -> bytes:
-        if bufsize > _MAX_PACKET_BYTES or self._bytes_left <= 0:  # paho requests the whole rest of the packet.
-            raise ReplyTooLargeError
-        data = super()._sock_recv(bufsize)
-        self._bytes_left -= max(len(data), _MIN_READ_BYTES)
-        return data
 
 
 class MqttDriver(Driver):
@@ -148,7 +132,7 @@ class MqttDriver(Driver):
         self._publish_results.clear()  # The new client reuses message IDs.
 
     def _new_client(self) -> paho.Client:
-        client = _LimitedClient(
+        client = paho.Client(
             CallbackAPIVersion.VERSION2, protocol=MQTTProtocolVersion.MQTTv5, reconnect_on_failure=False
         )
         if self._login is not None:
@@ -251,7 +235,7 @@ class MqttDriver(Driver):
             self._updated.notify_all()
 
     def _on_message(self, _client: paho.Client, _data: object, message: paho.MQTTMessage) -> None:
-        if message.retain:
+        if message.retain or len(message.payload) > _MAX_PACKET_BYTES:
             return
         state = _payload_field(bytes(message.payload), self._settings.state_field)
         watts = _payload_field(bytes(message.payload), self._settings.power_field)

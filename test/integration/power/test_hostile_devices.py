@@ -23,7 +23,7 @@ from devices.talos import TalosMachine
 
 from homelab_autoscaler.power import http_client, tls
 from homelab_autoscaler.power.driver import ConnectError, CredentialsError, ExitCode, PowerError, UnconfirmedError
-from homelab_autoscaler.power.drivers import driver_class, mqtt, snmp, talos
+from homelab_autoscaler.power.drivers import driver_class, snmp, talos
 from homelab_autoscaler.power.replies import MAX_REPLY_BYTES
 from homelab_autoscaler.power.request import ENV_MESSAGE, ENV_REQUEST, ENV_SECRETS, Action, DriverStep, PowerRequest
 from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
@@ -58,13 +58,13 @@ def allocating_less_than(limit):
 
 
 def sending(start, repeated=b"", pause=0.0):
-    """Answer each TCP connection with `start`, and then with up to 32 MiB of `repeated`."""
+    """Answer each TCP connection with `start`, and then with up to 128 MiB of `repeated`."""
 
     def handle(connection, _client):
         with contextlib.suppress(OSError):
             connection.recv(65536)
             connection.sendall(start)
-            for chunk in itertools.repeat(repeated, 32 * MIB // len(repeated) if repeated else 0):
+            for chunk in itertools.repeat(repeated, 128 * MIB // len(repeated) if repeated else 0):
                 threading.Event().wait(pause)
                 connection.sendall(chunk)
 
@@ -130,29 +130,6 @@ def test_endless_redfish_pagination_is_an_error(open_driver):
         pytest.raises(PowerError, match="more than 16 pages"),
     ):
         open_driver("redfish", {"address": bmc.address}).read()
-
-
-CONNACK = b"\x20\3\0\0\0"
-UNRELEASED_MESSAGES = b"".join(b"\x34\6\0\1t" + number.to_bytes(2) + b"\0" for number in range(1, 20000))
-
-
-@pytest.mark.requirement("SEC-702")
-@pytest.mark.parametrize(
-    "packets",
-    [
-        (CONNACK + b"\x30\xff\xff\xff\x7f", b"x" * 65536),
-        pytest.param((CONNACK + UNRELEASED_MESSAGES, b"\xd0\0" * 999, 0.01), marks=pytest.mark.slow),
-    ],
-    ids=["256 MiB packet", "messages that are never released"],
-)
-def test_mqtt_broker_cannot_fill_memory(open_driver, monkeypatch, packets):
-    monkeypatch.setattr(mqtt, "_RESPONSE_TIMEOUT", 0.5)
-    with sending(*packets) as port:
-        driver = open_driver("mqtt", {"broker": f"mqtt://127.0.0.1:{port}", "commandTopic": "a", "stateTopic": "b"})
-        with allocating_less_than(16 * MIB):
-            with pytest.raises(ConnectError):
-                driver.read()
-            eventually(lambda: not driver._client.is_connected())
 
 
 @pytest.mark.requirement("SEC-702")
@@ -289,12 +266,12 @@ sys.exit(main(["power", "probe"]))
 """
 
 
-def run_job(runner, folder, script):
+def run_job(runner, folder, script, step):
     """Run a probe in its own process. Return its stdout, stderr and termination message."""
     runner.context(CANARIES)
     environment = {
         **os.environ,
-        ENV_REQUEST: PowerRequest(Action.QUERY, (DriverStep("plug", {}),), 60).to_json(),
+        ENV_REQUEST: PowerRequest(Action.QUERY, (step,), 60).to_json(),
         ENV_SECRETS: str(folder / "device"),
         ENV_MESSAGE: str(folder / "message"),
     }
@@ -306,26 +283,25 @@ def run_job(runner, folder, script):
 @pytest.mark.requirement("SEC-701")
 def test_log_of_a_job_contains_only_its_termination_message(runner, tmp_path):
     message = "invalid settings: the driver failed with an unexpected ValueError"
-    assert run_job(runner, tmp_path, NOISY_JOB) == (f"{message}\n", "", message)
+    assert run_job(runner, tmp_path, NOISY_JOB, DriverStep("plug", {})) == (f"{message}\n", "", message)
 
 
-GROWING_JOB = """
-import sys, threading
+PATIENT_JOB = """
+import sys
 from homelab_autoscaler.cli.__main__ import main
-from homelab_autoscaler.power import run
+from homelab_autoscaler.power.drivers import mqtt
 
-def execute_request(request, context):
-    queue = b"x" * 80 * 2**20
-    threading.Event().wait()
-
-run.execute_request = execute_request
+mqtt._RESPONSE_TIMEOUT = 45
 sys.exit(main(["power", "probe"]))
 """
 
 
 @pytest.mark.requirement("SEC-702")
-def test_job_reports_and_exits_before_it_reaches_its_memory_limit(runner, tmp_path):
-    *_, message = run_job(runner, tmp_path, GROWING_JOB)
+def test_job_reports_and_exits_before_a_huge_mqtt_packet_fills_its_memory(runner, tmp_path):
+    connack, header_of_256_mib_packet = b"\x20\3\0\0\0", b"\x30\xff\xff\xff\x7f"
+    with sending(connack + header_of_256_mib_packet, b"x" * 65536) as port:
+        settings = {"broker": f"mqtt://127.0.0.1:{port}", "commandTopic": "a", "stateTopic": "b"}
+        *_, message = run_job(runner, tmp_path, PATIENT_JOB, DriverStep("mqtt", settings))
     assert message == "connection failed: the device sent too much data before a command was sent"
 
 
