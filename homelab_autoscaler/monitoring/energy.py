@@ -12,6 +12,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
 from homelab_api.v2alpha1.energy import EnergySource, EnergyState
 from homelab_autoscaler.phase.energy import estimated_watts, pool_tariff
+from homelab_autoscaler.runtime.isolation import SkipOnError
 from homelab_autoscaler.views.energy import energy_counters
 
 if TYPE_CHECKING:
@@ -104,13 +105,14 @@ def _read_slots(
     pools = {(group.namespace, group.name): group for group in groups}
     for slot_labels, slot in slots:
         group = pools.get((slot.namespace, slot.group))
-        values = energy_counters(slot, group, since, now)
-        if values is None:  # The slot has no energy record yet.
-            continue
-        counters, current_watts = values
-        has_estimate = estimated_watts(slot, EnergyState.ON).used is not None
-        currency = pool_tariff(group).currency
-        yield _SlotEnergy(slot_labels, counters, current_watts, has_estimate, slot.spec.may_have_meter, currency)
+        row = None
+        with SkipOnError(slot, "the energy metrics"):
+            if values := energy_counters(slot, group, since, now):  # None if the slot has no energy record yet.
+                has_estimate = estimated_watts(slot, EnergyState.ON).used is not None
+                currency = pool_tariff(group).currency
+                row = _SlotEnergy(slot_labels, *values, has_estimate, slot.spec.may_have_meter, currency)
+        if row is not None:
+            yield row
 
 
 def _joules_samples(rows: Iterable[_SlotEnergy]) -> Iterator[tuple[tuple[str, ...], float]]:

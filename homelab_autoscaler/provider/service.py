@@ -32,6 +32,7 @@ from homelab_autoscaler.provider.template import gpu_label, gpu_types, template_
 from homelab_autoscaler.provider.tls import client_names
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import ApiError, NotFoundError
+from homelab_autoscaler.runtime.isolation import SkipOnError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator
@@ -339,7 +340,11 @@ class CloudProviderService:
         return cached
 
     def _template_nodes(self) -> list[corenode_pb2.Node]:
-        return [self._template(view).node for view in self._state.views()]
+        nodes = []
+        for view in self._state.views():
+            with SkipOnError(view.group, "the GPU types"):
+                nodes.append(self._template(view).node)
+        return nodes
 
     def _reread_unconfirmed(self) -> None:
         """Read again the objects that are known only from an API response and not yet from a watch event.

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING, NamedTuple
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import MachineCondition, ScheduledMachine
 from homelab_api.v2alpha1 import Group, GroupCondition, NodeClaim, NodeReclaim, ReclaimPhase, ReclaimSource, SlotPhase
 from homelab_autoscaler.reclaim.auto_return import is_capi_reclaimed
+from homelab_autoscaler.runtime.isolation import SkipOnError
+from homelab_autoscaler.runtime.recorder.unreadable import UNREADABLE_OBJECT
 from homelab_autoscaler.views.energy import EnergyUsage, sum_energy
 from homelab_autoscaler.views.machine import MachineObjects, group_by_slot
 from homelab_autoscaler.views.models import Counts, GroupReport, MachineReport, PoolReport, Problem, ReclaimReport
@@ -22,11 +25,14 @@ from homelab_autoscaler.views.reports import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterator, Sequence
+    from collections.abc import Callable, Hashable, Iterator, Sequence
 
+    from homelab_api.meta import KubeObject
     from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
     from homelab_autoscaler.settings import Settings
     from homelab_autoscaler.views.snapshot import PoolSnapshot
+
+R = TypeVar("R")
 
 
 class _CachedReport(NamedTuple):
@@ -52,19 +58,27 @@ class PoolReporter:
         Machines are sorted by namespace, pool and name. Pools, reclaims and schedules are sorted by namespace and name.
         A value is None if it depends on a kind that the snapshot did not read.
         """
+        problems: list[Problem] = []  # The conditions that report a problem or a blocked operation.
+        machines = group_by_slot(snapshot)
+        built = (
+            (machine.key, _build_or_report(machine.slot, partial(self._get_or_build, machine), problems))
+            for machine in machines
+        )
         # Replacing the dict drops the machines that no longer exist.
-        self._cache = {machine.key: self._get_or_build(machine) for machine in group_by_slot(snapshot)}
+        self._cache = {key: entry for key, entry in built if entry is not None}
         entries = list(self._cache.values())
         unread_kinds = snapshot.unread
         schedules = sorted(snapshot.schedules, key=lambda schedule: (schedule.namespace, schedule.name))
-        problems: list[Problem] = []  # The conditions that report a problem or a blocked operation.
         for group in snapshot.groups:
             problems += blocking_conditions(group, GroupCondition, group.status.conditions)
         for entry in entries:
             problems += entry.report.problems
+        schedule_reports = []
         for schedule in schedules:
+            build = partial(schedule_report, schedule, self._schedule_cache, snapshot.at)
+            if (report := _build_or_report(schedule, build, problems)) is not None:
+                schedule_reports.append(report)
             problems += blocking_conditions(schedule, MachineCondition, schedule.status.conditions)
-        schedule_reports = tuple(schedule_report(schedule, self._schedule_cache, snapshot.at) for schedule in schedules)
         reclaim_reports = tuple(sorted(_reclaim_reports(snapshot), key=lambda report: (report.namespace, report.name)))
         problems_are_complete = unread_kinds.isdisjoint({Group, NodeClaim, ScheduledMachine})
         return PoolReport(
@@ -75,7 +89,7 @@ class PoolReporter:
             problems=tuple(problems),
             problem_count=len(problems) if problems_are_complete else None,
             reclaims=None if NodeReclaim in unread_kinds else reclaim_reports,
-            schedules=None if ScheduledMachine in unread_kinds else schedule_reports,
+            schedules=None if ScheduledMachine in unread_kinds else tuple(schedule_reports),
         )
 
     def _get_or_build(self, machine: MachineObjects) -> _CachedReport:
@@ -88,6 +102,17 @@ class PoolReporter:
         time.sleep(0)
         energy = machine_energy(machine)
         return _CachedReport(version, machine_report(machine, energy, self._schedule_cache, self._settings), energy)
+
+
+def _build_or_report(obj: KubeObject, build: Callable[[], R], problems: list[Problem]) -> R | None:
+    """Return the report of one object. If building it fails, add a problem and return None."""
+    report = None
+    with SkipOnError(obj, "the overview"):
+        report = build()
+    if report is None:
+        message = "The object cannot be shown because of an unexpected error. See the log"
+        problems.append(Problem(obj.resource.kind, obj.namespace, obj.name, UNREADABLE_OBJECT, message, None))
+    return report
 
 
 def _group_reports(entries: Sequence[_CachedReport], snapshot: PoolSnapshot) -> Iterator[GroupReport]:

@@ -24,6 +24,7 @@ from homelab_autoscaler.provider.state.view import (
     is_reused_node_starting,
     is_unacknowledged_boot_failure,
 )
+from homelab_autoscaler.runtime.isolation import SkipOnError
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
 
@@ -129,8 +130,8 @@ class PoolState:
         """Return the views of all groups, sorted. A group that is being deleted is included while it has instances."""
         with self.index.lock:
             self.index.prune_overlay()
-            views = [self._view(group) for _, group in sorted(self.index.groups.objects.items())]
-        return [view for view in views if not view.group.deleting or view.instances]
+            views = [self._view_or_none(group) for _, group in sorted(self.index.groups.objects.items())]
+        return [view for view in views if view is not None and (not view.group.deleting or view.instances)]
 
     def view(self, group_id: str, *, fresh: bool = False) -> GroupView:
         """Return the view of one group.
@@ -176,7 +177,7 @@ class PoolState:
             if not ref.is_fake and not self._is_managed_by_autoscaler(slot):
                 return None
             group = self.index.groups.objects.get(ObjectKey(slot.namespace, slot.group))
-            return self._view(group) if group is not None else None
+            return self._view_or_none(group) if group is not None else None
 
     def resolve_deletion(self, view: GroupView, ref: NodeRef) -> DeletionTarget:
         """Return the claim that a request to delete this node or instance refers to.
@@ -197,6 +198,12 @@ class PoolState:
             return claim.phase is ClaimPhase.READY or is_node_ready_or_new(claim, node)
 
     # The methods below require the index lock.
+
+    def _view_or_none(self, group: Group) -> GroupView | None:
+        """Return None if the view cannot be built. The autoscaler then leaves only this group alone."""
+        with SkipOnError(group, "the node groups of Cluster Autoscaler"):
+            return self._view(group)
+        return None
 
     def _view(self, group: Group, *, fresh: bool = False) -> GroupView:
         key = key_of(group)

@@ -8,13 +8,17 @@ from functools import partial
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
+import orjson
+
 from homelab_api.core import CoreNode, Job
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.partial import from_stored_json
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.controllers.setup import setup_controllers
 from homelab_autoscaler.lifecycle.lock import LockHeldError
 from homelab_autoscaler.runtime import ApiError, Client, ConflictError, Request
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
+from homelab_autoscaler.runtime.client.decoding import parse_document
 from homelab_autoscaler.runtime.recorder.recorder import DEDUPE_WINDOW
 
 if TYPE_CHECKING:
@@ -107,7 +111,8 @@ class FakeInformer:
 
     def store(self, key: tuple[str, str], body: JsonObject) -> Any:
         """Transform an object, store it and return it."""
-        self.objects[key] = self.kind.from_json(self.transform(body) if self.transform else body)
+        body = parse_document(self.kind, orjson.dumps(body))
+        self.objects[key] = from_stored_json(self.kind, self.transform(body) if self.transform else body)
         return self.objects[key]
 
     def get(self, name: str, namespace: str | None = None) -> Any:
