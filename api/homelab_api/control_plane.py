@@ -9,13 +9,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.names import CONTROL_PLANE_LABELS
+from homelab_api.names import CONTROL_PLANE_LABELS, LABEL_WORKER
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
 
 # Each marker's key, with the value that it needs, or None for any value.
-_MARKERS: Final = {
+MARKERS: Final = {
     **dict.fromkeys(CONTROL_PLANE_LABELS),  # Also the keys of the control plane taints.
     "etcd.k3s.cattle.io/node-name": None,  # k3s, an annotation of etcd members
     "etcd.rke2.cattle.io/node-name": None,  # RKE2, the same
@@ -30,7 +30,7 @@ _MARKERS: Final = {
 
 def is_marker(key: str, value: str) -> bool:
     """Whether a label, annotation or taint with this key and value marks a control plane node."""
-    return key in _MARKERS and _MARKERS[key] in {None, value}
+    return key in MARKERS and MARKERS[key] in {None, value}
 
 
 def has_control_plane_role(node: CoreNode) -> bool:
@@ -40,6 +40,8 @@ def has_control_plane_role(node: CoreNode) -> bool:
 
 def control_plane_marker(node: CoreNode) -> str | None:
     """Describe the first control plane marker on the node, for example "label k8sd.io/role". None for a worker."""
+    if LABEL_WORKER in node.metadata.labels and not has_control_plane_role(node):
+        return None
     entries = (
         *(("label", key, value) for key, value in node.metadata.labels.items()),
         *(("annotation", key, value) for key, value in node.metadata.annotations.items()),

@@ -100,7 +100,7 @@ class WakeOnLan(KubeModel):
     interface: Annotated[str | None, Bounds(min_length=1, max_length=15)] = None
     """Interface to send from. Defaults to every interface that leads to the machine's network."""
     lan: Annotated[LabelValue, Bounds(min_length=1, max_length=63)] = "true"
-    """Value of the label `infra.homecluster.dev/wake` on the nodes in the machine's network."""
+    """Value of the label `node-restriction.kubernetes.io/homelab-wake` on the nodes in the machine's network."""
 
 
 class Ssh(KubeModel):

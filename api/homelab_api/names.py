@@ -11,14 +11,20 @@ from typing import Final
 GROUP: Final = "infra.homecluster.dev"
 """The project's API group. Also the prefix of its labels, finalizers, taints and most annotations."""
 OPERATOR_DOMAIN: Final = "homelab-autoscaler.dev"
+RESTRICTED_DOMAIN: Final = "node-restriction.kubernetes.io"
+"""The NodeRestriction admission plugin keeps kubelets from setting or removing labels in this domain."""
 
 # Labels
 LABEL_GROUP: Final = f"{GROUP}/group"
 """On a slot: the Group (pool) that it belongs to. Copied to claims, Jobs and the machine's node."""
 LABEL_NODE: Final = f"{GROUP}/node"
 """On claims and Jobs: the slot's name, shortened to fit a label."""
-LABEL_NAMESPACE: Final = f"{GROUP}/namespace"
+LABEL_NAMESPACE: Final = f"{RESTRICTED_DOMAIN}/homelab-namespace"
 """On nodes: the namespace of the first slot that used the node. Slots in other namespaces do not manage it."""
+LABEL_WORKER: Final = f"{RESTRICTED_DOMAIN}/homelab-worker"
+"""On a worker's node that registered with a control plane marker. Only a role label protects such a node."""
+POOL_NODE_LABELS: Final = (LABEL_GROUP, LABEL_NAMESPACE)
+"""Each keeps the operator and its Jobs off a node. A kubelet can register with the first, and not remove the second."""
 LABEL_NODECLAIM: Final = f"{GROUP}/nodeclaim"
 """On Jobs: the name of the claim."""
 LABEL_JOB_TYPE: Final = "type"
@@ -28,7 +34,7 @@ LABEL_LEADER: Final = f"{GROUP}/leader"
 LABEL_MANAGER: Final = f"{OPERATOR_DOMAIN}/manager"
 """On the manager's pods if the Helm chart gives them a different `app.kubernetes.io/name`."""
 
-LABEL_LAN: Final = f"{GROUP}/wake"
+LABEL_LAN: Final = f"{RESTRICTED_DOMAIN}/homelab-wake"
 """Set by users on nodes outside all pools: the LAN that their Wake-on-LAN packets reach. `true` if there is one LAN."""
 
 LABEL_WAKE_ON_LAN: Final = f"{GROUP}/wake-on-lan"

@@ -16,6 +16,12 @@ imagePullSecrets: []
 # Only report what the operator would do. No machine is powered on or off.
 dryRun: false
 
+nodes:
+  # Shell patterns of the nodes that slots and schedules may use, for example `worker-*`. Empty allows all nodes.
+  allowed: []
+  # Let a slot with `allowControlPlane: true` manage a control plane node or the operator's own node.
+  allowControlPlane: false
+
 wakeOnLan:
   # Allow Wake-on-LAN for the machines in `pools.namespace`. The Jobs that send the packet use `hostNetwork`.
   enabled: false
@@ -82,6 +88,8 @@ clusterAutoscaler:
         nodeSelectorTerms:
         - matchExpressions:
           - key: infra.homecluster.dev/group
+            operator: DoesNotExist
+          - key: node-restriction.kubernetes.io/homelab-namespace
             operator: DoesNotExist
   # PriorityClass for the Cluster Autoscaler pods.
   priorityClassName: system-cluster-critical
@@ -211,6 +219,8 @@ affinity:
       nodeSelectorTerms:
       - matchExpressions:
         - key: infra.homecluster.dev/group
+          operator: DoesNotExist
+        - key: node-restriction.kubernetes.io/homelab-namespace
           operator: DoesNotExist
   podAntiAffinity:
     preferredDuringSchedulingIgnoredDuringExecution:

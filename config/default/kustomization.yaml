@@ -18,6 +18,7 @@ resources:
 #   - ../components/cluster-api
 #   - ../components/cluster-autoscaler
 #   - ../components/dry-run
+#   - ../components/allow-control-plane
 #   - ../components/notifications
 #   - ../components/web-ui
 #   - ../components/grafana

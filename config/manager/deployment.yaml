@@ -41,13 +41,16 @@ spec:
         fsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
-      # Do not run on a machine that can be powered off. The operator adds this label to the nodes of every pool.
+      # Do not run on a machine that can be powered off. The operator adds both labels to the nodes of every pool.
+      # A kubelet cannot remove the second one.
       affinity:
         nodeAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             nodeSelectorTerms:
               - matchExpressions:
                   - key: infra.homecluster.dev/group
+                    operator: DoesNotExist
+                  - key: node-restriction.kubernetes.io/homelab-namespace
                     operator: DoesNotExist
           # Control plane nodes stay on, whereas other nodes may be added to a pool later.
           preferredDuringSchedulingIgnoredDuringExecution:

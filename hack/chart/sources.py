@@ -18,6 +18,7 @@ ROOT = Path(__file__).resolve().parents[2]
 CONFIG = ROOT / "config"
 COMPONENTS = {
     "components/all-namespaces": ".Values.allNamespaces.enabled",
+    "components/allow-control-plane": ".Values.nodes.allowControlPlane",
     "components/cert-manager": ".Values.certManager.enabled",
     "components/cluster-api": ".Values.clusterAPI.enabled",
     "components/cluster-autoscaler": ".Values.clusterAutoscaler.enabled",

@@ -65,6 +65,7 @@ def _workload_substitutions(prefix: str, image: str = "image") -> dict[str, Any]
 
 SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
     ("Deployment", MANAGER): {
+        f"{_CONTAINER} args ++": InAction("range .Values.nodes.allowed", "--allowed-node={{ . }}"),
         **_workload_substitutions(""),
         f"spec template metadata labels {LABEL_MANAGER}": InAction("if .Values.nameOverride", "true"),
         # The default anti-affinity selects replicas by their name label, which nameOverride changes.
@@ -116,7 +117,7 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
         "metadata annotations": Block(".Values.dashboard.annotations"),
     },
 }
-"""Maps `(kind, name)` to the template for each field path. Paths are space-separated, and `+` appends an entry."""
+"""Maps `(kind, name)` to the template for each field path. Paths are space-separated, and `+` or `++` appends."""
 
 _CONDITIONS = {
     ("CustomResourceDefinition", "*"): ".Values.crds.enabled",
@@ -135,6 +136,7 @@ _TEXT_REPLACEMENTS = {
     f"{DEFAULT_NAMESPACE}:{MANAGER}": "{{ .Release.Namespace }}:{{ " + _include("serviceAccountName") + " }}",
     DEFAULT_NAMESPACE: "{{ .Release.Namespace }}",
     POOLS_NAMESPACE: "{{ .Values.pools.namespace }}",
+    f"/name'] == '{MANAGER}'": "/name'] == '{{ " + _include("name") + " }}'",
     f"{MANAGER}-notify": "{{ .Values.notifications.secretName }}",
     "--notify-format=json": "--notify-format={{ .Values.notifications.format }}",
 }
@@ -208,7 +210,7 @@ def _set_path(parent: Any, path: str, value: Any) -> Any:
     if isinstance(parent, dict):
         previous = parent.get(last)
         parent[last] = value
-    elif last == "+":
+    elif last.startswith("+"):
         previous = None
         parent.append(value)
     else:

@@ -82,6 +82,17 @@ VALUES = (
     ),
     ChartValue("dryRun", False, "Only report what the operator would do. No machine is powered on or off."),
     ChartValue(
+        "nodes.allowed",
+        [],
+        "Shell patterns of the nodes that slots and schedules may use, for example `worker-*`. Empty allows all nodes.",
+        {"items": {"type": "string", "pattern": "^[-a-z0-9.*?]+$"}},
+    ),
+    ChartValue(
+        "nodes.allowControlPlane",
+        False,
+        "Let a slot with `allowControlPlane: true` manage a control plane node or the operator's own node.",
+    ),
+    ChartValue(
         "wakeOnLan.enabled",
         False,
         "Allow Wake-on-LAN for the machines in `pools.namespace`. The Jobs that send the packet use `hostNetwork`.",

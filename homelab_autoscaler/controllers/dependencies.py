@@ -19,7 +19,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_MACHINE_NODE
 from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
 from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
-from homelab_autoscaler.reclaim.eject import Ejector, ReclaimProtection
+from homelab_autoscaler.reclaim.eject import Ejector
 from homelab_autoscaler.reclaim.restore import Restorer
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import CachedScheduleLookup
@@ -42,7 +42,6 @@ class ControllerOptions(LifecycleOptions):
         cluster_api: Also manage ScheduledMachines backed by Cluster API, in all namespaces. This needs additional RBAC
             permissions.
         agent_namespace: The namespace of the reclaim agents.
-        own_pod: This manager's pod as `<namespace>/<name>`, or "" if unknown.
         autoscaler_calls: Tracks whether Cluster Autoscaler calls the provider. None if the provider is disabled.
         startup_taint_warning: A function that returns a warning if a Group has readiness taints that are missing from
             Cluster Autoscaler's `--startup-taint` flags, and "" otherwise. None if the flags are unknown.
@@ -52,7 +51,6 @@ class ControllerOptions(LifecycleOptions):
     workers: int = 4
     cluster_api: bool = False
     agent_namespace: str = names.AGENT_NAMESPACE
-    own_pod: str = ""
     autoscaler_calls: AutoscalerCallTracker | None = None
     startup_taint_warning: Callable[[Group], str] | None = None
 
@@ -77,7 +75,6 @@ class ControllerDependencies(Dependencies):
         returned_machine_restorer: Lets a machine rejoin its pool when its reclaim ends.
         schedule_disabler: Disables a machine's schedule when the owner requests a reclaim.
         agent_config: Writes the node label and the ConfigMap for the reclaim agent.
-        reclaim_protection: Finds the nodes from which a reclaim must eject nothing, such as control plane nodes.
         nodes_without_agent: The names of the nodes that should have a ready reclaim agent and have none.
         ejector: Removes the workloads from a reclaimed machine.
 
@@ -119,14 +116,11 @@ class ControllerDependencies(Dependencies):
         )
 
         # Parts of reclaiming that more than one controller uses.
-        self.returned_machine_restorer = Restorer(
-            client, self.node_writer, self.jobs, settings.return_grace, options.own_node
-        )
+        self.returned_machine_restorer = Restorer(client, self.node_writer, self.jobs, settings.return_grace)
         self.schedule_disabler = ScheduleDisabler(client, recorder)
-        self.agent_config = AgentConfigWriter(client, options.agent_namespace, options.namespace)
-        self.reclaim_protection = ReclaimProtection(options.own_node, options.own_pod, self.nodes.list)
+        self.agent_config = AgentConfigWriter(client, self.removal_writer, options.agent_namespace, options.namespace)
         self.nodes_without_agent: set[str] = set()
-        self.ejector = Ejector(self, self.schedule_disabler, self.agent_config, self.reclaim_protection)
+        self.ejector = Ejector(self, self.schedule_disabler, self.agent_config)
 
     def with_denial_reporting(
         self, inner: Reconciler, controller: str, key_for: Callable[[Request], DenialKey]

@@ -12,7 +12,12 @@ from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.controllers.api_denials import slot_denial_key
 from homelab_autoscaler.controllers.slot.conditions import find_older_slot
-from homelab_autoscaler.lifecycle.node.memory import remember_node, resources_settled_at, restore_patch
+from homelab_autoscaler.lifecycle.node.memory import (
+    mark_pool_member,
+    remember_node,
+    resources_settled_at,
+    restore_patch,
+)
 from homelab_autoscaler.runtime import ControllerBuilder, Manager, Request, Result
 
 if TYPE_CHECKING:
@@ -32,6 +37,12 @@ class NodeMemoryReconciler:
         if snapshot is None or find_older_slot(snapshot.slot, deps.slots_for_node(snapshot.node_name)):
             return Result()
         node = snapshot.node
+        is_starting = snapshot.owning_claim is not None and snapshot.owning_claim.is_starting_up
+        # During a startup, the readiness gate adds the labels.
+        if not is_starting and mark_pool_member(deps.removal_writer, snapshot, deps.protection.own_node):
+            return Result()
+        if deps.protection_reason(snapshot):
+            return Result()
         if node is not None and (patch := restore_patch(snapshot)):
             deps.node_writer.apply(node, patch)
         else:

@@ -273,7 +273,7 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
 
     def validate_slot(snapshot: SlotSnapshot) -> Condition | None:
         node_slots = deps.slots_for_node(snapshot.slot.spec.kubernetes_node_name)
-        return find_config_error(snapshot, node_slots, deps.options.pod_policy)
+        return find_config_error(snapshot, node_slots, deps.options.pod_policy, deps.protection)
 
     slot_backend = SlotBackend(deps, validate_slot)
     reconciler = ScheduledMachineReconciler(deps, slot_backend, _build_cluster_api_backend(deps))
@@ -315,13 +315,13 @@ def _build_cluster_api_backend(deps: ControllerDependencies) -> ScheduleBackend:
     return CapiBackend(
         client=deps.client,
         clock=deps.clock,
-        node_writer=deps.node_writer,
-        evictor=deps.evictor,
+        node_writer=deps.removal_writer,
+        evictor=deps.removal_evictor,
         get_node=deps.nodes.get,
         drain_timeout=drain_timeout,
         disabler=deps.schedule_disabler,
         agent_config=deps.agent_config,
-        protection=deps.reclaim_protection,
+        protection=deps.protection,
         managed_by_slot=partial(_is_managed_by_slot, deps),
         force_after=timedelta(seconds=deps.settings.eject_force_after),
     )

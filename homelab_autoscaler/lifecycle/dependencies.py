@@ -20,8 +20,8 @@ from homelab_autoscaler.lifecycle.jobs.stopper import JobStopper
 from homelab_autoscaler.lifecycle.lock import SlotLocks
 from homelab_autoscaler.lifecycle.node.heartbeat import HeartbeatTracker
 from homelab_autoscaler.lifecycle.node.identity import IdentityChecker
-from homelab_autoscaler.lifecycle.node.patches import NodeWriter
 from homelab_autoscaler.lifecycle.node.retention import NodeRetention
+from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.power_status.condition import DeviceCooldown, PowerConditionTracker
 from homelab_autoscaler.lifecycle.shutdown.drain import ShutdownDrainer
 from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
@@ -35,8 +35,10 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
 from homelab_autoscaler.lifecycle.startup.cancel import StartupCanceller, UnlaunchedStartups
 from homelab_autoscaler.lifecycle.startup.throttle import StartupThrottle
 from homelab_autoscaler.lifecycle.status import SlotStatusWriter
+from homelab_autoscaler.slot.node_protection import NodeProtection
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from datetime import datetime
 
     from homelab_autoscaler.claim.create import ClaimRequest
@@ -53,12 +55,18 @@ class LifecycleOptions:
         namespace: The only namespace whose pools are watched. None watches all namespaces.
         jobs: Defaults for lifecycle Jobs.
         own_node: The node that runs this manager, which must not be powered off.
+        own_pod: This manager's pod as `<namespace>/<name>`, or "" if unknown.
+        allowed_nodes: Shell patterns of the node names that the operator may manage. Empty allows all.
+        allow_control_plane: Whether slots may use `spec.allowControlPlane`.
         dry_run: Report what would be done without touching any machine.
     """
 
     namespace: str | None = None
     jobs: JobOptions = field(default_factory=JobOptions)
     own_node: str = ""
+    own_pod: str = ""
+    allowed_nodes: tuple[str, ...] = ()
+    allow_control_plane: bool = False
     dry_run: bool = False
 
 
@@ -93,6 +101,9 @@ class Dependencies:
         jobs: Creates and changes lifecycle Jobs.
         node_writer: Patches and deletes Kubernetes Nodes.
         evictor: Evicts the pods of a node.
+        removal_writer: Like `node_writer`, for a machine that leaves the cluster without a shutdown.
+        removal_evictor: Like `evictor`, for such a machine.
+        protection: Decides which nodes these four leave alone.
         drainer: Runs the drain before a shutdown, using `evictor`.
         node_retention: Decides whether the Node of a machine that is off is kept.
         node_deleter: Deletes the Node of a machine that is off, after waiting for its volumes to detach.
@@ -103,9 +114,17 @@ class Dependencies:
     ) -> None:
         client, cache, clock, recorder = manager.client, manager.cache, manager.clock, manager.recorder
         self.client, self.cache, self.clock, self.recorder = client, cache, clock, recorder
-        self.settings, self.schedules, self.own_node = settings, schedules, options.own_node
+        self.settings, self.schedules = settings, schedules
         self.started_at = clock.now()
         self.slots, self.claims, self.nodes = cache.lister(Node), cache.lister(NodeClaim), cache.lister(CoreNode)
+        self.protection = NodeProtection(
+            allowed_nodes=options.allowed_nodes,
+            allow_control_plane=options.allow_control_plane,
+            own_node=options.own_node,
+            own_pod=options.own_pod,
+            nodes=self.nodes.list,
+            slots_for_node=self.slots_for_node,
+        )
         # Wake-on-LAN Jobs are placed by the Nodes' LAN labels. These can change, so `lans` is a function.
         self.job_options = replace(options.jobs, lans=partial(self.nodes.index_values, INDEX_LAN))
 
@@ -131,8 +150,12 @@ class Dependencies:
         self.slot_status = SlotStatusWriter(client, settings, self.metering)
         self.locks = SlotLocks(client, clock, manager.leadership, settings.lock_timeout, settings.lock_hold_limit)
         self.jobs = JobClient(client, clock, settings)
-        self.node_writer = NodeWriter(client)
-        self.evictor = PodEvictor(client, clock, settings.drain_interval)
+        self.node_writer = NodeWriter(client, self.protection.reason)
+        self.removal_writer = NodeWriter(client, self.protection.removal_reason)
+        self.evictor, self.removal_evictor = (
+            PodEvictor(client, clock, settings.drain_interval, partial(self._is_protected, reason))
+            for reason in (self.protection.reason, self.protection.removal_reason)
+        )
 
         # Parts of startup and shutdown that more than one controller uses.
         volumes = VolumeReader(client)
@@ -165,8 +188,14 @@ class Dependencies:
     def pool_node_names(self) -> list[str]:
         """Return the nodes that may be powered off, which lifecycle Jobs must avoid.
 
-        The manager's own node is left out, because it is never powered off and may be the only node where Jobs can run.
-        The exception is a slot that sets `allowControlPlane` for that node.
+        A protected node that a slot names by mistake is left out, because it may be the only node where Jobs can run.
         """
-        stays_on = not any(slot.spec.allow_control_plane for slot in self.slots_for_node(self.own_node))
-        return [name for name in self.slots.index_values(INDEX_NODE_NAME) if not (stays_on and name == self.own_node)]
+        named = self.slots.index_values(INDEX_NODE_NAME)
+        return [name for name in named if not self.protection.may_run_jobs(name, self.nodes.get(name))]
+
+    def protection_reason(self, snapshot: SlotSnapshot) -> str:
+        """Return why the slot's node must not be changed or powered off, or "" if it is not protected."""
+        return self.protection.reason(snapshot.node_name, snapshot.node, snapshot.slot)
+
+    def _is_protected(self, reason: Callable[[str, CoreNode | None], str], node_name: str) -> bool:
+        return bool(reason(node_name, self.nodes.get(node_name)))

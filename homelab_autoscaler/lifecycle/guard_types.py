@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from homelab_api.conditions import new_condition
 from homelab_api.v2alpha1 import Node, NodeClaim, SlotCondition
 from homelab_autoscaler.lifecycle import power_on
+from homelab_autoscaler.slot.node_protection import NodeProtection
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -81,8 +82,8 @@ class OperatorState:
     runs outside the operator. The operator uses `RunningOperatorState`.
     """
 
-    node_name = ""
-    """The Node that runs the operator, or "" if unknown."""
+    protection = NodeProtection(allow_control_plane=True)
+    """Decides which nodes are protected."""
     started_at: datetime | None = None
     """When the operator started, or None if unknown."""
 

@@ -23,7 +23,6 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.control_plane import control_plane_marker
 from homelab_api.meta import format_duration, format_time
 from homelab_api.v2alpha1 import SlotCondition
 from homelab_autoscaler.claim.deadlines import is_expired, is_past_deadline
@@ -72,8 +71,10 @@ def reclaimed(inputs: GuardInput) -> Blocked | None:
 
 
 def invalid_slot(inputs: GuardInput) -> Blocked | None:
-    """Do nothing if a spec is from a newer version, or if a slot in another namespace has the Node."""
-    message = inputs.snapshot.unsupported_spec or inputs.snapshot.namespace_conflict
+    """Do nothing if a spec is from a newer version, or if the slot may not use its Node."""
+    snapshot = inputs.snapshot
+    name_violation = inputs.operator.protection.name_violation(snapshot.node_name)
+    message = snapshot.unsupported_spec or snapshot.namespace_conflict or name_violation
     return Blocked.without_condition("InvalidSlot", message, Effect.CANCEL) if message else None
 
 
@@ -228,11 +229,9 @@ def kept_on(inputs: GuardInput) -> Blocked | None:
 def adoptable(inputs: GuardInput) -> Blocked | None:
     """A running machine whose slot was never used gets a claim instead of a shutdown, if its pool adopts machines."""
     snapshot, slot = inputs.snapshot, inputs.snapshot.slot
-    # Never adopt the manager's node. It would get the pool's label, which keeps the manager and all Jobs off it.
-    hosts_manager = slot.spec.kubernetes_node_name == inputs.operator.node_name and not slot.spec.allow_control_plane
     if (
         not _is_new_slot(snapshot)
-        or hosts_manager
+        or protected_node(inputs)
         or inputs.operator.schedule_objection(snapshot, None)  # The schedule would release the claim at once.
         or not (snapshot.group and snapshot.group.spec.adopt_running_machines)
     ):
@@ -327,22 +326,12 @@ def wrong_machine(inputs: GuardInput) -> Blocked | None:
 
 
 def protected_node(inputs: GuardInput) -> Blocked | None:
-    """Never power off a control plane node or the operator's own node, unless the slot allows it."""
-    node = inputs.snapshot.node
-    if node is None or inputs.snapshot.slot.spec.allow_control_plane:
+    """Never power off a protected node, such as a control plane node or the operator's own node."""
+    snapshot, protection = inputs.snapshot, inputs.operator.protection
+    reason = protection.reason(snapshot.node_name, snapshot.node, snapshot.slot)
+    if not reason:
         return None
-    if marker := control_plane_marker(node):
-        message = (
-            f"node {node.name} is a control plane node ({marker}), so it is not powered off. To allow that, set "
-            "spec.allowControlPlane: true on the slot"
-        )
-    elif node.name == inputs.operator.node_name:
-        message = (
-            f"node {node.name} runs the operator, so it is not powered off. Move the operator to another node, or set "
-            "spec.allowControlPlane: true on the slot"
-        )
-    else:
-        return None
+    message = f"{reason}, so it is not changed or powered off. {protection.hint(snapshot.node_name)}"
     return Blocked(
         "NodeProtected",
         message,

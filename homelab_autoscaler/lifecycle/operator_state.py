@@ -33,7 +33,7 @@ class RunningOperatorState(OperatorState):
     def __init__(self, deps: Dependencies, *, uncached: bool = False) -> None:
         self._deps = deps
         self._uncached = uncached
-        self.node_name, self.started_at = deps.own_node, deps.started_at
+        self.protection, self.started_at = deps.protection, deps.started_at
 
     def pool_claims(self, slot: Node, /) -> Sequence[NodeClaim]:
         """Read the pool's claims from the cache."""

@@ -56,7 +56,9 @@ class PoolLabel:
 
 
 _SLOT_CONDITION_TYPES = frozenset(SlotCondition)
-_REMOVAL_BLOCKED_REASONS = frozenset({MachineReason.DRAIN_TIMED_OUT, MachineReason.DELETION_STUCK})
+_REMOVAL_BLOCKED_REASONS = frozenset(
+    {MachineReason.DRAIN_TIMED_OUT, MachineReason.DELETION_STUCK, MachineReason.NODE_PROTECTED}
+)
 
 
 @dataclass(frozen=True, slots=True)

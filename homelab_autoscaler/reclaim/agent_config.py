@@ -26,6 +26,7 @@ from homelab_autoscaler.runtime import (
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from homelab_autoscaler.lifecycle.node.writer import NodeWriter
     from homelab_autoscaler.runtime import Client
 
 
@@ -34,12 +35,16 @@ class AgentConfigWriter:
 
     Args:
         client: The API client.
+        node_writer: Writes the label.
         namespace: The namespace of the agents.
         watched_namespace: The namespace whose slots this operator manages, or None for all namespaces.
     """
 
-    def __init__(self, client: Client, namespace: str, watched_namespace: str | None = None) -> None:
+    def __init__(
+        self, client: Client, node_writer: NodeWriter, namespace: str, watched_namespace: str | None = None
+    ) -> None:
         self._client = client
+        self._node_writer = node_writer
         self._namespace = namespace
         self._watched_namespace = watched_namespace
 
@@ -127,9 +132,8 @@ class AgentConfigWriter:
         """Set the agent's label and return the updated node. A value of None removes the label."""
         labels = {names.LABEL_RECLAIM_AGENT: value}
         annotations = {names.ANNOTATION_AGENT_ENABLED_BY: self._watched_namespace if value else None}
-        body = {"metadata": {"uid": node.uid, "labels": labels, "annotations": annotations}}
         try:
-            return self._client.patch(CoreNode, node.name, None, MergePatch(body))
+            return self._node_writer.set_metadata(node, {"labels": labels, "annotations": annotations})
         except NotFoundError:
             return node
 

@@ -5,8 +5,6 @@ ConfigMap, cordon the node, delete its pods, fail its claims and disable its sch
 at most 30 seconds. After that, anything left is reported and the reclaim completes anyway. A step that fails does not
 stop the others, and is repeated for as long as the machine is reclaimed.
 
-`ReclaimProtection` decides which nodes are protected: the control plane, and a node that the manager cannot leave.
-
 Every step is idempotent, so a new leader can repeat it. An ejection never sends a power command and never touches the
 owner's processes or another node. See docs/design/reclaim.md. The steps follow the emergency reclaim of
 https://github.com/finos/5-spot.
@@ -22,19 +20,18 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
-from homelab_api.control_plane import has_control_plane_role
 from homelab_api.v2alpha1 import Reason, ReclaimCondition
 from homelab_autoscaler.lifecycle.node.patches import reclaim_patch
 from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
 from homelab_autoscaler.reclaim.steps import Step, StepRunner, is_stale_read
-from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.runtime import ApiError, InvalidError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
+    from collections.abc import Iterator
 
     from homelab_api.core import CoreNode, Pod
     from homelab_api.meta import Condition
-    from homelab_api.v2alpha1 import Node, NodeReclaim
+    from homelab_api.v2alpha1 import NodeReclaim
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
@@ -72,20 +69,12 @@ class Ejector:
         deps: The manager's shared clients, clock and settings.
         disabler: Disables the slot's schedules, so that they do not claim the machine again.
         agent_config: Removes the agent's label and ConfigMap.
-        protection: Identifies the manager's own pod, which is deleted last.
     """
 
-    def __init__(
-        self,
-        deps: Dependencies,
-        disabler: ScheduleDisabler,
-        agent_config: AgentConfigWriter,
-        protection: ReclaimProtection,
-    ) -> None:
+    def __init__(self, deps: Dependencies, disabler: ScheduleDisabler, agent_config: AgentConfigWriter) -> None:
         self._deps = deps
         self._disabler = disabler
         self._agent_config = agent_config
-        self._protection = protection
         self._volumes = VolumeReader(deps.client)
         self._force_after = timedelta(seconds=deps.settings.eject_force_after)
         self._lock = threading.Lock()
@@ -211,18 +200,25 @@ class Ejector:
         """Cordon and taint the node, and return its latest known version."""
         if node is not None:
             with steps.attempt(Step.CORDON):
-                return self._deps.node_writer.apply(node, reclaim_patch(node, effect))
+                patch = reclaim_patch(node, effect)
+                try:
+                    return self._deps.removal_writer.apply(node, patch)
+                except InvalidError:
+                    # A kubelet can fill the node's annotations up to their size limit. The taint needs none.
+                    if "taints" in patch.get("spec", {}):
+                        node = self._deps.removal_writer.apply(node, {"spec": {"taints": patch["spec"]["taints"]}})
+                    raise
         return node
 
     def _delete_pods(self, node: CoreNode | None, steps: StepRunner, *, include_own_pod: bool) -> list[str]:
         """Delete the node's pods, and return those that are known to remain."""
 
         def is_spared(pod: Pod) -> bool:
-            return not include_own_pod and self._protection.is_own_pod(pod)
+            return not include_own_pod and self._deps.protection.is_own_pod(pod)
 
         if node is not None:
             with steps.attempt(Step.DELETE_PODS):
-                return self._deps.evictor.eject(node, keep=is_spared, force_after=self._force_after)
+                return self._deps.removal_evictor.eject(node, keep=is_spared, force_after=self._force_after)
         return []
 
     def _attached_volumes(self, node: CoreNode | None, steps: StepRunner) -> list[str]:
@@ -263,65 +259,3 @@ def _progress_condition(
         text += f" and {len(remaining) - _MAX_LISTED} more"
     reason = "GivenUp" if timed_out else "Leaving"
     return new_condition(condition_type, False, reason, f"remaining: {text}")
-
-
-_MANAGER_TOLERATION: Final = ("node-role.kubernetes.io/control-plane", "NoSchedule")
-"""Key and effect of the taint that the manager's default Deployment tolerates."""
-_PROTECTION_RECHECK_INTERVAL: Final = 60.0
-
-
-@dataclass(frozen=True, slots=True)
-class ReclaimProtection:
-    """Protects the control plane and the manager itself from a reclaim, of a slot or a Cluster API machine.
-
-    Attributes:
-        own_node: The node that runs this manager, or "" if unknown.
-        own_pod: `<namespace>/<name>` of this manager's pod, or "" if unknown.
-        nodes: Returns all nodes of the cluster. The default returns none.
-    """
-
-    own_node: str = ""
-    own_pod: str = ""
-    nodes: Callable[[], Iterable[CoreNode]] = tuple
-
-    def protection_reason(self, node: CoreNode, slot: Node | None = None) -> str:
-        """Return why no pods may be ejected from the node, or "" if it is not protected."""
-        control_plane_allowed = slot is not None and slot.spec.allow_control_plane
-        # Only role labels count, because a kubelet cannot set them. With any other sign of a control plane, a
-        # compromised node could keep its owner from reclaiming it.
-        if has_control_plane_role(node) and not control_plane_allowed:
-            return f"node {node.name} is a control plane node"
-        if node.name == self.own_node and not self._can_manager_move():
-            return f"node {node.name} is the only node that can run the operator"
-        return ""
-
-    def _can_manager_move(self) -> bool:
-        return any(_can_run_manager(node) for node in self.nodes() if node.name != self.own_node)
-
-    def recheck_after(self, node_name: str) -> float | None:
-        """Return the seconds after which to check the node's protection again, or None if that is not needed.
-
-        The protection of the manager's node depends on other nodes, whose changes do not trigger a reconcile.
-        """
-        return _PROTECTION_RECHECK_INTERVAL if node_name == self.own_node else None
-
-    def is_own_pod(self, pod: Pod) -> bool:
-        """Return whether this is the manager's pod.
-
-        Deleting it early would stall the reclaim until a new leader runs.
-        """
-        return f"{pod.namespace}/{pod.name}" == self.own_pod
-
-
-def _can_run_manager(node: CoreNode) -> bool:
-    """Return whether the manager's pod fits the node, given the default Deployment's affinity and toleration."""
-    ready = node.condition("Ready")
-    if ready is None or ready.status != "True":
-        return False
-    is_in_pool = names.LABEL_GROUP in node.metadata.labels  # The manager's node affinity excludes these nodes.
-    if node.spec.unschedulable or is_in_pool:
-        return False
-    return all(
-        taint.effect == "PreferNoSchedule" or (taint.key, taint.effect) == _MANAGER_TOLERATION
-        for taint in node.spec.taints
-    )

@@ -7,11 +7,12 @@ from typing import TYPE_CHECKING, Final
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
-from homelab_autoscaler.runtime import JsonPatch, MergePatch, NotFoundError, PatchTestError
+from homelab_autoscaler.runtime import JsonPatch, NotFoundError, PatchTestError
 
 if TYPE_CHECKING:
     from datetime import datetime
 
+    from homelab_autoscaler.lifecycle.node.writer import NodeWriter
     from homelab_autoscaler.runtime import Client
 
 _REQUEST_ANNOTATIONS: Final = (
@@ -22,17 +23,13 @@ _REQUEST_ANNOTATIONS: Final = (
 )
 
 
-def set_request_time(client: Client, node: CoreNode, now: datetime) -> None:
+def set_request_time(writer: NodeWriter, node: CoreNode, now: datetime) -> None:
     """Set the timestamp of a request that lacks a valid one. Timestamps tell successive requests apart.
 
     Raises:
         ConflictError: The node has changed since it was read.
     """
-    metadata = {
-        "resourceVersion": node.metadata.resource_version,
-        "annotations": {names.ANNOTATION_RECLAIM_REQUESTED_AT: format_time(now)},
-    }
-    client.patch(CoreNode, node.name, namespace=None, patch=MergePatch({"metadata": metadata}))
+    writer.apply(node, {"metadata": {"annotations": {names.ANNOTATION_RECLAIM_REQUESTED_AT: format_time(now)}}})
 
 
 def clear_request(client: Client, node: CoreNode) -> None:

@@ -16,7 +16,6 @@ from datetime import timedelta
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.control_plane import is_control_plane
 from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import Node, NodeReclaim, ReclaimSource
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, returning_patch
@@ -30,7 +29,7 @@ if TYPE_CHECKING:
 
     from homelab_api.core import CoreNode
     from homelab_autoscaler.lifecycle.jobs.client import JobClient
-    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.node.writer import NodeWriter
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client
 
@@ -75,17 +74,13 @@ class Restorer:
 
     Args:
         grace_seconds: How long a returned machine stays on without a claim.
-        own_node: The node that runs this manager, or "" if unknown.
     """
 
-    def __init__(
-        self, client: Client, node_writer: NodeWriter, jobs: JobClient, grace_seconds: float, own_node: str
-    ) -> None:
+    def __init__(self, client: Client, node_writer: NodeWriter, jobs: JobClient, grace_seconds: float) -> None:
         self._client = client
         self._node_writer = node_writer
         self._jobs = jobs
         self._grace = timedelta(seconds=grace_seconds)
-        self._own_node = own_node
 
     def restore(self, snapshot: SlotSnapshot, since: datetime) -> None:
         """Apply the remaining writes of a return that started at `since`.
@@ -100,12 +95,9 @@ class Restorer:
             # This is the leave Job. It would otherwise remove the machine from the cluster right after its return.
             self._jobs.delete(job)
         if (node := snapshot.node) is not None:
-            patch = cleanup_patch(node) if self._stays_on(node, snapshot.slot) else returning_patch(node)
+            # A protected node is not powered off, so without a claim it would stay cordoned forever.
+            patch = cleanup_patch(node) if self._node_writer.protection_reason(node) else returning_patch(node)
             self._node_writer.apply(node, patch)
-
-    def _stays_on(self, node: CoreNode, slot: Node) -> bool:
-        """Return whether the node is protected from shutdowns. Without a claim, it would stay cordoned forever."""
-        return not slot.spec.allow_control_plane and (is_control_plane(node) or node.name == self._own_node)
 
     def clean_up_node(self, node: CoreNode) -> None:
         """Remove the operator's cordon and taints, and any reclaim request, from a node whose slot was deleted.

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import TYPE_CHECKING, Final
 
+from homelab_api import reserved_keys
 from homelab_api.conditions import sanitize_message
 
 if TYPE_CHECKING:
@@ -68,13 +69,6 @@ BOOTSTRAP_GROUPS: Final = ("bootstrap.cluster.x-k8s.io", K0SMOTRON)
 INFRASTRUCTURE_GROUPS: Final = ("infrastructure.cluster.x-k8s.io", K0SMOTRON)
 RESERVED_METADATA_PREFIXES: Final = ("kubernetes.io/", "k8s.io/", "cluster.x-k8s.io/", "5spot.finos.org/")
 """Label and annotation key prefixes that `machineTemplate` must not use."""
-RESERVED_TAINT_PREFIXES: Final = (
-    "5spot.finos.org/",
-    "kubernetes.io/",
-    "node.kubernetes.io/",
-    "node-role.kubernetes.io/",
-)
-"""Taint key prefixes that `nodeTaints` must not use."""
 TAINT_EFFECTS: Final = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 
 MAX_LABEL_LENGTH: Final = 63
@@ -203,6 +197,8 @@ def _validate_metadata(field: str, entries: Mapping[str, str], *, are_labels: bo
     for key, value in entries.items():
         if key.startswith(RESERVED_METADATA_PREFIXES):
             yield _reserved_key_error(f"{field}[{key}]", key, RESERVED_METADATA_PREFIXES)
+        elif are_labels and reserved_keys.LABELS.is_reserved(key, value):  # Cluster API copies some labels to the node.
+            yield FieldError(f"{field}[{key}]", key, reserved_keys.LABELS.hint, Blocks.CREATION, "is reserved")
         elif not is_label_key(key if are_labels else key.lower()):
             # Kubernetes lowercases an annotation key before validating it.
             yield FieldError(f"{field}[{key}]", key, _KEY_HINT, Blocks.CREATION, "is not a valid key")
@@ -215,8 +211,8 @@ def validate_taints(taints: Sequence[NodeTaint]) -> Iterator[FieldError]:
     seen: set[tuple[str, str]] = set()
     for index, taint in enumerate(taints):
         field = f"spec.nodeTaints[{index}]"
-        if taint.key.startswith(RESERVED_TAINT_PREFIXES):
-            yield _reserved_key_error(f"{field}.key", taint.key, RESERVED_TAINT_PREFIXES)
+        if reserved_keys.TAINTS.is_reserved(taint.key, taint.value):
+            yield FieldError(f"{field}.key", taint.key, reserved_keys.TAINTS.hint, Blocks.CREATION, "is reserved")
         elif not is_label_key(taint.key):
             yield FieldError(f"{field}.key", taint.key, _KEY_HINT, Blocks.CREATION, "is not a valid taint key")
         if not is_label_value(taint.value or ""):

@@ -64,6 +64,7 @@ _MANAGED: Final = (
 )
 _MANAGED_LABELS: Final = (
     *_MANAGED,
+    names.RESTRICTED_DOMAIN,  # These labels grant trust, so their Node is kept instead. See `is_restricted_label`.
     "beta.kubernetes.io",
     "kubernetes.io/arch",
     "kubernetes.io/hostname",
@@ -93,7 +94,6 @@ _MANAGED_ANNOTATIONS: Final = (
 _NOT_MANAGED: Final = (
     # Users set these, although they are in one of the domains above.
     names.ANNOTATION_SCALE_DOWN_DISABLED,
-    names.LABEL_LAN,
     "flannel.alpha.coreos.com/public-ip-overwrite",
     "kubernetes.io/description",
     "projectcalico.org/RouteReflectorClusterID",
@@ -213,6 +213,22 @@ class RememberedNode(KubeModel):
                 "dropped": dropped[:_MAX_LISTED_KEYS],
             }
         )
+
+
+def is_remembered(slot: Node, node_name: str) -> bool:
+    """Return whether the slot has a record of a Node with this name. A protected Node is never recorded."""
+    record = RememberedNode.read(slot)
+    return record is not None and record.name == node_name
+
+
+def is_restricted_label(key: str) -> bool:
+    """Return whether an administrator set this label to express trust in a node. The operator never restores it."""
+    return _is_listed(key, [names.RESTRICTED_DOMAIN]) and key not in {names.LABEL_NAMESPACE, names.LABEL_WORKER}
+
+
+def is_in_kubernetes_domain(key: str) -> bool:
+    """Return whether the key is in a domain in which NodeRestriction limits what a kubelet can set."""
+    return _is_listed(key, ["kubernetes.io", "k8s.io"])
 
 
 def describe_keys(keys: list[str], count: int) -> str:

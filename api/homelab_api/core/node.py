@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ipaddress import ip_address
 from typing import Annotated, ClassVar, Final
 
 from pydantic import Field
@@ -83,5 +84,9 @@ class CoreNode(KubeObject):
 
     @property
     def internal_ip(self) -> str:
-        """The node's first InternalIP address, or "" if it has none."""
-        return next((entry.address for entry in self.status.addresses if entry.type == INTERNAL_IP), "")
+        """The node's first InternalIP address, or "" if it has none. The API server accepts any text from a kubelet."""
+        address = next((entry.address for entry in self.status.addresses if entry.type == INTERNAL_IP), "")
+        try:
+            return str(ip_address(address.partition("%")[0]))  # The zone after "%" can be any text too.
+        except ValueError:
+            return ""

@@ -120,7 +120,7 @@ class SlotSpec(Spec):
     paused: bool = False
     """Do not use this machine for new claims. Existing claims are not affected."""
     allow_control_plane: bool = False
-    """Allow powering off the machine even if it has a control plane role or runs the operator."""
+    """Manage the node even if it has a control plane role or runs the operator. The installation must allow this."""
 
     @property
     def startup_timeout(self) -> int:

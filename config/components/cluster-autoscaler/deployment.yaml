@@ -59,6 +59,8 @@ spec:
               - matchExpressions:
                   - key: infra.homecluster.dev/group
                     operator: DoesNotExist
+                  - key: node-restriction.kubernetes.io/homelab-namespace
+                    operator: DoesNotExist
           # Control plane nodes stay on, whereas other nodes may be added to a pool later.
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100

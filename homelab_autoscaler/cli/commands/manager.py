@@ -84,6 +84,18 @@ def manager(
     own_node: Annotated[
         str, _flag(_API, "NAME", "The node that runs the operator. It is never powered off.", envvar="NODE_NAME")
     ] = "",
+    allowed_node: Annotated[
+        list[str] | None,
+        _flag(_API, "GLOB", "Nodes that may be managed. Repeatable. Helm value: `nodes.allowed`.", show_default="all"),
+    ] = None,
+    allow_control_plane: Annotated[
+        bool,
+        typer.Option(
+            "--allow-control-plane",
+            help="Let slots set `allowControlPlane`. Helm value: `nodes.allowControlPlane`.",
+            rich_help_panel=_API,
+        ),
+    ] = False,
     leader_elect: Annotated[bool, _flag(_ELECTION, None, "Use leader election.")] = True,
     lease_name: Annotated[str, _flag(_ELECTION, "NAME", "The name of the Lease.")] = "homelab-autoscaler",
     lease_duration: Annotated[
@@ -245,6 +257,8 @@ def manager(
             job_priority_class=job_priority_class,
             driver_image=driver_image,
             own_node=own_node,
+            allowed_nodes=tuple(allowed_node or ()),
+            allow_control_plane=allow_control_plane,
             autoscaler=autoscaler,
             workers=workers,
             cluster_api=cluster_api,

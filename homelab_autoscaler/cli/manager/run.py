@@ -94,6 +94,8 @@ class ManagerFlags:
     workers: int
     cluster_api: bool
     time_factor: float
+    allowed_nodes: tuple[str, ...] = ()
+    allow_control_plane: bool = False
     autoscaler: str = ""
     dry_run: bool = False
     notifications: NotificationFlags = field(default_factory=NotificationFlags)
@@ -177,6 +179,8 @@ def _build_manager(
         pod_policy=pod_policy,
         own_node=flags.own_node,
         own_pod=leader_label.pod,
+        allowed_nodes=flags.allowed_nodes,
+        allow_control_plane=flags.allow_control_plane,
         workers=flags.workers,
         cluster_api=flags.cluster_api,
         startup_taint_warning=_startup_taint_check(flags.autoscaler, manager, settings) if flags.autoscaler else None,
@@ -200,6 +204,7 @@ def _build_manager(
     # After a container restart, the pod may still have the leader label although this process is not the leader.
     leader_label.clear()
     if provider is not None:
+        provider.pool.protection = deps.protection
         manager.add(provider)
         expiry_monitor.add("the gRPC server", provider.expiry)
     return manager

@@ -217,7 +217,9 @@ def _find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot
         return Failure(Reason.SLOT_DELETED, f"slot {claim.slot_name} is being deleted")
     if claim.phase is ClaimPhase.PENDING and not claim.committed:
         slots_with_same_node = deps.slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
-        config_error = conditions.find_config_error(snapshot, slots_with_same_node, deps.options.pod_policy)
+        config_error = conditions.find_config_error(
+            snapshot, slots_with_same_node, deps.options.pod_policy, deps.protection
+        )
         if config_error is not None and config_error.type == SlotCondition.INVALID_SLOT:
             # A failed claim would get a running machine powered off as soon as the slot is corrected.
             keeps_machine_on = found_machine_running(snapshot) and config_error.reason != conditions.NODE_NAME_TAKEN

@@ -71,7 +71,7 @@ class AgentReconciler:
         """Write the node's label and ConfigMap. Return why the node has no ready agent although it should have one."""
         deps = self._deps
         # The operator refuses to eject pods from a protected node, such as a control plane node, so it gets no agent.
-        protection_reason = deps.reclaim_protection.protection_reason(node, slot)
+        protection_reason = deps.protection.removal_reason(node.name, node, slot)
         if not deps.agent_config.sync(node, () if protection_reason else patterns):
             return NOT_INSTALLED
         if not patterns or observed_power(node) is not PowerState.ON:

@@ -125,12 +125,11 @@ class ReclaimReconciler:
 
     def _run_stage(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> Result:
         """Run the current stage: eject the pods, keep the machine reclaimed, or return it."""
-        if snapshot.node is not None:
-            protection_reason = snapshot.namespace_conflict or self._deps.reclaim_protection.protection_reason(
-                snapshot.node, snapshot.slot
-            )
-            if protection_reason:
-                return self._handle_protected_node(snapshot, reclaim, steps, protection_reason)
+        protection_reason = snapshot.namespace_conflict or self._deps.protection.removal_reason(
+            snapshot.node_name, snapshot.node, snapshot.slot
+        )
+        if protection_reason:
+            return self._handle_protected_node(snapshot, reclaim, steps, protection_reason)
         if snapshot.needs_ejection(reclaim):
             return self._eject(snapshot, reclaim, steps)
         if reclaim.deleting:
@@ -252,7 +251,7 @@ class ReclaimReconciler:
         """Eject nothing from a node that is protected or belongs to a slot in another namespace.
 
         The NodeReclaim still blocks power commands for as long as it exists. If the node became protected after its
-        ejection, the slot controller restores it once the NodeReclaim is gone.
+        ejection, the slot controller removes the cordon and the taint.
         """
         if reclaim.deleting:
             self._remove_finalizer(reclaim)
@@ -263,7 +262,7 @@ class ReclaimReconciler:
         )
         self._deps.recorder.event(snapshot.slot, "Warning", events.NODE_PROTECTED, message, dedupe=DEDUPE_BY_REASON)
         self._update_status(reclaim, ReclaimPhase.HELD, snapshot, (), steps)
-        return Result(requeue_after=self._deps.reclaim_protection.recheck_after(snapshot.node_name))
+        return Result(requeue_after=self._deps.protection.recheck_after(snapshot.node_name))
 
     def _clear_handled_request(self, snapshot: SlotSnapshot, steps: StepRunner) -> None:
         """Remove the node annotations of a request that has already been handled."""

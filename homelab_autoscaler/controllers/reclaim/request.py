@@ -60,19 +60,19 @@ class ReclaimRequestReconciler:
             cluster_api_schedules = self._deps.cluster_api_schedules(node.name)
             if not cluster_api_schedules:
                 self._warn_unhandled(node, reclaim_request)
-            elif protection_reason := self._deps.reclaim_protection.protection_reason(node):
+            elif protection_reason := self._deps.protection.removal_reason(node.name, node):
                 self._reject(node, reclaim_request, protection_reason, cluster_api_schedules)
             return Result()
         if is_already_handled(reclaim_request, snapshot.slot):  # Only the annotations are left to remove.
             clear_request(self._deps.client, node)
             return Result()
-        if protection_reason := self._deps.reclaim_protection.protection_reason(node, snapshot.slot):
+        if protection_reason := self._deps.protection.removal_reason(node.name, node, snapshot.slot):
             self._reject(node, reclaim_request, protection_reason, [snapshot.slot, *snapshot.schedules])
             return Result()
         if not reclaim_request.has_timestamp:
             # The time identifies the request. Writing it triggers the next reconcile, which creates the NodeReclaim.
             with self._deps.ejector.eject_if_unrecorded(snapshot):
-                set_request_time(self._deps.client, node, self._deps.clock.now())
+                set_request_time(self._deps.removal_writer, node, self._deps.clock.now())
             if reclaim_request.requested_at:
                 key = names.ANNOTATION_RECLAIM_REQUESTED_AT
                 message = (

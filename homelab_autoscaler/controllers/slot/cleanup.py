@@ -12,22 +12,20 @@ from typing import TYPE_CHECKING
 from homelab_api import names
 from homelab_api.v2alpha1 import ClaimPhase, PowerState, Reason, ReclaimSource
 from homelab_autoscaler.controllers.slot import pending_shutdown
+from homelab_autoscaler.controllers.slot.conditions import find_older_slot
 from homelab_autoscaler.controllers.slot.result import CONTINUE, StepResult, stop_and_requeue
 from homelab_autoscaler.lifecycle import annotation_repair, conditions, events
-from homelab_autoscaler.lifecycle.guard_types import GuardInput
-from homelab_autoscaler.lifecycle.guards import protected_node
 from homelab_autoscaler.lifecycle.jobs import tampering
 from homelab_autoscaler.lifecycle.lock import LockKind, read_lock
 from homelab_autoscaler.lifecycle.monitor import needs_monitor
 from homelab_autoscaler.lifecycle.node.heartbeat import Heartbeat
 from homelab_autoscaler.lifecycle.node.identity import identity_annotations
-from homelab_autoscaler.lifecycle.node.patches import grace_cordon_patch, has_drain_changes
+from homelab_autoscaler.lifecycle.node.patches import cleanup_patch, grace_cordon_patch, has_drain_changes
 from homelab_autoscaler.lifecycle.node.retention import StorageFinding
-from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.power_status.probes import probe_power
 from homelab_autoscaler.lifecycle.shutdown import rollback
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
-from homelab_autoscaler.phase import Operation, RuleName, matching_rule
+from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.schedule.slot_schedule import has_lost_schedule
 
@@ -40,6 +38,23 @@ def finish_missed_return(deps: ControllerDependencies, snapshot: SlotSnapshot) -
     """Finish returning a machine to the cluster if its NodeReclaim was force-deleted."""
     changed = deps.returned_machine_restorer.finish_missed_return(snapshot)
     return stop_and_requeue(deps, snapshot) if changed else CONTINUE
+
+
+def restore_protected_node(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Remove the operator's cordon and taints from a node that has become protected."""
+    node = snapshot.node
+    writer = deps.removal_writer if snapshot.is_reclaimed else deps.node_writer
+    if node is None or snapshot.namespace_conflict or not writer.protection_reason(node):
+        return CONTINUE
+    if find_older_slot(snapshot.slot, deps.slots_for_node(node.name)):
+        return CONTINUE
+    try:
+        restored, error = writer.try_apply(node, cleanup_patch(node))
+    except (ConflictError, NotFoundError):
+        return CONTINUE  # The node's watch event triggers another reconcile.
+    if error is not None:
+        return StepResult(deps.after_retry_interval(snapshot.now))
+    return CONTINUE if restored is node else stop_and_requeue(deps, snapshot)
 
 
 def delete_tampered_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
@@ -126,8 +141,7 @@ def sync_grace_cordon(deps: ControllerDependencies, snapshot: SlotSnapshot) -> S
         return CONTINUE
     if snapshot.freeze is not None or snapshot.identity.wrong_machine_message:
         return CONTINUE
-    inputs = GuardInput(Operation.SHUTDOWN_NODE, snapshot, deps.settings, RunningOperatorState(deps), claim.uid)
-    in_grace_period = bool(deps.schedules.objection_to(snapshot, claim)) and protected_node(inputs) is None
+    in_grace_period = bool(deps.schedules.objection_to(snapshot, claim))
     try:
         _, error = deps.node_writer.try_apply(node, grace_cordon_patch(node, in_grace_period=in_grace_period))
     except (ConflictError, NotFoundError):

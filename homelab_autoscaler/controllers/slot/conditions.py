@@ -20,7 +20,7 @@ from homelab_autoscaler.lifecycle.power_status import wording
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.phase.energy import power_unknown_since
-from homelab_autoscaler.pool_policy import conflicting_taints
+from homelab_autoscaler.pool_policy import conflicting_taints, reserved_node_keys
 from homelab_autoscaler.slot.job_identity import job_type
 
 if TYPE_CHECKING:
@@ -32,21 +32,28 @@ if TYPE_CHECKING:
     from homelab_autoscaler.pod_policy import PodPolicy
     from homelab_autoscaler.runtime import Client, Clock, EventRecorder
     from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.slot.node_protection import NodeProtection
 
 NODE_NAME_TAKEN: Final = "NodeNameTaken"
 """The reason of the InvalidSlot condition if the Node belongs to another slot."""
 _NO_CREATION_TIME: Final = datetime.min.replace(tzinfo=UTC)
 
 
-def find_config_error(snapshot: SlotSnapshot, node_slots: Iterable[Node], policy: PodPolicy) -> Condition | None:
+def find_config_error(
+    snapshot: SlotSnapshot, node_slots: Iterable[Node], policy: PodPolicy, protection: NodeProtection
+) -> Condition | None:
     """Return the condition that explains why no operation may run for the slot, or None if it is valid.
 
     Args:
         snapshot: The slot's snapshot.
         node_slots: All slots with the same `kubernetesNodeName`.
         policy: The restrictions on the pods of a slot's Jobs.
+        protection: The restrictions on node names.
     """
     slot = snapshot.slot
+    if name_violation := protection.name_violation(snapshot.node_name):
+        message = f"spec.kubernetesNodeName: {name_violation}. Change the name, or add a pattern"
+        return new_condition(SlotCondition.INVALID_SLOT, True, "NodeNotAllowed", message)
     # A slot that is being deleted must still be shut down, so the slot controller gives it a default Group.
     if not slot.group and not slot.deleting:
         return new_condition(
@@ -94,10 +101,18 @@ def _invalid_slot_condition(
             f"{names.LABEL_NAMESPACE}-`"
         )
         return new_condition(SlotCondition.INVALID_SLOT, True, NODE_NAME_TAKEN, message)
+    return _invalid_field_condition(slot, group, policy)
+
+
+def _invalid_field_condition(slot: Node, group: Group, policy: PodPolicy) -> Condition | None:
     taint_conflict = next(conflicting_taints(slot, group), None)
     if taint_conflict is not None:
         path, problem = taint_conflict
         return new_condition(SlotCondition.INVALID_SLOT, True, "TaintBlocksReadiness", f"{path}: {problem}")
+    # A slot that is being deleted must still be shut down. The operator never writes reserved keys anyway.
+    reserved = None if slot.deleting else next(reserved_node_keys(slot, group), None)
+    if reserved is not None:
+        return new_condition(SlotCondition.INVALID_SLOT, True, "ReservedKey", reserved)
     violation = next(policy.violations(slot), None)
     if violation is not None:
         path, problem = violation

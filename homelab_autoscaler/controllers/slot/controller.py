@@ -50,6 +50,7 @@ REPAIR_STEPS: Final[tuple[Step, ...]] = (
     pending_shutdown.sync,
     next_claim.record_manual_request,
     cleanup.finish_missed_return,
+    cleanup.restore_protected_node,
     cleanup.delete_tampered_jobs,
     power_on.record_power_on,
     operations.watch_unsuspended_job,

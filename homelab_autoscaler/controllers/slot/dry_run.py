@@ -112,8 +112,7 @@ class _Prediction:
         snapshot, name = self._snapshot, self._snapshot.slot.name
         # `reclaim` is None if the owner's request is on the node and has no NodeReclaim yet.
         if snapshot.reclaim is None or snapshot.needs_ejection(snapshot.reclaim):
-            protection = self._deps.reclaim_protection
-            if snapshot.node is not None and (reason := protection.protection_reason(snapshot.node, snapshot.slot)):
+            if reason := self._deps.protection.removal_reason(snapshot.node_name, snapshot.node, snapshot.slot):
                 self._actions.append(f"remove no pods from the reclaimed machine {name}, because {reason}")
             else:
                 self._actions.append(f"remove the pods from machine {name}, which its owner has reclaimed")

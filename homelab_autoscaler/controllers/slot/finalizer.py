@@ -53,7 +53,8 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     if claim_holds_machine or snapshot.unfinished_jobs():
         return False
     if not _belongs_to_other_slot(deps, snapshot):
-        if _may_be_running(snapshot):
+        # The operator never powers off a node whose name is not allowed, so there is nothing to wait for.
+        if _may_be_running(snapshot) and not deps.protection.name_violation(snapshot.node_name):
             return False
         _clean_up_node(deps, snapshot)
     _remove_finalizer(deps, slot)

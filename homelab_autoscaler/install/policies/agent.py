@@ -20,6 +20,7 @@ from homelab_autoscaler.install.policies.builder import (
 )
 from homelab_autoscaler.install.roles import AGENT, MANAGER
 from homelab_autoscaler.reclaim.config_map import AGENT_LABELS
+from homelab_autoscaler.slot.reclaim_request import MAX_REASON_LENGTH
 
 AGENT_POLICY_NAME: Final = f"{MANAGER}-{AGENT}"
 AGENT_ANNOTATIONS: Final = (
@@ -62,6 +63,11 @@ def agent_policies() -> list[Policy]:
             require(
                 f"{changed_keys('variables.before', 'variables.after')}.all(key, key in {list(AGENT_ANNOTATIONS)})",
                 f"the agent can change only the annotations {', '.join(AGENT_ANNOTATIONS)}",
+            ),
+            require(
+                f"{changed_keys('variables.before', 'variables.after')}.all(key, "
+                f"!(key in variables.after) || size(variables.after[key]) <= {MAX_REASON_LENGTH})",
+                f"the agent cannot write an annotation that is longer than {MAX_REASON_LENGTH} characters",
             ),
             *(require(is_unchanged(path), f"the agent cannot change {path} of its node") for path in _PROTECTED_FIELDS),
         ],

@@ -214,7 +214,9 @@ class JobClient:
         job_types = ",".join(sorted({*LIFECYCLE_JOB_TYPES, names.JOB_TYPE_PROBE}))
         selector = f"{slot_selector},{names.LABEL_JOB_TYPE} in ({job_types})"
         pods = self._client.list(Pod, slot.namespace, label_selector=selector).items
-        running = [pod for pod in pods if pod.status.phase not in {"Succeeded", "Failed"}]
+        # Any kubelet can create a mirror pod with these labels.
+        job_pods = [pod for pod in pods if names.ANNOTATION_MIRROR_POD not in pod.metadata.annotations]
+        running = [pod for pod in job_pods if pod.status.phase not in {"Succeeded", "Failed"}]
         if not running:
             return False
         job_refs = (pod.metadata.controller_owner() for pod in running)

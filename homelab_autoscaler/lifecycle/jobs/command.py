@@ -260,7 +260,8 @@ def wake_on_lan_mac(slot: Node) -> str | None:
 def lan_of_node(node: CoreNode) -> Iterable[str]:
     """Return a Node's `INDEX_LAN` key, if any. Nodes of a pool are not indexed: lifecycle Jobs never run on them."""
     labels = node.metadata.labels
-    return (labels[names.LABEL_LAN],) if names.LABEL_LAN in labels and names.LABEL_GROUP not in labels else ()
+    is_in_pool = any(key in labels for key in names.POOL_NODE_LABELS)
+    return (labels[names.LABEL_LAN],) if names.LABEL_LAN in labels and not is_in_pool else ()
 
 
 def lan_of_steps(steps: Iterable[DriverStep]) -> str:

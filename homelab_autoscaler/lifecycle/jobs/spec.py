@@ -225,14 +225,14 @@ def _container(name: str, spec: ContainerSpec, job_env: Mapping[str, str]) -> Js
 def _node_affinity(
     own_node: str, pool_nodes: Iterable[str], extra_expressions: Sequence[JsonObject], preferred_node: str
 ) -> JsonObject:
-    """Return a node affinity that excludes Nodes with the group label and the named Nodes.
+    """Return a node affinity that excludes Nodes with a pool's labels and the named Nodes.
 
     Every Job lists the Node names of other slots, so one unusable name would make the Jobs of all slots invalid. Nodes
     are therefore matched by `metadata.name`, because a name can be too long for a label value, and invalid names are
     skipped. A `matchFields` requirement takes only one value, so each name gets its own.
 
     At most 256 Nodes are named: the slot's own and then the others in sorted order. This makes the manifest
-    deterministic and limits its size to 90 KiB. Further Nodes are excluded only by their group label.
+    deterministic and limits its size to 90 KiB. Further Nodes are excluded only by those labels.
 
     Args:
         own_node: The slot's own Node name.
@@ -244,7 +244,10 @@ def _node_affinity(
     valid = [name for name in unique_names if len(name) <= _MAX_NODE_NAME_LENGTH and _NODE_NAME_PATTERN.fullmatch(name)]
     excluded = valid[:_MAX_EXCLUDED_NODES]
     term = {
-        "matchExpressions": [{"key": names.LABEL_GROUP, "operator": "DoesNotExist"}, *extra_expressions],
+        "matchExpressions": [
+            *({"key": key, "operator": "DoesNotExist"} for key in names.POOL_NODE_LABELS),
+            *extra_expressions,
+        ],
         "matchFields": [{"key": "metadata.name", "operator": "NotIn", "values": [name]} for name in excluded],
     }
     affinity: JsonObject = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}

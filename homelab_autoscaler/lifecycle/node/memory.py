@@ -15,11 +15,18 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
+from homelab_api.control_plane import is_control_plane
 from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.identity import reported_identity
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
-from homelab_autoscaler.slot.remembered_node import MAX_RECORD_BYTES, RememberedNode, describe_keys
+from homelab_autoscaler.slot.remembered_node import (
+    MAX_RECORD_BYTES,
+    RememberedNode,
+    describe_keys,
+    is_in_kubernetes_domain,
+    is_remembered,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -28,6 +35,7 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode, Taint
     from homelab_api.meta import Condition, JsonObject
     from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.lifecycle.node.writer import NodeWriter
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client, EventRecorder
 
@@ -44,6 +52,8 @@ def restore_patch(snapshot: SlotSnapshot) -> JsonObject:
         return {}
     record = _without_spec_keys(record, snapshot, _spec_checksums(snapshot))
     labels = {key: value for key, value in record.labels.items() if key not in node.metadata.labels}
+    if node.name != record.name:  # Only the name is authenticated. Any kubelet can report the recorded IDs.
+        labels = {key: value for key, value in labels.items() if not is_in_kubernetes_domain(key)}
     annotations = {key: value for key, value in record.annotations.items() if key not in node.metadata.annotations}
     present = {(taint.key, taint.effect) for taint in node.spec.taints}
     taints = [taint for taint in record.taints if (taint.key, taint.effect) not in present]
@@ -55,6 +65,29 @@ def restore_patch(snapshot: SlotSnapshot) -> JsonObject:
     if taints:
         patch["spec"] = {"taints": [taint.to_json() for taint in (*node.spec.taints, *taints)]}
     return patch
+
+
+def mark_pool_member(removal_writer: NodeWriter, snapshot: SlotSnapshot, own_node: str) -> CoreNode | None:
+    """Label a new Node of a machine that the pool has used before. Return the Node if it was patched.
+
+    The label keeps the operator's pod away, even if no claim takes the Node through the readiness gate. A worker that
+    the operator has just powered on has not joined the control plane, whatever markers its kubelet registers.
+
+    Raises:
+        ConflictError: The Node has changed since it was read.
+    """
+    node, claim = snapshot.node, snapshot.owning_claim
+    if node is None or names.LABEL_NAMESPACE in node.metadata.labels or node.name == own_node:
+        return None
+    if snapshot.never_used or not is_remembered(snapshot.slot, node.name):
+        return None
+    labels = {names.LABEL_NAMESPACE: snapshot.slot.namespace}
+    requested_at = claim.status.power_requested_at if claim and not claim.status.ready_at else None
+    created_at = node.metadata.creation_timestamp
+    if is_control_plane(node) and requested_at and created_at and requested_at <= created_at:
+        labels[names.LABEL_WORKER] = "true"
+    patched, _ = removal_writer.try_apply(node, {"metadata": {"labels": labels}})
+    return None if patched is node else patched
 
 
 def remember_node(client: Client, recorder: EventRecorder, snapshot: SlotSnapshot) -> None:

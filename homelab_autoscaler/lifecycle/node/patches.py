@@ -1,4 +1,4 @@
-"""The operator's changes to a Kubernetes Node: labels, annotations, taints, cordon and deletion.
+"""The operator's changes to a Kubernetes Node: labels, annotations, taints and cordon.
 
 The `*_patch` functions are pure and return {} if nothing has to change. `NodeWriter` applies them. The operator
 records its own cordon in an annotation, and never removes a cordon that someone else set. See
@@ -9,8 +9,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from homelab_api import names
+from homelab_api import names, reserved_keys
 from homelab_api.core import CoreNode, Taint
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_APPLIED_TAINTS, ANNOTATION_MACHINE_UID
 from homelab_api.meta import format_time
 from homelab_autoscaler.claim.names import claim_provider_id
 from homelab_autoscaler.claim.sources import source_of
@@ -20,16 +21,24 @@ from homelab_autoscaler.phase import (
     is_cordoned_by_operator,
     is_powered_off_taint,
 )
-from homelab_autoscaler.runtime import ApiError, ConflictError, MergePatch, NotFoundError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Collection, Iterable
     from datetime import datetime
 
     from homelab_api.meta import JsonObject
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
-    from homelab_autoscaler.runtime import Client
 
+_LIFECYCLE_TAINTS: Final = frozenset({names.TAINT_DRAINING, names.TAINT_RECLAIMED, names.TAINT_RETURNING})
+_ALWAYS_REMOVABLE: Final = {
+    "labels": {names.LABEL_RECLAIM_AGENT},
+    "annotations": {
+        names.ANNOTATION_CORDONED_BY,
+        names.ANNOTATION_AGENT_ENABLED_BY,
+        ANNOTATION_APPLIED_TAINTS,
+        ANNOTATION_MACHINE_UID,
+    },
+}
 _AUTOSCALER_TAINTS: Final = frozenset({names.TAINT_TO_BE_DELETED, names.TAINT_DELETION_CANDIDATE})
 
 
@@ -243,8 +252,7 @@ def cleanup_patch(node: CoreNode) -> JsonObject:
 
 
 def _without_lifecycle_taints(node: CoreNode) -> list[Taint]:
-    lifecycle_keys = {names.TAINT_DRAINING, names.TAINT_RECLAIMED, names.TAINT_RETURNING}
-    return [taint for taint in node.spec.taints if taint.key not in lifecycle_keys]
+    return [taint for taint in node.spec.taints if taint.key not in _LIFECYCLE_TAINTS]
 
 
 def has_powered_off_taint(node: CoreNode | None) -> bool:
@@ -279,69 +287,30 @@ def has_drain_changes(node: CoreNode | None) -> bool:
     return node is not None and bool(undrain_patch(node))
 
 
-class NodeWriter:
-    """Patches and deletes Nodes with a resourceVersion, because other controllers write the same taint list."""
+def own_removals(node: CoreNode, patch: JsonObject, own_taints: Collection[tuple[str, str]]) -> JsonObject:
+    """Return the parts of a patch that remove the operator's cordon, taints and records."""
 
-    def __init__(self, client: Client) -> None:
-        self._client = client
+    def is_own(taint: Taint) -> bool:
+        if taint.key in _LIFECYCLE_TAINTS or is_powered_off_taint(taint):
+            return True
+        return (taint.key, taint.effect) in own_taints and not reserved_keys.TAINTS.is_reserved(taint.key, taint.value)
 
-    def apply(self, node: CoreNode, patch: JsonObject) -> CoreNode:
-        """Apply the patch and return the updated Node. An empty patch sends no request.
-
-        Raises:
-            ConflictError: The Node changed since it was read.
-        """
-        if not patch:
-            return node
-        metadata = {**patch.get("metadata", {}), "resourceVersion": node.metadata.resource_version}
-        return self._client.patch(CoreNode, node.name, None, MergePatch({**patch, "metadata": metadata}))
-
-    def try_apply(self, node: CoreNode, patch: JsonObject) -> tuple[CoreNode, ApiError | None]:
-        """Like `apply`, but return an error response instead of raising it.
-
-        Returns:
-            The updated Node and None, or the unchanged Node and the API server's error.
-
-        Raises:
-            ConflictError: The Node changed since it was read.
-            NotFoundError: The Node no longer exists.
-            TransportError: There was no response.
-        """
-        try:
-            return self.apply(node, patch), None
-        except (ConflictError, NotFoundError):
-            raise
-        except ApiError as error:
-            if not error.status:  # There was no HTTP response.
-                raise
-            return node, error
-
-    def uncordon(self, name: str) -> ApiError | None:
-        """Read the Node and remove the operator's cordon and draining taint. Return the API error, if any.
-
-        A conflict or a missing Node is ignored.
-        """
-        try:
-            node = self._client.get(CoreNode, name)
-            _, error = self.try_apply(node, undrain_patch(node))
-        except (NotFoundError, ConflictError):
-            return None
-        return error
-
-    def delete(self, node: CoreNode) -> None:
-        """Delete the Node of a machine that is off, only if the Node has not changed since it was read.
-
-        The precondition matters because a kubelet that comes back reuses the existing Node and does not recreate it
-        after a delete. The machine would be on but invisible. If the Node has finalizers, it still exists after this
-        call.
-
-        Raises:
-            ConflictError: The Node changed or was replaced. The machine may be running again.
-        """
-        try:
-            self._client.delete(CoreNode, node.name, uid=node.uid, resource_version=node.metadata.resource_version)
-        except NotFoundError:
-            return
+    metadata = {
+        field: {
+            key: None for key, value in patch.get("metadata", {}).get(field, {}).items() if not value and key in keys
+        }
+        for field, keys in _ALWAYS_REMOVABLE.items()
+    }
+    requested: JsonObject = patch.get("spec", {})
+    spec: JsonObject = {}
+    if not requested.get("unschedulable", True) and is_cordoned_by_operator(node):
+        spec["unschedulable"] = None
+    if "taints" in requested:
+        wanted = {taint["key"] for taint in requested["taints"]}
+        kept = [taint for taint in node.spec.taints if taint.key in wanted or not is_own(taint)]
+        if kept != node.spec.taints:
+            spec["taints"] = [taint.to_json() for taint in kept]
+    return _without_empty({"metadata": _without_empty(metadata), "spec": spec})
 
 
 def foreign_namespace(node: CoreNode | None, slot: Node) -> str:
@@ -358,7 +327,7 @@ def _desired_labels(node: CoreNode, slot: Node, group: Group | None) -> dict[str
         return {}
     configured = {**(group.spec.node_labels if group else {}), **slot.spec.node_labels}
     return {
-        **configured,
+        **{key: value for key, value in configured.items() if not reserved_keys.LABELS.is_reserved(key, value)},
         names.LABEL_GROUP: slot.group,
         names.LABEL_NODE: slot.name,
         names.LABEL_NAMESPACE: slot.namespace,
@@ -371,13 +340,18 @@ def _changed_entries(current: dict[str, str], desired: dict[str, str]) -> dict[s
 
 def _ready_taints(node: CoreNode, slot: Node, group: Group) -> list[Taint]:
     leftover_keys = _AUTOSCALER_TAINTS | {names.TAINT_DRAINING, names.TAINT_RETURNING}
-    slot_removals = {(taint.key, taint.effect) for taint in slot.spec.taints_to_remove}
+    slot_removals = {
+        (taint.key, taint.effect)
+        for taint in slot.spec.taints_to_remove
+        if not reserved_keys.TAINTS_TO_REMOVE.is_reserved(taint.key, taint.value)
+    }
     kept = [
         taint
         for taint in node.spec.taints
         if taint.key not in leftover_keys and (taint.key, taint.effect) not in slot_removals
     ]
-    return _merge_taints(kept, [*group.spec.node_taints, *slot.spec.node_taints])
+    configured = (*group.spec.node_taints, *slot.spec.node_taints)
+    return _merge_taints(kept, (t for t in configured if not reserved_keys.TAINTS.is_reserved(t.key, t.value)))
 
 
 def _merge_taints(current: list[Taint], desired: Iterable[Taint]) -> list[Taint]:

@@ -13,13 +13,13 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.control_plane import is_control_plane
-from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
 from homelab_autoscaler.lifecycle.node.patches import powered_off_patch, powered_on_patch
 from homelab_autoscaler.phase import RuleName, matching_rule
-from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError, StrategicMergePatch
+from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError
 
 if TYPE_CHECKING:
+    from homelab_api.core import CoreNode
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
 
@@ -78,9 +78,8 @@ def _set_suspended(deps: Dependencies, node: CoreNode, *, suspended: bool, reaso
         "message": message,
         "lastTransitionTime": format_time(deps.clock.now()),
     }
-    patch = StrategicMergePatch({"metadata": {"uid": node.uid}, "status": {"conditions": [entry]}})
     try:
-        deps.client.patch(CoreNode, node.name, namespace=None, patch=patch, subresource="status")
+        deps.node_writer.set_condition(node, entry)
     except ApiError as error:
         if not error.refused:
             raise

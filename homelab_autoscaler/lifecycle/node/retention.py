@@ -25,6 +25,7 @@ from homelab_autoscaler.phase import is_being_scaled_down
 from homelab_autoscaler.runtime import ApiError, NotFoundError
 from homelab_autoscaler.runtime.errors import UnreadableError
 from homelab_autoscaler.slot import annotation_values
+from homelab_autoscaler.slot.remembered_node import is_restricted_label
 
 if TYPE_CHECKING:
     from homelab_api.core import CoreNode
@@ -257,6 +258,8 @@ def _configured_reason(snapshot: SlotSnapshot) -> tuple[str, str] | None:
     """Return the condition reason and a clause if the Node is kept regardless of its storage, or None."""
     if snapshot.node is not None and is_control_plane(snapshot.node):
         return "ControlPlane", "it is a control plane node"
+    if restricted := sorted(filter(is_restricted_label, snapshot.node.metadata.labels if snapshot.node else ())):
+        return "RestrictedLabel", f"the operator may not restore its label {restricted[0]}"
     if _policy(snapshot) is NodeObjects.KEEP:
         return "PoolSetting", "the Group sets nodeObjects: Keep"
     if snapshot.slot.always_keeps_node(snapshot.group):

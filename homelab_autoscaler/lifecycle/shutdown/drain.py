@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
     from homelab_api.core import CoreNode, Pod
     from homelab_api.meta import Condition
-    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.node.writer import NodeWriter
     from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
     from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
@@ -127,7 +127,7 @@ class ShutdownDrainer:
         errors = [error for error in (cordon_error, list_error) if error]
         forced_at = snapshot.shutdown_record.forced_at
         if forced_at is not None:
-            problems = [*errors, *self._evictor.force(pods)]
+            problems = [*errors, *self._evictor.force(snapshot.node_name, pods)]
             if already_reported:
                 return None
             self._warn_incomplete(snapshot, problems, forced_at)
@@ -137,13 +137,13 @@ class ShutdownDrainer:
         if not awaited and not list_error and (timed_out or not cordon_error):
             if snapshot.needs_drain and not already_reported:
                 # Only overdue terminating pods can be left, so `force` just describes them.
-                self._warn_incomplete(snapshot, [*errors, *self._evictor.force(pods)], started_at)
+                self._warn_incomplete(snapshot, [*errors, *self._evictor.force(snapshot.node_name, pods)], started_at)
             return None
         if errors:
             # Evict nothing from a schedulable Node. Replacement pods could be scheduled back onto it.
             reason = events.CORDON_DENIED if cordon_error else _PODS_NOT_EVICTED
             return self._wait(snapshot, reason, errors, is_lasting=is_denied or timed_out or bool(list_error))
-        progress = self._evictor.step(awaited, started_at)
+        progress = self._evictor.step(snapshot.node_name, awaited, started_at)
         # A denial usually lasts until a user acts, and so does an obstacle that has outlasted the timeout.
         is_lasting = progress.all_denied or (timed_out and bool(progress.blocking_pods))
         problems = list(progress.blocking_pods)

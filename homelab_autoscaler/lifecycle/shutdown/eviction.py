@@ -38,6 +38,7 @@ _MAX_CONCURRENT_DELETES: Final = 48
 
 A second batch would queue behind the cluster activity that the first one causes.
 """
+_PROTECTED: Final = "the node is protected, so no pod is evicted"
 _STUCK_AFTER: Final = timedelta(seconds=10)
 """How long a pod must outlive its grace period before it is reported as stuck."""
 
@@ -86,9 +87,15 @@ def _is_pdb_violation(error: ApiError) -> bool:
 
 
 class PodEvictor:
-    """Removes the pods from a Node. `step_seconds` is the time limit of one call to `step`."""
+    """Removes the pods from a Node.
 
-    def __init__(self, client: Client, clock: Clock, step_seconds: float) -> None:
+    Args:
+        step_seconds: The time limit of one call to `step`.
+        is_protected: Returns whether the pods of the Node with this name must stay.
+    """
+
+    def __init__(self, client: Client, clock: Clock, step_seconds: float, is_protected: Callable[[str], bool]) -> None:
+        self._is_protected = is_protected
         self._client = client
         self._clock = clock
         self._step_seconds = step_seconds
@@ -105,13 +112,16 @@ class PodEvictor:
         except ApiError:
             return False
 
-    def step(self, remaining: Sequence[Pod], started_at: datetime) -> EvictionProgress:
+    def step(self, node_name: str, remaining: Sequence[Pod], started_at: datetime) -> EvictionProgress:
         """Evict as many pods as the time limit of one step allows.
 
         Args:
+            node_name: The Node of the pods.
             remaining: The pods to evict. There is at least one.
             started_at: When the drain began.
         """
+        if self._is_protected(node_name):
+            return EvictionProgress(blocking_pods=(_PROTECTED,), all_denied=True)
         step_deadline = self._clock.monotonic() + self._step_seconds
         blocking = []
         denied_count = 0
@@ -157,7 +167,7 @@ class PodEvictor:
                 deletions.append((pod, 1))
             elif may_force and now >= grace_ends_at + force_after:
                 deletions.append((pod, 0))
-        if deletions:
+        if deletions and not self._is_protected(node.name):
             self._delete_concurrently(deletions)
         return [f"{pod.namespace}/{pod.name}" for pod in remaining]
 
@@ -203,8 +213,10 @@ class PodEvictor:
             f"still terminating after its grace period ended at {format_time(grace_ends_at)}{finalizer_note}"
         )
 
-    def force(self, remaining: Sequence[Pod]) -> list[str]:
+    def force(self, node_name: str, remaining: Sequence[Pod]) -> list[str]:
         """Evict the pods, and delete those whose eviction fails. Return a `namespace/name: result` entry for each."""
+        if remaining and self._is_protected(node_name):
+            return [_PROTECTED]
         return [f"{pod.namespace}/{pod.name}: not evicted in time{self._force_out(pod)}" for pod in remaining]
 
     def _force_out(self, pod: Pod) -> str:

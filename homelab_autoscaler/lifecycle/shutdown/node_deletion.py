@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     from datetime import datetime
 
     from homelab_api.core import CoreNode
-    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
     from homelab_autoscaler.lifecycle.node.retention import NodeRetention
+    from homelab_autoscaler.lifecycle.node.writer import NodeWriter
     from homelab_autoscaler.lifecycle.shutdown.volumes import VolumeReader
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Client, EventRecorder

@@ -30,7 +30,7 @@ from homelab_autoscaler.claim.sources import source_of
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.lock import LockKind
 from homelab_autoscaler.lifecycle.node.identity import identity_annotations
-from homelab_autoscaler.lifecycle.node.memory import restore_patch
+from homelab_autoscaler.lifecycle.node.memory import mark_pool_member, restore_patch
 from homelab_autoscaler.lifecycle.node.patches import (
     foreign_namespace,
     labels_and_provider_id_patch,
@@ -105,8 +105,7 @@ def check(
     patch_error = ""
     identity_problem = snapshot.namespace_conflict or snapshot.identity.wrong_machine_message
     if not node.deleting and not identity_problem:
-        patch = labels_and_provider_id_patch(node, snapshot.slot, group, claim_provider_id(claim))
-        _, patch_error = _patch_node(deps, node, patch, can_retry=can_retry)
+        patch_error = _label_node(deps, snapshot, node, claim, can_retry=can_retry)
     problem = patch_error or identity_problem or snapshot.gate_blocker(node)
 
     requeue_at = deadline
@@ -132,6 +131,18 @@ def check(
     if patch_error:  # No watch event reports the end of a denial, so poll.
         return min(deadline, deps.after_retry_interval(snapshot.now))
     return requeue_at
+
+
+def _label_node(
+    deps: Dependencies, snapshot: SlotSnapshot, node: CoreNode, claim: NodeClaim, *, can_retry: bool
+) -> str:
+    """Add the pool's labels and the providerID. Return an error message, which is "" on success."""
+    if deps.protection_reason(snapshot):
+        node = (
+            mark_pool_member(deps.removal_writer, snapshot, deps.protection.own_node) or node
+        )  # This may end the protection.
+    patch = labels_and_provider_id_patch(node, snapshot.slot, snapshot.group, claim_provider_id(claim))
+    return _patch_node(deps, node, patch, can_retry=can_retry)[1]
 
 
 def _patch_node(deps: Dependencies, node: CoreNode, patch: JsonObject, *, can_retry: bool) -> tuple[CoreNode, str]:
@@ -226,6 +237,9 @@ def _open_gate(
     node, patch_error = _patch_node(deps, node, patch, can_retry=can_retry)
     if patch_error or unusable_reason(node, group.spec.node_readiness_taints) is not None:
         return retry_at, patch_error
+    if reason := deps.node_writer.protection_reason(node):
+        message = f"{reason}, so it does not get the pool's labels and taints. {deps.protection.hint(node.name)}"
+        deps.recorder.event(snapshot.slot, "Warning", events.NODE_PROTECTED, message)
     return OperationEnd(EndEvent.JOB_COMPLETED, claim=fresh_claim, node=node), ""
 
 

@@ -27,6 +27,7 @@ from homelab_autoscaler.provider.state.view import (
 from homelab_autoscaler.runtime.isolation import SkipOnError
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.slot.node_protection import NodeProtection
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -106,6 +107,8 @@ class PoolState:
         *,
         dry_run: bool = False,
     ) -> None:
+        self.protection = NodeProtection()
+        """The manager replaces this with the protection that its controllers use."""
         self._dry_run = dry_run
         self.index = index
         self.namespace = namespace
@@ -255,6 +258,8 @@ class PoolState:
     def _is_managed_by_autoscaler(self, slot: Node) -> bool:
         """Return whether the autoscaler should manage the slot's node."""
         node = self.index.node(slot.spec.kubernetes_node_name)
+        if self.protection.reason(slot.spec.kubernetes_node_name, node, slot):
+            return False  # The autoscaler would taint and drain it with its own permissions.
         claim = self._owning_claim(slot)
         if claim is not None and claim.active and not self.index.is_reclaimed(key_of(slot)):
             return not is_reused_node_starting(claim, node)

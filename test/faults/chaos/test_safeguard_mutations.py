@@ -21,7 +21,7 @@ from homelab_autoscaler.controllers.claim import cleanup as claim_cleanup
 from homelab_autoscaler.controllers.slot import controller as slot_controller
 from homelab_autoscaler.controllers.slot.operations import resume_suspended_jobs
 from homelab_autoscaler.lifecycle.jobs.client import JobClient
-from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.startup import launch as boot_operation
 from homelab_autoscaler.runtime import JsonPatch
 from homelab_autoscaler.schedule.backend.base import BackendResult

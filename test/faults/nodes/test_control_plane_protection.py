@@ -8,8 +8,8 @@ from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.v2alpha1 import Node, SlotCondition
 from homelab_autoscaler.install.pool import exclusion_reason
-from homelab_autoscaler.reclaim.eject import ReclaimProtection
 from homelab_autoscaler.runtime import MergePatch
+from homelab_autoscaler.slot.node_protection import NodeProtection
 
 pytestmark = pytest.mark.faults
 
@@ -45,11 +45,13 @@ MARKERS = ADMIN_ONLY | KUBELET_WRITABLE | WORKERS
 
 
 @pytest.mark.parametrize("name", MARKERS)
-def test_only_workers_get_a_slot_and_only_admin_markers_block_a_reclaim(name):
+def test_only_workers_get_a_slot_and_only_admin_markers_block_the_reclaim_of_a_pool_node(name):
     body = MARKERS[name]
     node = CoreNode.from_json({**body, "metadata": {"name": "n", **body.get("metadata", {})}})
     assert (not exclusion_reason(node, operator_nodes=())) == (name in WORKERS)
-    assert bool(ReclaimProtection().protection_reason(node)) == (name in ADMIN_ONLY)
+    assert bool(NodeProtection().removal_reason("n", node)) == (name not in WORKERS)
+    node.metadata.labels[names.LABEL_NAMESPACE] = NAMESPACE
+    assert bool(NodeProtection().removal_reason("n", node)) == (name in ADMIN_ONLY)
 
 
 def ready_claim_with_marker(cluster, name):

@@ -18,7 +18,7 @@ from homelab_autoscaler.slot.remembered_node import MAX_RECORD_BYTES, Remembered
 
 IDS = ("4c4c4544-0042-3510-8052-b4c04f4d4e31", "0123456789abcdef0123456789abcdef")
 OTHER_IDS = ("4c4c4544-0042-3510-8052-b4c04f4d4e32", "fedcba9876543210fedcba9876543210")
-LABELS = {"gpu": "yes", "node-role.kubernetes.io/worker": "", "node-restriction.kubernetes.io/trusted": "true"}
+LABELS = {"gpu": "yes", "node-role.kubernetes.io/worker": ""}
 ANNOTATIONS = {"example.com/rack": 'top "left" ü'}
 TAINT = {"key": "dedicated", "value": "gpu", "effect": "NoSchedule"}
 EVERYTHING = (LABELS, ANNOTATIONS, [TAINT])

@@ -16,13 +16,13 @@ from capi.reconciler import BackendReconciler
 from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.meta import parse_duration
-from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+from homelab_autoscaler.lifecycle.node.writer import NodeWriter
 from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
 from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
 from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
-from homelab_autoscaler.reclaim.eject import ReclaimProtection
 from homelab_autoscaler.runtime import Client, ClientConfig, MergePatch, NotFoundError
 from homelab_autoscaler.schedule.backend.capi.backend import CapiBackend
+from homelab_autoscaler.slot.node_protection import NodeProtection
 from homelab_simulation.clusterapi import ClusterApi
 from kube_sandbox.apimachinery import resources
 from kube_sandbox.apiserver import ApiServerOptions
@@ -47,16 +47,18 @@ class NullRecorder:
 
 def build_backend(client, clock, node):
     """Build the backend as the manager does. `node` is a function that returns a Node by name."""
+    protection = NodeProtection()
+    writer = NodeWriter(client, protection.removal_reason)
     return CapiBackend(
         client=client,
         clock=clock,
-        node_writer=NodeWriter(client),
-        evictor=PodEvictor(client, clock, 1.0),
+        node_writer=writer,
+        evictor=PodEvictor(client, clock, 1.0, lambda name: bool(protection.removal_reason(name, node(name)))),
         get_node=node,
         drain_timeout=lambda machine: parse_duration(machine.spec.node_drain_timeout),
         disabler=ScheduleDisabler(client, NullRecorder()),
-        agent_config=AgentConfigWriter(client, "agents"),
-        protection=ReclaimProtection(),
+        agent_config=AgentConfigWriter(client, writer, "agents"),
+        protection=protection,
         managed_by_slot=lambda _: False,
         force_after=timedelta(seconds=10),
     )

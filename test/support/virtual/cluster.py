@@ -183,7 +183,9 @@ class VirtualCluster:
         self._changed: asyncio.Event | None = None
         self._tasks: list[asyncio.Task[None]] = []
         self.operator: VirtualOperator | None = None
-        self.assembly = ControllerOptions(namespace=NAMESPACE, jobs=JobOptions(driver_image=lambda: "manager"))
+        self.assembly = ControllerOptions(
+            namespace=NAMESPACE, jobs=JobOptions(driver_image=lambda: "manager"), allow_control_plane=True
+        )
         self.failure: BaseException | None = None
         self._interceptor: Callable[[str, str], tuple[int, bytes] | None] = lambda *_: None
 
@@ -432,13 +434,14 @@ class VirtualCluster:
 
     def rename_node(self, machine: str, node: str) -> None:
         """Make the machine register under another Node name from its next boot, with unchanged hardware IDs."""
-        self._change_node_spec(machine, name=node)
+        self.change_node_spec(machine, name=node)
 
     def change_hardware_ids(self, machine: str, system_uuid: str, machine_id: str) -> None:
         """Make the machine report another system UUID and machine ID from its next boot."""
-        self._change_node_spec(machine, system_uuid=system_uuid, machine_id=machine_id)
+        self.change_node_spec(machine, system_uuid=system_uuid, machine_id=machine_id)
 
-    def _change_node_spec(self, machine: str, **fields: Any) -> None:
+    def change_node_spec(self, machine: str, **fields: Any) -> None:
+        """Change what the kubelet registers with at its next start."""
         simulated = self.simulated_machine(machine)
         node = replace(simulated.spec.node_spec, **fields)
         self.call_in_loop(lambda: setattr(simulated, "spec", replace(simulated.spec, node=node)))
@@ -544,6 +547,7 @@ class VirtualCluster:
                 index.put(obj)
         clock = self.operator.clock
         pool = PoolState(index, clock, self.settings, NAMESPACE)
+        pool.protection = self.operator.dependencies.protection
         return pool, Scaler(self.operator.client, pool, clock, self.settings)
 
     def target_size(self, group: str = "pool") -> int:

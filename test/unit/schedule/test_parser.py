@@ -309,7 +309,7 @@ SPECS_BLOCKING_CREATION = {
         with_taints({"key": "node.kubernetes.io/x"}),
         "spec.nodeTaints[0].key",
         "node.kubernetes.io/x",
-        "does not begin with node.kubernetes.io/",
+        "use your own domain",
     ),
     "a taint without a key": (with_taints({"key": ""}), "spec.nodeTaints[0].key", "", "NAME or DOMAIN/NAME"),
     "a domain with capitals": (

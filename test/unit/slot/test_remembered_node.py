@@ -40,7 +40,7 @@ def test_keys_that_other_components_manage_are_left_out():
 @pytest.mark.requirement("NODEMETA-1")
 def test_keys_that_users_set_are_kept():
     own = record(
-        labels=["notk3s.io/x", "topology.kubernetes.io/zone", names.LABEL_LAN],
+        labels=["notk3s.io/x", "topology.kubernetes.io/zone"],
         taints=["nvidia.com/gpu"],
         annotations=["node.longhorn.io/default-disks-config", names.ANNOTATION_SCALE_DOWN_DISABLED],
     )

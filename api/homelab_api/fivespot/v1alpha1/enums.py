@@ -117,6 +117,7 @@ class MachineReason(StrEnum):
     """An older ScheduledMachine already uses the slot."""
     DRAIN_TIMED_OUT = "DrainTimedOut"
     """Pods remain on the node of a Cluster API machine after `nodeDrainTimeout`, so its removal waits."""
+    NODE_PROTECTED = "NodeProtected"
     DELETION_STUCK = "DeletionStuck"
     WORKLOAD_CLUSTER = "WorkloadCluster"
     """The Machine's node is in another cluster, so the operator does not drain or taint it."""

@@ -64,6 +64,9 @@ spec:
             {{- end }}
             - '--webhook-address=:9443'
             - --job-priority-class=homelab-autoscaler-job
+            {{- if .Values.nodes.allowControlPlane }}
+            - --allow-control-plane
+            {{- end }}
             {{- if .Values.certManager.enabled }}
             - --webhook-cert-dir=/etc/webhook
             {{- end }}
@@ -87,6 +90,9 @@ spec:
             {{- end }}
             {{- if .Values.webUI.enabled }}
             - '--web-address=:8443'
+            {{- end }}
+            {{- range .Values.nodes.allowed }}
+            - '--allowed-node={{ . }}'
             {{- end }}
             {{- with .Values.extraArgs }}
             {{- toYaml . | nindent 12 }}

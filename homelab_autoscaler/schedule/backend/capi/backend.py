@@ -37,7 +37,6 @@ from homelab_autoscaler.schedule.backend.capi.node import (
     NodeSyncer,
     applied_taints,
     no_node_conditions,
-    schedule_cleanup_patch,
     with_uid_annotation,
 )
 from homelab_autoscaler.schedule.backend.capi.reclaim import CapiReclaimer
@@ -48,13 +47,13 @@ if TYPE_CHECKING:
 
     from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1alpha1 import ScheduledMachine
-    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.node.writer import NodeWriter
     from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
     from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
     from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
-    from homelab_autoscaler.reclaim.eject import ReclaimProtection
     from homelab_autoscaler.runtime import Client, Clock
     from homelab_autoscaler.schedule.backend.base import RemovalRequest
+    from homelab_autoscaler.slot.node_protection import NodeProtection
 
 _RUNNING_POLL_INTERVAL: Final = timedelta(minutes=1)
 """Poll interval for a running machine. Machines are not watched, so only polling detects a deletion."""
@@ -78,7 +77,7 @@ class CapiBackend:
         drain_timeout: Returns the drain timeout of a ScheduledMachine.
         disabler: Disables a reclaimed machine's schedule, and removes the annotations that record this.
         agent_config: Writes the agent's node label and ConfigMap.
-        protection: Decides from which nodes a reclaim may not eject pods.
+        protection: Identifies the manager's own node and pod.
         managed_by_slot: Returns whether a slot has reclaimed the node or handles its agent and reclaim requests.
         force_after: How long an ejected pod may remain before it is force-deleted.
     """
@@ -94,7 +93,7 @@ class CapiBackend:
         drain_timeout: Callable[[ScheduledMachine], timedelta],
         disabler: ScheduleDisabler,
         agent_config: AgentConfigWriter,
-        protection: ReclaimProtection,
+        protection: NodeProtection,
         managed_by_slot: Callable[[CoreNode], bool],
         force_after: timedelta,
     ) -> None:
@@ -105,7 +104,7 @@ class CapiBackend:
         self._backoff = CreationBackoff()
         self._finder = CapiObjectFinder(self.discovery, get_node)
         self._creator = MachineCreator(client, self.discovery, self._backoff, drain_timeout)
-        self._deleter = MachineDeleter(client, CapiNodeDrainer(node_writer, evictor))
+        self._deleter = MachineDeleter(client, CapiNodeDrainer(node_writer, evictor), node_writer.protection_reason)
         self._node_syncer = NodeSyncer(node_writer)
         self._disabler = disabler
         self._managed_by_slot = managed_by_slot
@@ -206,9 +205,7 @@ class CapiBackend:
         adopt_objects(self._client, scheduled_machine, objects)
         if objects.node_name and objects.leftover_node is not None:
             # The machine rejoined under another node name. The status tracks only one node, so clean up the old one.
-            self._node_writer.try_apply(
-                objects.leftover_node, schedule_cleanup_patch(objects.leftover_node, scheduled_machine)
-            )
+            self._node_syncer.clean_up(scheduled_machine, objects.leftover_node)
         if objects.node is None:
             # The node has either not joined yet or is in another cluster.
             interval = _RUNNING_POLL_INTERVAL if objects.in_other_cluster else POLL_INTERVAL
@@ -262,7 +259,7 @@ class CapiBackend:
         for node in (objects.node, objects.leftover_node):
             if node is None:
                 continue
-            _, denial = self._node_writer.try_apply(node, schedule_cleanup_patch(node, scheduled_machine))
+            denial = self._node_syncer.clean_up(scheduled_machine, node)
             if denial is not None and not is_abandoned(scheduled_machine):
                 text = (
                     f"cannot remove this ScheduledMachine's cordon, taints and annotations from node {node.name}: "

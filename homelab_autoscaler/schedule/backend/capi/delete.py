@@ -32,12 +32,13 @@ from homelab_autoscaler.schedule.backend.capi.node import with_uid_annotation
 from homelab_autoscaler.schedule.backend.capi.objects import SKIP_DETACH, SKIP_DRAIN, DeletionTimeouts
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from datetime import datetime
 
     from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1alpha1 import ScheduledMachine
     from homelab_api.meta import JsonObject
-    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.node.writer import NodeWriter
     from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
     from homelab_autoscaler.runtime import Client
     from homelab_autoscaler.schedule.backend.base import RemovalRequest
@@ -95,7 +96,7 @@ class CapiNodeDrainer:
         if not pods and (timed_out or is_unschedulable(node)):
             return None
         if is_unschedulable(node):
-            progress = self._evictor.step(pods, start)
+            progress = self._evictor.step(node.name, pods, start)
             detail = "; ".join(progress.blocking_pods[:_MAX_LISTED_PODS]) or "waiting for pods to terminate"
             if (unlisted := len(progress.blocking_pods) - _MAX_LISTED_PODS) > 0:
                 detail += f" and {unlisted} more"
@@ -154,7 +155,8 @@ def abandon_hint(scheduled_machine: ScheduledMachine) -> str:
 class MachineDeleter:
     """Deletes the Cluster API objects that belong to a ScheduledMachine."""
 
-    def __init__(self, client: Client, drainer: CapiNodeDrainer) -> None:
+    def __init__(self, client: Client, drainer: CapiNodeDrainer, protection_reason: Callable[[CoreNode], str]) -> None:
+        self._protection_reason = protection_reason
         self._client = client
         self._drainer = drainer
 
@@ -168,6 +170,11 @@ class MachineDeleter:
         """
         if not objects.owned or (is_abandoned(scheduled_machine) and stuck_objects(objects, now)):
             return BackendResult(done=True)
+        if objects.node is not None and (reason := self._protection_reason(objects.node)):
+            # Cluster API would drain and delete the node together with its Machine.
+            text = f"{reason}, so its Machine is not deleted{abandon_hint(scheduled_machine)}"
+            protected = new_condition(MachineCondition.MACHINE_READY, False, MachineReason.NODE_PROTECTED, text)
+            return BackendResult(done=False, requeue_at=now + _DENIED_RETRY_DELAY, conditions=(protected,))
         try:
             return self._advance(scheduled_machine, objects, removal, now)
         except ApiError as error:

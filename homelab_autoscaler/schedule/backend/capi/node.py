@@ -23,7 +23,7 @@ import json
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from homelab_api import names
+from homelab_api import names, reserved_keys
 from homelab_api.conditions import new_condition
 from homelab_api.core import Taint
 from homelab_api.fivespot.v1alpha1 import (
@@ -46,7 +46,8 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1alpha1 import ScheduledMachine
     from homelab_api.meta import Condition, JsonObject
-    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.node.writer import NodeWriter
+    from homelab_autoscaler.runtime import ApiError
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,7 +126,8 @@ def plan_taints(node: CoreNode, desired: Sequence[NodeTaint]) -> TaintPlan:
     applied = {_taint_id(taint): taint for taint in applied_taints(node)}
     desired_by_id: dict[tuple[str, str], NodeTaint] = {}
     for taint in desired:
-        desired_by_id.setdefault(_taint_id(taint), taint)
+        if not reserved_keys.TAINTS.is_reserved(taint.key, taint.value):
+            desired_by_id.setdefault(_taint_id(taint), taint)
     present = {_taint_id(taint) for taint in node.spec.taints}
     decisions = [
         _decide_taint(current, applied.get(_taint_id(current)), desired_by_id.get(_taint_id(current)))
@@ -196,7 +198,7 @@ def schedule_cleanup_patch(node: CoreNode, machine: ScheduledMachine) -> JsonObj
     spec = dict(patch.get("spec", {}))
     keys_to_remove: set[str] = {names.TAINT_DRAINING}
     # On a slot's node, the reclaimed taint belongs to the NodeReclaim and must stay.
-    if names.LABEL_NODE not in node.metadata.labels:
+    if names.LABEL_NAMESPACE not in node.metadata.labels:
         keys_to_remove.add(names.TAINT_RECLAIMED)
     remaining = [taint for taint in unmanaged_taints(node) if taint.key not in keys_to_remove]
     if remaining != node.spec.taints:
@@ -212,6 +214,12 @@ class NodeSyncer:
     def __init__(self, node_writer: NodeWriter) -> None:
         self._node_writer = node_writer
 
+    def clean_up(self, machine: ScheduledMachine, node: CoreNode) -> ApiError | None:
+        """Remove the ScheduledMachine's cordon, taints and annotations. Return the API server's error, if any."""
+        # On a protected node, the record on the node is not enough evidence that a taint is the operator's.
+        known = {_taint_id(taint) for taint in (*(machine.spec.node_taints or ()), *machine.status.applied_node_taints)}
+        return self._node_writer.try_apply(node, schedule_cleanup_patch(node, machine), own_taints=known)[1]
+
     def sync(
         self, machine: ScheduledMachine, node: CoreNode, *, managed_by_slot: bool
     ) -> tuple[CoreNode, Condition | None]:
@@ -225,14 +233,16 @@ class NodeSyncer:
         """
         # If a slot refers to the same node, leave the cordon to it, because the slot may be draining or reclaimed. The
         # node gets the slot's label only with the first claim, so the label cannot replace the caller's flag.
-        managed_by_slot = managed_by_slot or names.LABEL_NODE in node.metadata.labels
+        managed_by_slot = managed_by_slot or names.LABEL_NAMESPACE in node.metadata.labels
         uncordon = {} if managed_by_slot else cleanup_patch(node)
         node, uncordon_error = self._node_writer.try_apply(node, uncordon)
-        if machine.spec.kill_if_commands:
-            # The controller that configures the agent finds the node's ScheduledMachine through this annotation.
-            node, _ = self._node_writer.try_apply(node, uid_annotation_patch(node, machine))
+        # The annotation marks the node as a worker, and tells the agent's controller which ScheduledMachine applies.
+        node, _ = self._node_writer.try_apply(node, uid_annotation_patch(node, machine))
         if not machine.spec.node_taints and not applied_taints(node) and not _has_invalid_record(node):
             return node, None
+        if reason := self._node_writer.protection_reason(node):
+            self.clean_up(machine, node)
+            return node, _tainted_condition(False, MachineReason.NODE_PROTECTED, f"{reason}, so it is not tainted")
         if observed_power(node) is not PowerState.ON:
             text = f"waiting for node {node.name} to become ready before applying spec.nodeTaints"
             return node, _tainted_condition(False, MachineReason.NODE_NOT_READY, text)

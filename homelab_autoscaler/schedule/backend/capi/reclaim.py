@@ -32,14 +32,14 @@ if TYPE_CHECKING:
 
     from homelab_api.core import CoreNode
     from homelab_api.fivespot.v1alpha1 import ScheduledMachine
-    from homelab_autoscaler.lifecycle.node.patches import NodeWriter
+    from homelab_autoscaler.lifecycle.node.writer import NodeWriter
     from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
     from homelab_autoscaler.reclaim.agent_config import AgentConfigWriter
     from homelab_autoscaler.reclaim.auto_return import ScheduleDisabler
-    from homelab_autoscaler.reclaim.eject import ReclaimProtection
     from homelab_autoscaler.runtime import Client, Clock
     from homelab_autoscaler.schedule.backend.capi.delete import MachineDeleter
     from homelab_autoscaler.schedule.backend.capi.lookup import CapiObjects
+    from homelab_autoscaler.slot.node_protection import NodeProtection
 
 
 def _unfinished_request(scheduled_machine: ScheduledMachine, node: CoreNode | None) -> ReclaimRequest | None:
@@ -74,7 +74,7 @@ class CapiReclaimer:
         deleter: MachineDeleter,
         disabler: ScheduleDisabler,
         agent_config: AgentConfigWriter,
-        protection: ReclaimProtection,
+        protection: NodeProtection,
         managed_by_slot: Callable[[CoreNode], bool],
         force_after: timedelta,
     ) -> None:
@@ -92,7 +92,9 @@ class CapiReclaimer:
 
     def pending_request(self, scheduled_machine: ScheduledMachine, node: CoreNode | None) -> ReclaimRequest | None:
         """Return the request to carry out, or None. New requests on protected or slot-managed nodes are ignored."""
-        eligible = node is not None and not self._managed_by_slot(node) and not self._protection.protection_reason(node)
+        eligible = (
+            node is not None and not self._managed_by_slot(node) and not self._node_writer.protection_reason(node)
+        )
         return _unfinished_request(scheduled_machine, node if eligible else None)
 
     def reclaim(
@@ -116,7 +118,9 @@ class CapiReclaimer:
                 raise objects.lookup_error
             # A reclaim removes the Machine in the same way as the kill switch does. Its node needs no second cordon.
             without_drain = RemovalRequest(RemovalCause.KILL_SWITCH, drain_start=now, drain_timeout=timedelta())
-            result = self._deleter.remove(scheduled_machine, replace(objects, node=None), without_drain, now)
+            # The node is still passed if it has become protected, so that its Machine is kept.
+            protected = objects.node if objects.node and self._node_writer.protection_reason(objects.node) else None
+            result = self._deleter.remove(scheduled_machine, replace(objects, node=protected), without_drain, now)
         removal_ended = result.done or bool(result.error) or steps.failed(Step.LEAVE)
         if node is not None and removal_ended and not steps.failed(Step.DISABLE_SCHEDULE):
             with steps.attempt(Step.CLEAR_REQUEST):
@@ -142,7 +146,7 @@ class CapiReclaimer:
         if not request.has_timestamp and node is not None:
             # The timestamp tells this request apart from later ones, so set it before recording the request.
             with steps.attempt(Step.RECORD):
-                set_request_time(self._client, node, now)
+                set_request_time(self._node_writer, node, now)
                 return BackendResult(done=False, requeue_at=now)
             if not steps.describe_failures():  # The node has changed since it was read.
                 return _unfinished(BackendResult(), steps, now)

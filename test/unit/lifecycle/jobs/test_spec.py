@@ -94,7 +94,7 @@ def test_env_contains_only_slot_variables_and_job_context(make, monkeypatch):
 def test_pod_avoids_pool_nodes_and_is_not_safe_to_evict(make):
     template = build_startup_job(make)["spec"]["template"]
     assert node_exclusions(template) == (
-        [{"key": names.LABEL_GROUP, "operator": "DoesNotExist"}],
+        [{"key": key, "operator": "DoesNotExist"} for key in (names.LABEL_GROUP, names.LABEL_NAMESPACE)],
         ["node-worker-01", "node-worker-02"],
     )
     assert template["metadata"]["annotations"][names.ANNOTATION_SAFE_TO_EVICT] == "false"

@@ -37,7 +37,7 @@ def required_labels(pod):
     return {(entry["key"], entry["operator"], *entry.get("values", ())) for entry in term["matchExpressions"]}
 
 
-NO_POOL = (names.LABEL_GROUP, "DoesNotExist")
+NO_POOL = {(names.LABEL_GROUP, "DoesNotExist"), (names.LABEL_NAMESPACE, "DoesNotExist")}
 
 
 def test_only_wake_on_lan_job_uses_host_network(make_wol_slot):
@@ -48,15 +48,15 @@ def test_only_wake_on_lan_job_uses_host_network(make_wol_slot):
 @pytest.mark.parametrize(
     ("wake_settings", "lans", "expected"),
     [
-        ({}, [], {NO_POOL}),
-        ({}, ["true"], {NO_POOL, (names.LABEL_LAN, "In", "true")}),
-        ({"lan": "garage"}, ["true", "garage"], {NO_POOL, (names.LABEL_LAN, "In", "garage")}),
-        ({}, ["garage"], {NO_POOL}),
+        ({}, [], NO_POOL),
+        ({}, ["true"], {*NO_POOL, (names.LABEL_LAN, "In", "true")}),
+        ({"lan": "garage"}, ["true", "garage"], {*NO_POOL, (names.LABEL_LAN, "In", "garage")}),
+        ({}, ["garage"], NO_POOL),
     ],
 )
 def test_job_requires_lan_label_if_any_node_has_it(make_wol_slot, wake_settings, lans, expected):
     assert required_labels(build_pod_spec(make_wol_slot(**wake_settings), lans=lans)) == expected
-    assert required_labels(build_pod_spec(make_wol_slot(**wake_settings), Action.OFF, lans)) == {NO_POOL}
+    assert required_labels(build_pod_spec(make_wol_slot(**wake_settings), Action.OFF, lans)) == NO_POOL
 
 
 def test_pool_node_is_never_used_to_send_wake_packets():

@@ -1,0 +1,101 @@
+"""A user who can write slots, pools and schedules."""
+
+import pytest
+from capi.backend_harness import scheduled_machine_body
+
+from homelab_api import names, reserved_keys
+from homelab_api.core import CoreNode
+from homelab_api.fivespot.v1alpha1 import ScheduledMachine
+from homelab_api.v2alpha1 import Group, Node
+from homelab_autoscaler.runtime import DeniedError, MergePatch
+
+pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
+
+ROLE = "node-role.kubernetes.io/control-plane"
+ROLE_TAINT = {"key": ROLE, "effect": "NoSchedule"}
+LABELS, TAINTS, REMOVALS = reserved_keys.LABELS, reserved_keys.TAINTS, reserved_keys.TAINTS_TO_REMOVE
+RULES_THAT_ALLOW = {
+    "gpu=yes": {LABELS, TAINTS, REMOVALS},
+    "notkubernetes.io/x=": {LABELS, TAINTS, REMOVALS},
+    "node-role.kubernetes.io/worker=": {LABELS, TAINTS, REMOVALS},
+    "topology.kubernetes.io/zone=attic": {LABELS},
+    "feature.node.kubernetes.io/pci=true": {LABELS},
+    "node.kubernetes.io/out-of-service=": {LABELS},
+    "kubernetes.io/role=worker": {LABELS},
+    f"{names.TAINT_UNINITIALIZED}=true": {REMOVALS},
+    f"{ROLE}=": set(),
+    "node-role.kubernetes.io/etcd=true": set(),
+    "kubernetes.io/role=master": set(),
+    "k8sd.io/role=control-plane": set(),
+    "kubernetes.io/hostname=other": set(),
+    "node-restriction.kubernetes.io/trusted=true": set(),
+    "example.com.node-restriction.kubernetes.io/x=": set(),
+    "a.k8s.io/x=": set(),
+    f"{names.TAINT_RECLAIMED}=": set(),
+    f"{names.LABEL_RECLAIM_AGENT}=enabled": set(),
+    f"{names.TAINT_TO_BE_DELETED}=0": set(),
+}
+
+
+@pytest.fixture(scope="module")
+def author(cluster):
+    return cluster.actor("slot-author", "homelab-autoscaler-admin").client
+
+
+def slot_body(name, **spec):
+    pod = {"image": "local"}
+    spec = {"kubernetesNodeName": name, "startupPodSpec": pod, "shutdownPodSpec": pod, **spec}
+    return {"metadata": {"name": name, "labels": {names.LABEL_GROUP: "pool"}}, "spec": spec}
+
+
+@pytest.mark.requirement("SEC-405")
+@pytest.mark.usefixtures("webhook_down")
+@pytest.mark.parametrize("entry", RULES_THAT_ALLOW)
+def test_policy_and_operator_reject_the_same_keys(cluster, pool, entry):
+    key, _, value = entry.partition("=")
+    labels, taints = {key: value}, [{"key": key, "effect": "NoSchedule", **({"value": value} if value else {})}]
+    requests = [
+        (LABELS, Node, slot_body("keys", nodeLabels=labels)),
+        (TAINTS, Node, slot_body("keys", nodeTaints=taints)),
+        (REMOVALS, Node, slot_body("keys", taintsToRemove=taints)),
+        (LABELS, Group, {"metadata": {"name": "keys"}, "spec": {"nodeLabels": labels}}),
+        (TAINTS, Group, {"metadata": {"name": "keys"}, "spec": {"nodeTaints": taints}}),
+        (LABELS, ScheduledMachine, scheduled_machine_body("keys", "v1beta2", {}, machineTemplate={"labels": labels})),
+        (TAINTS, ScheduledMachine, scheduled_machine_body("keys", "v1beta2", {}, nodeTaints=taints)),
+    ]
+    for rule, kind, body in requests:
+        body["metadata"].pop("namespace", None)
+        is_allowed = rule in RULES_THAT_ALLOW[entry]
+        assert rule.is_reserved(key, value) != is_allowed
+        if is_allowed:
+            cluster.client.create_json(kind, body, pool.namespace, dry_run=True)
+        else:
+            with pytest.raises(DeniedError, match=f'"{key}" is reserved'):
+                cluster.client.create_json(kind, body, pool.namespace, dry_run=True)
+
+
+@pytest.mark.requirement("SEC-401", "SEC-403", "SEC-405")
+@pytest.mark.usefixtures("operator")
+def test_slot_author_cannot_change_a_control_plane_node(cluster, pool, author):
+    name = "authors-target"
+    cluster.machine_without_slot(name)
+    pool.until("the node is ready", lambda: pool.is_node_ready(name))
+    marks = {"metadata": {"labels": {ROLE: ""}}, "spec": {"taints": [ROLE_TAINT]}}
+    cluster.client.patch(CoreNode, name, None, MergePatch(marks))
+    spec = {"allowControlPlane": True, "nodeLabels": {"a": "b"}, "nodeTaints": [{"key": "a", "effect": "NoExecute"}]}
+    slot = author.create_json(Node, slot_body(name, **spec), pool.namespace)
+    with pytest.raises(DeniedError, match="is reserved"):
+        author.patch(Node, name, pool.namespace, MergePatch({"spec": {"taintsToRemove": [ROLE_TAINT]}}))
+    claim = pool.create_manual_claim(name, name)
+    pool.until("the claim is ready", lambda: pool.phase(claim) == "ready")
+    pool.delete_claim(claim)
+    pool.until("it is protected", lambda: any(c.type == "Protected" for c in pool.slot(name).status.conditions))
+    node = pool.node(name)
+    assert [taint.key for taint in node.spec.taints] == [ROLE]
+    assert (node.spec.provider_id, node.spec.unschedulable) == ("", False)
+    assert not {"a", names.LABEL_GROUP} & node.metadata.labels.keys()
+    assert cluster.commands(name) == []
+    author.patch(
+        Node, name, pool.namespace, MergePatch({"metadata": {"annotations": {names.ANNOTATION_ABANDON: slot.uid}}})
+    )
+    author.delete(Node, name, pool.namespace)
