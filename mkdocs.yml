@@ -124,6 +124,7 @@ nav:
       - design/powered-on.md
       - design/power-drivers.md
       - design/remembered-nodes.md
+      - design/node-protection.md
       - design/provider.md
       - design/energy.md
       - design/runtime.md

@@ -116,7 +116,7 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: Machine {{ $labels.slot }} stays on because its node is protected
-            description: The node is a control plane node or runs the operator. To allow powering it off, set spec.allowControlPlane on its slot.
+            description: The node is a control plane node or runs the operator. To allow powering it off, set allowControlPlane on its slot and in the Helm values.
             runbook_url: docs/reference/reasons.md#protected
         - alert: HomelabAutoscalerInvalidSlot
           expr: max by (group, slot) (homelab_autoscaler_slot_condition{condition="InvalidSlot"}) == 1

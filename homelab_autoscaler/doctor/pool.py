@@ -81,7 +81,7 @@ def check_unmanaged_nodes(state: DoctorState) -> Iterator[Finding]:
     elif unmanaged:
         yield check.warning(
             f"Nodes with a pool label but no slot are never powered off: {', '.join(sorted(unmanaged))}.",
-            fix=f"Add them with `homelab-autoscaler init`, or remove their label {names.LABEL_GROUP}.",
+            fix=f"Add them with `homelab-autoscaler init`, or remove their labels {' and '.join(names.POOL_NODE_LABELS)}.",
         )
     else:
         yield check.passed("Every node with a pool label has a slot.")
@@ -93,7 +93,9 @@ def check_job_placement(state: DoctorState) -> Iterator[Finding]:
     eligible_nodes = [
         node.name
         for node in state.nodes
-        if names.LABEL_GROUP not in node.metadata.labels and node.name not in referenced and _can_run_jobs(node)
+        if node.metadata.labels.keys().isdisjoint(names.POOL_NODE_LABELS)
+        and node.name not in referenced
+        and _can_run_jobs(node)
     ]
     if eligible_nodes:
         yield DoctorCheck.JOB_PLACEMENT.passed(f"Power Jobs can run on {', '.join(sorted(eligible_nodes)[:3])}.")

@@ -50,12 +50,17 @@ PATH_SCHEDULED_MACHINES: Final = "/validate-scheduledmachines"
 
 
 def build_handlers(
-    manager: Manager, policy: PodPolicy, manager_user: str, watch_namespace: str | None = None
+    manager: Manager,
+    policy: PodPolicy,
+    manager_user: str,
+    watch_namespace: str | None = None,
+    allowed_nodes: tuple[str, ...] = (),
 ) -> dict[str, AdmissionHandler]:
     """Return the admission handlers by URL path, for the runtime's WebhookServer.
 
     Args:
         manager: Its cache must have informers for slots, Groups, claims and ScheduledMachines, with their indexes.
+        allowed_nodes: Shell patterns of the nodes that slots may name. Empty allows all.
         policy: Restricts what the pods of a slot's lifecycle Jobs may refer to, such as Secrets.
         manager_user: The manager's user name on the API server.
         watch_namespace: The only namespace that the manager watches, or None for all.
@@ -74,7 +79,12 @@ def build_handlers(
             ),
             # `is_reclaimed` is only needed when a slot's node name changes, which is rare enough for an uncached read.
             PATH_SLOTS: SlotValidator(
-                reader.get_group, reader.slots_of_node, reader.claims_of_slot, policy, uncached.is_reclaimed
+                reader.get_group,
+                reader.slots_of_node,
+                reader.claims_of_slot,
+                policy,
+                uncached.is_reclaimed,
+                allowed_nodes=allowed_nodes,
             ),
             PATH_GROUPS: GroupValidator(reader.slots_of_group),
             PATH_RECLAIMS: ReclaimValidator(manager.client, reader.get_slot, manager_user),

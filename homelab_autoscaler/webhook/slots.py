@@ -9,6 +9,7 @@ from homelab_autoscaler.pool_policy import conflicting_taints
 from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.schedule.validation import pattern_warnings, validate_patterns
+from homelab_autoscaler.slot.node_protection import NodeProtection
 from homelab_autoscaler.webhook.rejection import reject
 
 if TYPE_CHECKING:
@@ -29,6 +30,7 @@ class SlotValidator:
         claims_of_slot: Returns the claims of a slot, given its namespace and name.
         policy: Restricts what a slot's Job pods may use, such as ServiceAccounts and Secrets.
         is_reclaimed: Returns whether a slot has a NodeReclaim, given its namespace and name.
+        allowed_nodes: Shell patterns of the nodes that slots may name. Empty allows all.
     """
 
     def __init__(
@@ -38,7 +40,10 @@ class SlotValidator:
         claims_of_slot: Callable[[str, str], Iterable[NodeClaim]],
         policy: PodPolicy,
         is_reclaimed: Callable[[str, str], bool],
+        *,
+        allowed_nodes: tuple[str, ...] = (),
     ) -> None:
+        self._protection = NodeProtection(allowed_nodes=allowed_nodes)
         self._get_group = get_group
         self._slots_of_node = slots_of_node
         self._claims_of_slot = claims_of_slot
@@ -71,6 +76,8 @@ class SlotValidator:
             if old.spec.kubernetes_node_name == name:
                 return
             yield from self._validate_node_name_change(slot)
+        if violation := self._protection.name_violation(name):
+            yield FieldCause(_NODE_NAME_PATH, f"Forbidden: {violation}", "FieldValueForbidden")
         for other in self._slots_of_node(name):
             if (other.namespace, other.name) != (slot.namespace, slot.name):
                 text = (

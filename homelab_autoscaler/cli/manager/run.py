@@ -94,7 +94,6 @@ class ManagerFlags:
     workers: int
     cluster_api: bool
     time_factor: float
-    allowed_nodes: tuple[str, ...] = ()
     allow_control_plane: bool = False
     autoscaler: str = ""
     dry_run: bool = False
@@ -179,7 +178,7 @@ def _build_manager(
         pod_policy=pod_policy,
         own_node=flags.own_node,
         own_pod=leader_label.pod,
-        allowed_nodes=flags.allowed_nodes,
+        allowed_nodes=flags.webhook.nodes,
         allow_control_plane=flags.allow_control_plane,
         workers=flags.workers,
         cluster_api=flags.cluster_api,

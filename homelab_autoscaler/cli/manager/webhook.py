@@ -41,6 +41,7 @@ class WebhookFlags:
         images: Glob patterns of the images that a slot's pods may use. Empty allows all.
         secrets: The same for Secrets.
         service_accounts: The same for ServiceAccounts.
+        nodes: Glob patterns of the nodes that slots may name. Empty allows all.
         wake_on_lan: Whether Jobs may use the host network, which Wake-on-LAN requires.
     """
 
@@ -52,6 +53,7 @@ class WebhookFlags:
     images: tuple[str, ...] = ()
     secrets: tuple[str, ...] = ()
     service_accounts: tuple[str, ...] = ()
+    nodes: tuple[str, ...] = ()
     wake_on_lan: bool = False
 
     def pod_policy(self, own_account: str | None, grpc_service: str) -> PodPolicy:
@@ -145,7 +147,7 @@ def add_webhook(  # noqa: PLR0917 - the arguments are unrelated
         certificates = _create_managed_certificates(manager, flags, own_namespace)
     manager.add(certificates, needs_leader=False)
     server = WebhookServer(flags.address, certificates, manager.clock, manager.metrics)
-    handlers_by_path = build_handlers(manager, policy, user, pools_namespace)
+    handlers_by_path = build_handlers(manager, policy, user, pools_namespace, flags.nodes)
     for path, handler in handlers_by_path.items():
         server.register(path, handler)
     manager.add_webhook(server)

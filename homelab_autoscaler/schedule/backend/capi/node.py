@@ -256,12 +256,14 @@ class NodeSyncer:
         if _has_invalid_record(node):
             text = f"annotation {ANNOTATION_APPLIED_TAINTS} of node {node.name} has an invalid value. Remove it"
             return node, _tainted_condition(False, MachineReason.TAINT_OWNERSHIP_CONFLICT, text)
-        if taint_plan.conflicts:
-            text = f"node {node.name}: {'; '.join(taint_plan.conflicts)}"
-            return node, _tainted_condition(False, MachineReason.TAINT_OWNERSHIP_CONFLICT, text)
-        return node, _tainted_condition(
-            True, MachineReason.APPLIED, f"node {node.name} has all taints of spec.nodeTaints"
-        )
+        return node, _plan_condition(node, taint_plan)
+
+
+def _plan_condition(node: CoreNode, plan: TaintPlan) -> Condition:
+    if plan.conflicts:
+        text = f"node {node.name}: {'; '.join(plan.conflicts)}"
+        return _tainted_condition(False, MachineReason.TAINT_OWNERSHIP_CONFLICT, text)
+    return _tainted_condition(True, MachineReason.APPLIED, f"node {node.name} has all taints of spec.nodeTaints")
 
 
 def no_node_conditions(machine: ScheduledMachine) -> tuple[Condition, ...]:
