@@ -81,7 +81,8 @@ def check_unmanaged_nodes(state: DoctorState) -> Iterator[Finding]:
     elif unmanaged:
         yield check.warning(
             f"Nodes with a pool label but no slot are never powered off: {', '.join(sorted(unmanaged))}.",
-            fix=f"Add them with `homelab-autoscaler init`, or remove their labels {' and '.join(names.POOL_NODE_LABELS)}.",
+            fix="Add them with `homelab-autoscaler init`, or remove their labels "
+            f"{' and '.join(names.POOL_NODE_LABELS)}.",
         )
     else:
         yield check.passed("Every node with a pool label has a slot.")

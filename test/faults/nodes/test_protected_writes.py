@@ -1,13 +1,16 @@
 """No backend changes a protected node, and a kubelet cannot make its own node protected. Runs on virtual time."""
 
 import json
+import re
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 from capi.cluster import CapiCluster
 from virtual.cluster import NAMESPACE
 from virtual.queries import is_off_and_idle, job_commands, operator_writes_to
 
+import homelab_autoscaler
 from homelab_api import names
 from homelab_api.core import CoreNode, Pod
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_APPLIED_TAINTS, ScheduledMachine
@@ -201,3 +204,23 @@ def test_node_with_a_restricted_label_is_kept_and_the_label_is_not_remembered(cl
     assert cluster.power() == "off"
     assert TRUSTED in cluster.node().metadata.labels
     assert TRUSTED not in cluster.slot().metadata.annotations[names.ANNOTATION_REMEMBERED_NODE]
+
+
+@pytest.mark.parametrize(
+    ("reported", "used"), [("192.0.2.7", "192.0.2.7"), ("-oProxyCommand=x", ""), ("fe80::1%" + "x" * 99, "fe80::1")]
+)
+def test_only_an_ip_address_is_taken_from_a_kubelet(reported, used):
+    status = {"addresses": [{"type": "InternalIP", "address": reported}]}
+    assert CoreNode.from_json({"metadata": {"name": "n"}, "status": status}).internal_ip == used
+
+
+@pytest.mark.requirement("SEC-401")
+def test_only_the_node_writer_and_the_removal_of_a_reclaim_request_write_to_nodes():
+    root = Path(homelab_autoscaler.__file__).parent
+    writers = {
+        path.relative_to(root).as_posix()
+        for path in root.rglob("*.py")
+        if re.search(r"\.(patch|delete|create|update)\w*\(\s*CoreNode", path.read_text())
+    }
+    user_commands_and_docstrings = {"cli/commands/reclaim.py", "runtime/__init__.py"}
+    assert writers - user_commands_and_docstrings == {"lifecycle/node/writer.py", "reclaim/request.py"}

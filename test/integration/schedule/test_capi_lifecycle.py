@@ -468,7 +468,7 @@ def test_parts_are_found_through_the_machine_when_status_and_spec_no_longer_name
 
 
 @one_version
-@pytest.mark.parametrize(("labels", "cordoned"), [({}, False), ({names.LABEL_NODE: "m"}, True)])
+@pytest.mark.parametrize(("labels", "cordoned"), [({}, False), ({names.LABEL_NAMESPACE: "m"}, True)])
 def test_drain_cordon_is_removed_in_a_window_unless_the_node_belongs_to_a_slot(world, labels, cordoned):
     world.define(FAST)
     world.wait_until_ready()

@@ -137,6 +137,14 @@ def test_node_name_is_immutable_while_claim_is_active(make):
     assert ended.allowed
 
 
+@pytest.mark.requirement("SEC-404")
+@pytest.mark.parametrize(("patterns", "allowed"), [(("rack-*", "node-worker-0?"), True), (("worker-*",), False)])
+def test_node_name_must_match_an_allowed_pattern(make, patterns, allowed):
+    lookups = (lambda ns, n: None, lambda node: (), lambda ns, n: ())
+    admission = SlotValidator(*lookups, PodPolicy(), lambda ns, n: False, allowed_nodes=patterns)
+    assert admission(review(make.slot())).allowed == allowed
+
+
 @pytest.mark.requirement("RECLAIM-35")
 def test_node_name_is_immutable_while_machine_is_reclaimed(make):
     admission = SlotValidator(lambda ns, n: None, lambda node: (), lambda ns, n: (), PodPolicy(), lambda ns, n: True)

@@ -86,7 +86,7 @@ def review(make, body, old=None, *, user="alice", others=(), slot=True, subresou
             {**CLUSTER_API_SPEC, "nodeTaints": [{"key": "kubernetes.io/x", "effect": "NoExecute"}]},
             "spec.nodeTaints[0].key",
             '"kubernetes.io/x"',
-            "does not begin with kubernetes.io/",
+            "use your own domain",
         ),
         (
             {**CLUSTER_API_SPEC, "machineTemplate": {"labels": {"5spot.finos.org/a": "b"}}},
