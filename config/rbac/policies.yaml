@@ -926,6 +926,8 @@ spec:
   matchConditions:
   - name: is-kubelet
     expression: request.userInfo.username.startsWith('system:node:')
+  - name: operator-namespace
+    expression: request.namespace == 'homelab-autoscaler-system'
   variables:
   - name: labels
     expression: '(object != null && has(object.metadata.labels) ? object.metadata.labels : {})'
@@ -945,12 +947,3 @@ spec:
   policyName: homelab-autoscaler-mirror-pods
   validationActions:
   - Deny
-  matchResources:
-    matchPolicy: Equivalent
-    namespaceSelector:
-      matchExpressions:
-      - key: kubernetes.io/metadata.name
-        operator: In
-        values:
-        - homelab-autoscaler-system
-    objectSelector: {}

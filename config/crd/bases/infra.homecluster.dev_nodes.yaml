@@ -437,8 +437,8 @@ spec:
                             maxLength: 15
                             minLength: 1
                           lan:
-                            description: Value of the label `infra.homecluster.dev/wake` on the nodes in the machine's
-                              network.
+                            description: Value of the label `node-restriction.kubernetes.io/homelab-wake` on the
+                              nodes in the machine's network.
                             type: string
                             maxLength: 63
                             minLength: 1
@@ -3725,7 +3725,8 @@ spec:
                 description: Do not use this machine for new claims. Existing claims are not affected.
                 type: boolean
               allowControlPlane:
-                description: Allow powering off the machine even if it has a control plane role or runs the operator.
+                description: Manage the node even if it has a control plane role or runs the operator. The installation
+                  must allow this.
                 type: boolean
             required:
             - kubernetesNodeName

@@ -41,7 +41,7 @@ def finish_missed_return(deps: ControllerDependencies, snapshot: SlotSnapshot) -
 
 
 def restore_protected_node(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
-    """Remove the operator's cordon and taints from a node that has become protected."""
+    """Remove the operator's cordon and taints from a node that has become protected, even if the slot is invalid."""
     node = snapshot.node
     writer = deps.removal_writer if snapshot.is_reclaimed else deps.node_writer
     if node is None or snapshot.namespace_conflict or not writer.protection_reason(node):
@@ -49,12 +49,10 @@ def restore_protected_node(deps: ControllerDependencies, snapshot: SlotSnapshot)
     if find_older_slot(snapshot.slot, deps.slots_for_node(node.name)):
         return CONTINUE
     try:
-        restored, error = writer.try_apply(node, cleanup_patch(node))
+        _, error = writer.try_apply(node, cleanup_patch(node))
     except (ConflictError, NotFoundError):
         return CONTINUE  # The node's watch event triggers another reconcile.
-    if error is not None:
-        return StepResult(deps.after_retry_interval(snapshot.now))
-    return CONTINUE if restored is node else stop_and_requeue(deps, snapshot)
+    return StepResult(deps.after_retry_interval(snapshot.now)) if error else CONTINUE
 
 
 def delete_tampered_jobs(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

@@ -50,7 +50,6 @@ REPAIR_STEPS: Final[tuple[Step, ...]] = (
     pending_shutdown.sync,
     next_claim.record_manual_request,
     cleanup.finish_missed_return,
-    cleanup.restore_protected_node,
     cleanup.delete_tampered_jobs,
     power_on.record_power_on,
     operations.watch_unsuspended_job,
@@ -119,6 +118,7 @@ class SlotReconciler:
         result |= status.check_config(deps, snapshot)
         if not result.stop:
             result |= self._reconcile_power(snapshot)
+        result |= cleanup.restore_protected_node(deps, snapshot)
 
         if result.monitor:
             self._monitor.track(*snapshot.key)

@@ -110,8 +110,7 @@ def mirror_pods_policy(install: InstallNamespaces) -> Policy:
     return Policy(
         name=f"{MANAGER}-mirror-pods",
         rules=[resource_rule("", "pods", operations=("CREATE",))],
-        conditions=_IS_KUBELET,
-        namespaces=[install.manager],
+        conditions={**_IS_KUBELET, "operator-namespace": f"request.namespace == '{install.manager}'"},
         variables={"labels": metadata_map("object", "labels")},
         validations=[
             require(

@@ -1227,7 +1227,7 @@ spec:
               description: 'The machine and how to power it on and off.'
               properties:
                 allowControlPlane:
-                  description: 'Allow powering off the machine even if it has a control plane role or runs the operator.'
+                  description: 'Manage the node even if it has a control plane role or runs the operator. The installation must allow this.'
                   type: boolean
                 capacity:
                   additionalProperties:
@@ -3339,7 +3339,7 @@ spec:
                               type: string
                             lan:
                               default: 'true'
-                              description: 'Value of the label `infra.homecluster.dev/wake` on the nodes in the machine''s network.'
+                              description: 'Value of the label `node-restriction.kubernetes.io/homelab-wake` on the nodes in the machine''s network.'
                               maxLength: 63
                               minLength: 1
                               type: string

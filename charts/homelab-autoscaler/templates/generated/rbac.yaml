@@ -484,6 +484,103 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+  name: homelab-autoscaler-kubelet-nodes
+spec:
+  failurePolicy: Fail
+  matchConditions:
+    - expression: 'request.userInfo.username.startsWith(''system:node:'')'
+      name: is-kubelet
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - ''
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+        resources:
+          - nodes
+          - nodes/status
+        scope: '*'
+  validations:
+    - expression: '!variables.changedAnnotations.exists(key, key in [''infra.homecluster.dev/agent-enabled-by'', ''infra.homecluster.dev/cordoned-by'', ''infra.homecluster.dev/metadata-restored'', ''infra.homecluster.dev/scale-down-disabled'', ''5spot.finos.org/applied-taints'', ''5spot.finos.org/scheduled-machine-uid''])'
+      message: 'a kubelet cannot change the annotations in which Homelab Autoscaler records its own changes'
+      reason: Forbidden
+    - expression: '!(oldObject == null || variables.isInPool) || !(''cluster-autoscaler.kubernetes.io/scale-down-disabled'' in variables.changedAnnotations)'
+      message: 'a kubelet cannot change the annotation cluster-autoscaler.kubernetes.io/scale-down-disabled of a new node or a node in a pool. Use kubectl'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/cordoned-by'' in variables.annotationsBefore) || !has(oldObject.spec.unschedulable) || has(object.spec.unschedulable)'
+      message: 'a kubelet cannot uncordon a node that Homelab Autoscaler has cordoned. Use kubectl'
+      reason: Forbidden
+    - expression: '!variables.isInPool || !(variables.changedLabels + variables.changedAnnotations).exists(key, key in [''node-role.kubernetes.io/control-plane'', ''node-role.kubernetes.io/master'', ''node-role.kubernetes.io/controlplane'', ''node-role.kubernetes.io/etcd'', ''node-role.kubernetes.io/arbiter'', ''etcd.k3s.cattle.io/node-name'', ''etcd.rke2.cattle.io/node-name'', ''k8sd.io/role'', ''kubernetes.io/role'', ''node-role.kubernetes.io/controller'', ''node.k0sproject.io/role'', ''node.kubernetes.io/controller'', ''node.kubernetes.io/microk8s-controlplane''])'
+      message: 'a kubelet cannot change the control plane markers of a node in a pool. Use kubectl'
+      reason: Forbidden
+  variables:
+    - expression: '(object != null && has(object.metadata.labels) ? object.metadata.labels : {})'
+      name: labels
+    - expression: '(oldObject != null && has(oldObject.metadata.labels) ? oldObject.metadata.labels : {})'
+      name: labelsBefore
+    - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
+      name: annotations
+    - expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
+      name: annotationsBefore
+    - expression: '(variables.labels.filter(key, !(key in variables.labelsBefore) || variables.labelsBefore[key] != variables.labels[key]) + variables.labelsBefore.filter(key, !(key in variables.labels)))'
+      name: changedLabels
+    - expression: '(variables.annotations.filter(key, !(key in variables.annotationsBefore) || variables.annotationsBefore[key] != variables.annotations[key]) + variables.annotationsBefore.filter(key, !(key in variables.annotations)))'
+      name: changedAnnotations
+    - expression: '''node-restriction.kubernetes.io/homelab-namespace'' in variables.labelsBefore'
+      name: isInPool
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-mirror-pods
+spec:
+  failurePolicy: Fail
+  matchConditions:
+    - expression: 'request.userInfo.username.startsWith(''system:node:'')'
+      name: is-kubelet
+    - expression: 'request.namespace == ''{{ .Release.Namespace }}'''
+      name: operator-namespace
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - ''
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+        resources:
+          - pods
+        scope: '*'
+  validations:
+    - expression: '!(''infra.homecluster.dev/leader'' in variables.labels || ''app.kubernetes.io/name'' in variables.labels && variables.labels[''app.kubernetes.io/name''] == ''{{ include "homelab-autoscaler.name" . }}'')'
+      message: 'a static pod in the namespace of Homelab Autoscaler cannot have the labels that its Services select'
+      reason: Forbidden
+  variables:
+    - expression: '(object != null && has(object.metadata.labels) ? object.metadata.labels : {})'
+      name: labels
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   name: homelab-autoscaler-operator-dry-run
 spec:
   failurePolicy: Fail
@@ -965,6 +1062,95 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+  name: homelab-autoscaler-reserved-keys
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - infra.homecluster.dev
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+        resources:
+          - nodes
+        scope: '*'
+      - apiGroups:
+          - infra.homecluster.dev
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+        resources:
+          - groups
+        scope: '*'
+      - apiGroups:
+          - '5spot.finos.org'
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+        resources:
+          - scheduledmachines
+        scope: '*'
+  validations:
+    - expression: 'size(variables.nodeLabelsRejected) == 0'
+      message: 'spec.nodeLabels has a reserved key: use your own domain, topology.kubernetes.io, node.kubernetes.io, or a role that is not a control plane role'
+      messageExpression: '''spec.nodeLabels: "'' + variables.nodeLabelsRejected[0] + ''" is reserved: '' + "use your own domain, topology.kubernetes.io, node.kubernetes.io, or a role that is not a control plane role"'
+      reason: Forbidden
+    - expression: 'size(variables.labelsRejected) == 0'
+      message: 'spec.machineTemplate.labels has a reserved key: use your own domain, topology.kubernetes.io, node.kubernetes.io, or a role that is not a control plane role'
+      messageExpression: '''spec.machineTemplate.labels: "'' + variables.labelsRejected[0] + ''" is reserved: '' + "use your own domain, topology.kubernetes.io, node.kubernetes.io, or a role that is not a control plane role"'
+      reason: Forbidden
+    - expression: 'size(variables.nodeTaintsRejected) == 0'
+      message: 'spec.nodeTaints has a reserved key: use your own domain, or a role that is not a control plane role'
+      messageExpression: '''spec.nodeTaints: "'' + variables.nodeTaintsRejected[0] + ''" is reserved: '' + "use your own domain, or a role that is not a control plane role"'
+      reason: Forbidden
+    - expression: 'size(variables.taintsToRemoveRejected) == 0'
+      message: 'spec.taintsToRemove has a reserved key: list only your own taints, Cluster Autoscaler''s startup taints, or node.cloudprovider.kubernetes.io/uninitialized'
+      messageExpression: '''spec.taintsToRemove: "'' + variables.taintsToRemoveRejected[0] + ''" is reserved: '' + "list only your own taints, Cluster Autoscaler''s startup taints, or node.cloudprovider.kubernetes.io/uninitialized"'
+      reason: Forbidden
+  variables:
+    - expression: 'object != null && has(dyn(object).spec) && has(dyn(object).spec.nodeLabels) ? dyn(object).spec.nodeLabels : {}'
+      name: nodeLabels
+    - expression: 'oldObject != null && has(dyn(oldObject).spec) && has(dyn(oldObject).spec.nodeLabels) ? dyn(oldObject).spec.nodeLabels : {}'
+      name: nodeLabelsBefore
+    - expression: 'variables.nodeLabels.filter(key, (key in [''node-role.kubernetes.io/control-plane'', ''node-role.kubernetes.io/master'', ''node-role.kubernetes.io/controlplane'', ''node-role.kubernetes.io/etcd'', ''node-role.kubernetes.io/arbiter'', ''etcd.k3s.cattle.io/node-name'', ''etcd.rke2.cattle.io/node-name'', ''node-role.kubernetes.io/controller'', ''node.kubernetes.io/microk8s-controlplane''] || (key + ''='' + variables.nodeLabels[key]) in [''k8sd.io/role=control-plane'', ''kubernetes.io/role=master'', ''node.k0sproject.io/role=control-plane'', ''node.kubernetes.io/controller=true''] || key.matches(''^(([^/]*[.])?(kubernetes[.]io|k8s[.]io|infra[.]homecluster[.]dev|homelab-autoscaler[.]dev|5spot[.]finos[.]org)/.*|ToBeDeletedByClusterAutoscaler|DeletionCandidateOfClusterAutoscaler)$'') && !key.matches(''^(node-role[.]kubernetes[.]io/.*|kubernetes[.]io/role|([^/]*[.])?(node[.]kubernetes[.]io|topology[.]kubernetes[.]io)/.*)$'')) && !(key in variables.nodeLabelsBefore && variables.nodeLabelsBefore[key] == variables.nodeLabels[key]))'
+      name: nodeLabelsRejected
+    - expression: 'object != null && has(dyn(object).spec) && has(dyn(object).spec.machineTemplate) && has(dyn(object).spec.machineTemplate.labels) ? dyn(object).spec.machineTemplate.labels : {}'
+      name: labels
+    - expression: 'oldObject != null && has(dyn(oldObject).spec) && has(dyn(oldObject).spec.machineTemplate) && has(dyn(oldObject).spec.machineTemplate.labels) ? dyn(oldObject).spec.machineTemplate.labels : {}'
+      name: labelsBefore
+    - expression: 'variables.labels.filter(key, (key in [''node-role.kubernetes.io/control-plane'', ''node-role.kubernetes.io/master'', ''node-role.kubernetes.io/controlplane'', ''node-role.kubernetes.io/etcd'', ''node-role.kubernetes.io/arbiter'', ''etcd.k3s.cattle.io/node-name'', ''etcd.rke2.cattle.io/node-name'', ''node-role.kubernetes.io/controller'', ''node.kubernetes.io/microk8s-controlplane''] || (key + ''='' + variables.labels[key]) in [''k8sd.io/role=control-plane'', ''kubernetes.io/role=master'', ''node.k0sproject.io/role=control-plane'', ''node.kubernetes.io/controller=true''] || key.matches(''^(([^/]*[.])?(kubernetes[.]io|k8s[.]io|infra[.]homecluster[.]dev|homelab-autoscaler[.]dev|5spot[.]finos[.]org)/.*|ToBeDeletedByClusterAutoscaler|DeletionCandidateOfClusterAutoscaler)$'') && !key.matches(''^(node-role[.]kubernetes[.]io/.*|kubernetes[.]io/role|([^/]*[.])?(node[.]kubernetes[.]io|topology[.]kubernetes[.]io)/.*)$'')) && !(key in variables.labelsBefore && variables.labelsBefore[key] == variables.labels[key]))'
+      name: labelsRejected
+    - expression: 'object != null && has(dyn(object).spec) && has(dyn(object).spec.nodeTaints) ? dyn(object).spec.nodeTaints : []'
+      name: nodeTaints
+    - expression: 'oldObject != null && has(dyn(oldObject).spec) && has(dyn(oldObject).spec.nodeTaints) ? dyn(oldObject).spec.nodeTaints : []'
+      name: nodeTaintsBefore
+    - expression: 'variables.nodeTaints.filter(taint, (taint.key in [''node-role.kubernetes.io/control-plane'', ''node-role.kubernetes.io/master'', ''node-role.kubernetes.io/controlplane'', ''node-role.kubernetes.io/etcd'', ''node-role.kubernetes.io/arbiter'', ''etcd.k3s.cattle.io/node-name'', ''etcd.rke2.cattle.io/node-name'', ''node-role.kubernetes.io/controller'', ''node.kubernetes.io/microk8s-controlplane''] || (taint.key + ''='' + (has(taint.value) && taint.value != null ? taint.value : '''')) in [''k8sd.io/role=control-plane'', ''kubernetes.io/role=master'', ''node.k0sproject.io/role=control-plane'', ''node.kubernetes.io/controller=true''] || taint.key.matches(''^(([^/]*[.])?(kubernetes[.]io|k8s[.]io|infra[.]homecluster[.]dev|homelab-autoscaler[.]dev|5spot[.]finos[.]org)/.*|ToBeDeletedByClusterAutoscaler|DeletionCandidateOfClusterAutoscaler)$'') && !taint.key.matches(''^(node-role[.]kubernetes[.]io/.*)$'')) && !(taint in variables.nodeTaintsBefore)).map(taint, taint.key)'
+      name: nodeTaintsRejected
+    - expression: 'object != null && has(dyn(object).spec) && has(dyn(object).spec.taintsToRemove) ? dyn(object).spec.taintsToRemove : []'
+      name: taintsToRemove
+    - expression: 'oldObject != null && has(dyn(oldObject).spec) && has(dyn(oldObject).spec.taintsToRemove) ? dyn(oldObject).spec.taintsToRemove : []'
+      name: taintsToRemoveBefore
+    - expression: 'variables.taintsToRemove.filter(taint, (taint.key in [''node-role.kubernetes.io/control-plane'', ''node-role.kubernetes.io/master'', ''node-role.kubernetes.io/controlplane'', ''node-role.kubernetes.io/etcd'', ''node-role.kubernetes.io/arbiter'', ''etcd.k3s.cattle.io/node-name'', ''etcd.rke2.cattle.io/node-name'', ''node-role.kubernetes.io/controller'', ''node.kubernetes.io/microk8s-controlplane''] || (taint.key + ''='' + (has(taint.value) && taint.value != null ? taint.value : '''')) in [''k8sd.io/role=control-plane'', ''kubernetes.io/role=master'', ''node.k0sproject.io/role=control-plane'', ''node.kubernetes.io/controller=true''] || taint.key.matches(''^(([^/]*[.])?(kubernetes[.]io|k8s[.]io|infra[.]homecluster[.]dev|homelab-autoscaler[.]dev|5spot[.]finos[.]org)/.*|ToBeDeletedByClusterAutoscaler|DeletionCandidateOfClusterAutoscaler)$'') && !taint.key.matches(''^(node-role[.]kubernetes[.]io/.*|node[.]cloudprovider[.]kubernetes[.]io/uninitialized|([^/]*[.])?(cluster-autoscaler[.]kubernetes[.]io)/.*)$'')) && !(taint in variables.taintsToRemoveBefore)).map(taint, taint.key)'
+      name: taintsToRemoveRejected
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   name: homelab-autoscaler-slot-annotations
 spec:
   failurePolicy: Fail
@@ -998,6 +1184,34 @@ spec:
       name: before
     - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
       name: after
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-kubelet-nodes
+spec:
+  policyName: homelab-autoscaler-kubelet-nodes
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-mirror-pods
+spec:
+  policyName: homelab-autoscaler-mirror-pods
+  validationActions:
+    - Deny
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -1066,6 +1280,20 @@ metadata:
   name: homelab-autoscaler-operator-nodes
 spec:
   policyName: homelab-autoscaler-operator-nodes
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-reserved-keys
+spec:
+  policyName: homelab-autoscaler-reserved-keys
   validationActions:
     - Deny
 ---
