@@ -43,15 +43,15 @@ spec:
   - expression: variables.nodes == [request.name]
     message: the agent can change only the node that its token is bound to
     reason: Forbidden
-  - expression: (variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key])
-      + variables.before.filter(key, !(key in variables.after))).all(key, key in ['5spot.finos.org/reclaim-requested',
-      '5spot.finos.org/reclaim-reason', '5spot.finos.org/reclaim-requested-at'])
+  - expression: '(variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before)
+      || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).all(key,
+      key in [''5spot.finos.org/reclaim-requested'', ''5spot.finos.org/reclaim-reason'', ''5spot.finos.org/reclaim-requested-at''])'
     message: the agent can change only the annotations 5spot.finos.org/reclaim-requested, 5spot.finos.org/reclaim-reason,
       5spot.finos.org/reclaim-requested-at
     reason: Forbidden
-  - expression: (variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key])
-      + variables.before.filter(key, !(key in variables.after))).all(key, !(key in variables.after) || size(variables.after[key])
-      <= 1024)
+  - expression: '(variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before)
+      || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).all(key,
+      !(key in variables.after) || size(variables.after[key]) <= 1024)'
     message: the agent cannot write an annotation that is longer than 1024 characters
     reason: Forbidden
   - expression: has(object.metadata.labels) == has(oldObject.metadata.labels) && (!has(object.metadata.labels) ||

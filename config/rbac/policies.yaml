@@ -109,11 +109,9 @@ spec:
       ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) &&
       variables.new.spec.all(key, key in [''schedule''] || key in variables.old.spec && variables.old.spec[key]
       == variables.new.spec[key]) && variables.old.spec.all(key, key in [''schedule''] || key in variables.new.spec)
-      && (has(variables.new.spec.schedule) ? variables.new.spec.schedule : {}).all(key, key in [''enabled''] ||
-      key in (has(variables.old.spec.schedule) ? variables.old.spec.schedule : {}) && (has(variables.old.spec.schedule)
-      ? variables.old.spec.schedule : {})[key] == (has(variables.new.spec.schedule) ? variables.new.spec.schedule
-      : {})[key]) && (has(variables.old.spec.schedule) ? variables.old.spec.schedule : {}).all(key, key in [''enabled'']
-      || key in (has(variables.new.spec.schedule) ? variables.new.spec.schedule : {})))'
+      && variables.new.spec.schedule.all(key, key in [''enabled''] || key in variables.old.spec.schedule && variables.old.spec.schedule[key]
+      == variables.new.spec.schedule[key]) && variables.old.spec.schedule.all(key, key in [''enabled''] || key in
+      variables.new.spec.schedule))'
     message: the operator can change only schedule.enabled in the spec of a ScheduledMachine
     reason: Forbidden
   - expression: '!(request.resource.resource in [''events'']) || ([variables.old, variables.new].all(event, event
@@ -418,21 +416,24 @@ spec:
   - name: isProtected
     expression: '!variables.isAllowed || variables.isControlPlane && !variables.allowControlPlane'
   - name: labels
-    expression: (variables.newLabels.filter(key, !(key in variables.oldLabels) || variables.oldLabels[key] != variables.newLabels[key])
-      + variables.oldLabels.filter(key, !(key in variables.newLabels)))
+    expression: '(variables.oldLabels == variables.newLabels ? [] : variables.newLabels.filter(key, !(key in variables.oldLabels)
+      || variables.oldLabels[key] != variables.newLabels[key]) + variables.oldLabels.filter(key, !(key in variables.newLabels)))'
   - name: annotations
-    expression: (variables.newAnnotations.filter(key, !(key in variables.oldAnnotations) || variables.oldAnnotations[key]
-      != variables.newAnnotations[key]) + variables.oldAnnotations.filter(key, !(key in variables.newAnnotations)))
+    expression: '(variables.oldAnnotations == variables.newAnnotations ? [] : variables.newAnnotations.filter(key,
+      !(key in variables.oldAnnotations) || variables.oldAnnotations[key] != variables.newAnnotations[key]) + variables.oldAnnotations.filter(key,
+      !(key in variables.newAnnotations)))'
   - name: oldTaints
     expression: '(has(variables.old.spec.taints) ? variables.old.spec.taints : [])'
   - name: newTaints
     expression: '(has(variables.new.spec.taints) ? variables.new.spec.taints : [])'
   - name: addedTaints
-    expression: 'variables.newTaints.filter(t, !variables.oldTaints.exists(o, o.key == t.key && o.effect == t.effect
-      && (has(o.value) ? o.value : '''') == (has(t.value) ? t.value : ''''))).map(t, t.key)'
+    expression: 'variables.newTaints.filter(t, !(t in variables.oldTaints) && !variables.oldTaints.exists(o, o.key
+      == t.key && o.effect == t.effect && (has(o.value) ? o.value : '''') == (has(t.value) ? t.value : ''''))).map(t,
+      t.key)'
   - name: removedTaints
-    expression: 'variables.oldTaints.filter(t, !variables.newTaints.exists(o, o.key == t.key && o.effect == t.effect
-      && (has(o.value) ? o.value : '''') == (has(t.value) ? t.value : ''''))).map(t, t.key)'
+    expression: 'variables.oldTaints.filter(t, !(t in variables.newTaints) && !variables.newTaints.exists(o, o.key
+      == t.key && o.effect == t.effect && (has(o.value) ? o.value : '''') == (has(t.value) ? t.value : ''''))).map(t,
+      t.key)'
   validations:
   - expression: '!(request.resource.resource == ''pods'') || variables.node != '''' && variables.isAllowed || authorizer.group(''batch'').resource(''jobs'').namespace(request.namespace).check(''delete'').allowed()'
     message: outside the pools' namespaces, the operator can delete only pods that run on an allowed node
@@ -860,11 +861,12 @@ spec:
   - name: annotationsBefore
     expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
   - name: changedLabels
-    expression: (variables.labels.filter(key, !(key in variables.labelsBefore) || variables.labelsBefore[key] !=
-      variables.labels[key]) + variables.labelsBefore.filter(key, !(key in variables.labels)))
+    expression: '(variables.labelsBefore == variables.labels ? [] : variables.labels.filter(key, !(key in variables.labelsBefore)
+      || variables.labelsBefore[key] != variables.labels[key]) + variables.labelsBefore.filter(key, !(key in variables.labels)))'
   - name: changedAnnotations
-    expression: (variables.annotations.filter(key, !(key in variables.annotationsBefore) || variables.annotationsBefore[key]
-      != variables.annotations[key]) + variables.annotationsBefore.filter(key, !(key in variables.annotations)))
+    expression: '(variables.annotationsBefore == variables.annotations ? [] : variables.annotations.filter(key,
+      !(key in variables.annotationsBefore) || variables.annotationsBefore[key] != variables.annotations[key]) +
+      variables.annotationsBefore.filter(key, !(key in variables.annotations)))'
   - name: isInPool
     expression: '''node-restriction.kubernetes.io/homelab-namespace'' in variables.labelsBefore'
   validations:

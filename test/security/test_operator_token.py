@@ -299,6 +299,16 @@ def test_token_changes_only_some_fields_of_a_worker(thief):
     assert_all(NODES_POLICY, thief, "PATCH", f"{WORKER}/status", [address, condition("Ready"), attacks[0]])
 
 
+def test_node_with_many_taints_and_labels_can_still_be_drained(thief, admin):
+    labels = {f"label-{number}": "" for number in range(2_000)}
+    taints = [{"key": f"taint-{number}", "effect": "NoSchedule"} for number in range(500)]
+    admin.create("/api/v1/nodes", {"metadata": {"name": "token-large", "labels": labels}, "spec": {"taints": taints}})
+    try:
+        assert outcome(thief, "PATCH", "/api/v1/nodes/token-large", WORKER_CHANGES[-1]) == ACCEPTED
+    finally:
+        admin.delete("/api/v1/nodes/token-large")
+
+
 @pytest.mark.requirement("SEC-605")
 def test_token_only_removes_its_own_changes_from_a_control_plane_node(thief):
     removals = [remove("/spec/taints/0"), remove("/spec/taints/1")]

@@ -127,7 +127,7 @@ def is_unchanged(path: str, new: str = "object", old: str = "oldObject") -> str:
 def changed_keys(before: str, after: str) -> str:
     """Return a CEL expression that lists the keys that were added, changed or removed between two maps."""
     return (
-        f"({after}.filter(key, !(key in {before}) || {before}[key] != {after}[key])"
+        f"({before} == {after} ? [] : {after}.filter(key, !(key in {before}) || {before}[key] != {after}[key])"
         f" + {before}.filter(key, !(key in {after})))"
     )
 

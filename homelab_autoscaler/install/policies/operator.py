@@ -46,7 +46,6 @@ def fields_policy(install: InstallNamespaces) -> Policy:
     """Return the policy that lists the fields which the operator may change in objects that others define."""
     old_hook, new_hook = (f"variables.{age}.webhooks.filter(w, w.name == hook.name)[0]" for age in ("old", "new"))
     keeps_spec = "variables.new.spec == variables.old.spec"
-    schedules = [or_default(f"variables.{age}.spec.schedule", "{}") for age in ("old", "new")]
     rules = {
         ("validatingwebhookconfigurations",): require(
             f"{changes_only_metadata()}"
@@ -68,7 +67,7 @@ def fields_policy(install: InstallNamespaces) -> Policy:
         ("scheduledmachines",): require(
             f"{changes_only_metadata('annotations', 'finalizers')}"
             f" && {changes_only('variables.old.spec', 'variables.new.spec', ['schedule'])}"
-            f" && {changes_only(schedules[0], schedules[1], ['enabled'])}",
+            f" && {changes_only('variables.old.spec.schedule', 'variables.new.spec.schedule', ['enabled'])}",
             "the operator can change only schedule.enabled in the spec of a ScheduledMachine",
         ),
         ("events",): require(

@@ -146,6 +146,6 @@ def _update_rules() -> dict[str, str]:
 def _missing_taints(taints: str, others: str) -> str:
     """Return a CEL expression that lists the keys of the `taints` that are not in `others`, whatever their time."""
     same_value = f"{or_default('o.value', repr(''))} == {or_default('t.value', repr(''))}"
-    return (
-        f"{taints}.filter(t, !{others}.exists(o, o.key == t.key && o.effect == t.effect && {same_value})).map(t, t.key)"
-    )
+    is_same = f"o.key == t.key && o.effect == t.effect && {same_value}"
+    # `in` is much cheaper than `exists`, so a node with hundreds of taints stays within the cost limit.
+    return f"{taints}.filter(t, !(t in {others}) && !{others}.exists(o, {is_same})).map(t, t.key)"

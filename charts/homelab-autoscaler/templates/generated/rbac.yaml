@@ -528,9 +528,9 @@ spec:
       name: annotations
     - expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
       name: annotationsBefore
-    - expression: '(variables.labels.filter(key, !(key in variables.labelsBefore) || variables.labelsBefore[key] != variables.labels[key]) + variables.labelsBefore.filter(key, !(key in variables.labels)))'
+    - expression: '(variables.labelsBefore == variables.labels ? [] : variables.labels.filter(key, !(key in variables.labelsBefore) || variables.labelsBefore[key] != variables.labels[key]) + variables.labelsBefore.filter(key, !(key in variables.labels)))'
       name: changedLabels
-    - expression: '(variables.annotations.filter(key, !(key in variables.annotationsBefore) || variables.annotationsBefore[key] != variables.annotations[key]) + variables.annotationsBefore.filter(key, !(key in variables.annotations)))'
+    - expression: '(variables.annotationsBefore == variables.annotations ? [] : variables.annotations.filter(key, !(key in variables.annotationsBefore) || variables.annotationsBefore[key] != variables.annotations[key]) + variables.annotationsBefore.filter(key, !(key in variables.annotations)))'
       name: changedAnnotations
     - expression: '''node-restriction.kubernetes.io/homelab-namespace'' in variables.labelsBefore'
       name: isInPool
@@ -769,7 +769,7 @@ spec:
     - expression: '!(request.resource.resource in [''groups'', ''nodes'']) || (variables.new.spec == variables.old.spec && dyn(object.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)))'
       message: 'the operator can change only the annotations, finalizers and status of a pool or a slot'
       reason: Forbidden
-    - expression: '!(request.resource.resource in [''scheduledmachines'']) || (dyn(object.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec.all(key, key in [''schedule''] || key in variables.old.spec && variables.old.spec[key] == variables.new.spec[key]) && variables.old.spec.all(key, key in [''schedule''] || key in variables.new.spec) && (has(variables.new.spec.schedule) ? variables.new.spec.schedule : {}).all(key, key in [''enabled''] || key in (has(variables.old.spec.schedule) ? variables.old.spec.schedule : {}) && (has(variables.old.spec.schedule) ? variables.old.spec.schedule : {})[key] == (has(variables.new.spec.schedule) ? variables.new.spec.schedule : {})[key]) && (has(variables.old.spec.schedule) ? variables.old.spec.schedule : {}).all(key, key in [''enabled''] || key in (has(variables.new.spec.schedule) ? variables.new.spec.schedule : {})))'
+    - expression: '!(request.resource.resource in [''scheduledmachines'']) || (dyn(object.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(oldObject.metadata) && dyn(oldObject.metadata)[key] == dyn(object.metadata)[key]) && dyn(oldObject.metadata).all(key, key in [''annotations'', ''finalizers'', ''generation'', ''managedFields'', ''resourceVersion''] || key in dyn(object.metadata)) && variables.new.spec.all(key, key in [''schedule''] || key in variables.old.spec && variables.old.spec[key] == variables.new.spec[key]) && variables.old.spec.all(key, key in [''schedule''] || key in variables.new.spec) && variables.new.spec.schedule.all(key, key in [''enabled''] || key in variables.old.spec.schedule && variables.old.spec.schedule[key] == variables.new.spec.schedule[key]) && variables.old.spec.schedule.all(key, key in [''enabled''] || key in variables.new.spec.schedule))'
       message: 'the operator can change only schedule.enabled in the spec of a ScheduledMachine'
       reason: Forbidden
     - expression: '!(request.resource.resource in [''events'']) || ([variables.old, variables.new].all(event, event == null || has(event.reportingComponent) && event.reportingComponent == ''homelab-autoscaler''))'
@@ -1041,17 +1041,17 @@ spec:
       name: isControlPlane
     - expression: '!variables.isAllowed || variables.isControlPlane && !variables.allowControlPlane'
       name: isProtected
-    - expression: '(variables.newLabels.filter(key, !(key in variables.oldLabels) || variables.oldLabels[key] != variables.newLabels[key]) + variables.oldLabels.filter(key, !(key in variables.newLabels)))'
+    - expression: '(variables.oldLabels == variables.newLabels ? [] : variables.newLabels.filter(key, !(key in variables.oldLabels) || variables.oldLabels[key] != variables.newLabels[key]) + variables.oldLabels.filter(key, !(key in variables.newLabels)))'
       name: labels
-    - expression: '(variables.newAnnotations.filter(key, !(key in variables.oldAnnotations) || variables.oldAnnotations[key] != variables.newAnnotations[key]) + variables.oldAnnotations.filter(key, !(key in variables.newAnnotations)))'
+    - expression: '(variables.oldAnnotations == variables.newAnnotations ? [] : variables.newAnnotations.filter(key, !(key in variables.oldAnnotations) || variables.oldAnnotations[key] != variables.newAnnotations[key]) + variables.oldAnnotations.filter(key, !(key in variables.newAnnotations)))'
       name: annotations
     - expression: '(has(variables.old.spec.taints) ? variables.old.spec.taints : [])'
       name: oldTaints
     - expression: '(has(variables.new.spec.taints) ? variables.new.spec.taints : [])'
       name: newTaints
-    - expression: 'variables.newTaints.filter(t, !variables.oldTaints.exists(o, o.key == t.key && o.effect == t.effect && (has(o.value) ? o.value : '''') == (has(t.value) ? t.value : ''''))).map(t, t.key)'
+    - expression: 'variables.newTaints.filter(t, !(t in variables.oldTaints) && !variables.oldTaints.exists(o, o.key == t.key && o.effect == t.effect && (has(o.value) ? o.value : '''') == (has(t.value) ? t.value : ''''))).map(t, t.key)'
       name: addedTaints
-    - expression: 'variables.oldTaints.filter(t, !variables.newTaints.exists(o, o.key == t.key && o.effect == t.effect && (has(o.value) ? o.value : '''') == (has(t.value) ? t.value : ''''))).map(t, t.key)'
+    - expression: 'variables.oldTaints.filter(t, !(t in variables.newTaints) && !variables.newTaints.exists(o, o.key == t.key && o.effect == t.effect && (has(o.value) ? o.value : '''') == (has(t.value) ? t.value : ''''))).map(t, t.key)'
       name: removedTaints
 ---
 apiVersion: admissionregistration.k8s.io/v1
