@@ -130,7 +130,14 @@ On a claim, the value is `true`. On a slot without a claim, it is the name of th
 """
 ANNOTATION_MANUAL_REQUEST: Final = f"{GROUP}/manual-request"
 """The UID of a manual claim without an end. If that claim fails, the operator claims the machine again."""
-OPERATOR_ONLY_ANNOTATIONS: Final = (ANNOTATION_MANUAL_REQUEST, ANNOTATION_REMEMBERED_NODE)
+OPERATOR_ONLY_ANNOTATIONS: Final = (
+    ANNOTATION_MANUAL_REQUEST,
+    ANNOTATION_REMEMBERED_NODE,
+    ANNOTATION_POWERED_ON,
+    ANNOTATION_PENDING_SHUTDOWN,
+    ANNOTATION_SHUTDOWN_RECORD,
+    ANNOTATION_LAST_RECLAIM,
+)
 """Slot annotations that an admission policy lets only the operator set or change. Any slot author can remove them."""
 
 # Annotations on claims

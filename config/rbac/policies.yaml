@@ -674,6 +674,26 @@ spec:
     message: only the operator can set or change the annotation infra.homecluster.dev/remembered-node. Remove it
       from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
     reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/powered-on'' in variables.after) || ''infra.homecluster.dev/powered-on''
+      in variables.before && variables.before[''infra.homecluster.dev/powered-on''] == variables.after[''infra.homecluster.dev/powered-on'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/powered-on. Remove it from
+      your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/power-debt'' in variables.after) || ''infra.homecluster.dev/power-debt''
+      in variables.before && variables.before[''infra.homecluster.dev/power-debt''] == variables.after[''infra.homecluster.dev/power-debt'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/power-debt. Remove it from
+      your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/shutdown-ledger'' in variables.after) || ''infra.homecluster.dev/shutdown-ledger''
+      in variables.before && variables.before[''infra.homecluster.dev/shutdown-ledger''] == variables.after[''infra.homecluster.dev/shutdown-ledger'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/shutdown-ledger. Remove it
+      from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
+  - expression: '!(''infra.homecluster.dev/last-reclaim'' in variables.after) || ''infra.homecluster.dev/last-reclaim''
+      in variables.before && variables.before[''infra.homecluster.dev/last-reclaim''] == variables.after[''infra.homecluster.dev/last-reclaim'']'
+    message: only the operator can set or change the annotation infra.homecluster.dev/last-reclaim. Remove it from
+      your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide
+    reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -947,5 +967,342 @@ metadata:
     app.kubernetes.io/name: homelab-autoscaler
 spec:
   policyName: homelab-autoscaler-mirror-pods
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: homelab-autoscaler-claims
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - infra.homecluster.dev
+      apiVersions:
+      - '*'
+      operations:
+      - CREATE
+      - UPDATE
+      resources:
+      - nodeclaims
+      - nodeclaims/status
+      scope: '*'
+  matchConditions:
+  - name: not-the-manager
+    expression: '!(request.userInfo.username == ''system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler'')'
+  variables:
+  - name: mayForce
+    expression: 'authorizer.group(''infra.homecluster.dev'').resource(''nodeclaims'').namespace(request.namespace).name((object
+      != null ? object : oldObject).metadata.name).check(''force'').allowed()'
+  - name: before
+    expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
+  - name: after
+    expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
+  - name: changed
+    expression: (variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key])
+      + variables.before.filter(key, !(key in variables.after))).filter(key, (key.startsWith('infra.homecluster.dev/')
+      || key.startsWith('homelab-autoscaler.dev/') || key.startsWith('5spot.finos.org/')) && !(oldObject == null
+      && key in ['infra.homecluster.dev/request-id', 'infra.homecluster.dev/handover-from'] || key == 'infra.homecluster.dev/end-reason'
+      && key in variables.after && variables.after[key] == 'DeletedByHand'))
+  validations:
+  - expression: oldObject != null || !(object.spec.call in ['Schedule', 'Adopt', 'ManualPowerOn'])
+    message: only the operator can set spec.call to one of Schedule, Adopt, ManualPowerOn. Use "Manual"
+    reason: Forbidden
+  - expression: oldObject != null || object.spec.call == 'Manual' || variables.mayForce
+    message: you are not allowed to write a spec.call other than "Manual". Grant the RBAC verb "force" on "nodeclaims",
+      for example with the ClusterRole homelab-autoscaler-admin
+    reason: Forbidden
+  - expression: '(oldObject == null ? !has(object.spec.drainTimeout) : has(object.spec.drainTimeout) == has(oldObject.spec.drainTimeout)
+      && (!has(object.spec.drainTimeout) || object.spec.drainTimeout == oldObject.spec.drainTimeout)) || variables.mayForce'
+    message: you are not allowed to write spec.drainTimeout. Grant the RBAC verb "force" on "nodeclaims", for example
+      with the ClusterRole homelab-autoscaler-admin
+    reason: Forbidden
+  - expression: (object != null && has(object.metadata.finalizers) && 'infra.homecluster.dev/machine' in object.metadata.finalizers)
+      == (oldObject != null && has(oldObject.metadata.finalizers) && 'infra.homecluster.dev/machine' in oldObject.metadata.finalizers)
+      || variables.mayForce
+    message: you are not allowed to write the finalizer infra.homecluster.dev/machine. Grant the RBAC verb "force"
+      on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin
+    reason: Forbidden
+  - expression: '!has(request.subResource) || request.subResource == '''' || variables.mayForce'
+    message: you are not allowed to write the status. Grant the RBAC verb "force" on "nodeclaims", for example with
+      the ClusterRole homelab-autoscaler-admin
+    reason: Forbidden
+  - expression: variables.mayForce || size(variables.changed) == 0
+    message: you are not allowed to write the annotations of the operator. Grant the RBAC verb "force" on "nodeclaims",
+      for example with the ClusterRole homelab-autoscaler-admin
+    reason: Forbidden
+    messageExpression: '''you are not allowed to write the annotation '' + variables.changed[0] + ''. Grant the
+      RBAC verb "force" on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin'''
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: homelab-autoscaler-claims
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  policyName: homelab-autoscaler-claims
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: homelab-autoscaler-reclaims
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - infra.homecluster.dev
+      apiVersions:
+      - '*'
+      operations:
+      - CREATE
+      - UPDATE
+      - DELETE
+      resources:
+      - nodereclaims
+      scope: '*'
+  matchConditions:
+  - name: not-the-manager
+    expression: '!(request.userInfo.username == ''system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler'')'
+  variables:
+  - name: mayReclaim
+    expression: 'authorizer.group(''infra.homecluster.dev'').resource(''nodereclaims'').namespace(request.namespace).name((object
+      != null ? object : oldObject).metadata.name).check(''reclaim'').allowed()'
+  - name: mayDeleteSlot
+    expression: 'authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object
+      != null ? object : oldObject).metadata.name).check(''delete'').allowed()'
+  - name: before
+    expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
+  - name: after
+    expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
+  - name: changed
+    expression: (variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key])
+      + variables.before.filter(key, !(key in variables.after))).filter(key, (key.startsWith('infra.homecluster.dev/')
+      || key.startsWith('homelab-autoscaler.dev/') || key.startsWith('5spot.finos.org/')) && !(false))
+  validations:
+  - expression: variables.mayReclaim || oldObject != null && variables.mayDeleteSlot
+    message: you are not allowed to reclaim or return this machine. Grant the RBAC verb "reclaim" on "nodereclaims",
+      for example with the ClusterRole homelab-autoscaler-owner
+    reason: Forbidden
+  - expression: 'object == null || (oldObject == null ? object.spec.source == ''Manual'' : has(object.spec.source)
+      == has(oldObject.spec.source) && (!has(object.spec.source) || object.spec.source == oldObject.spec.source))
+      || variables.mayDeleteSlot'
+    message: only the operator can set spec.source. Omit it, or use "Manual"
+    reason: Forbidden
+  - expression: object == null || variables.mayDeleteSlot || size(variables.changed) == 0
+    message: you are not allowed to write the annotations of the operator. Remove it from your manifest
+    reason: Forbidden
+    messageExpression: '''you are not allowed to write the annotation '' + variables.changed[0] + ''. Remove it
+      from your manifest'''
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: homelab-autoscaler-reclaims
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  policyName: homelab-autoscaler-reclaims
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: homelab-autoscaler-schedules
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - 5spot.finos.org
+      apiVersions:
+      - '*'
+      operations:
+      - CREATE
+      - UPDATE
+      resources:
+      - scheduledmachines
+      scope: '*'
+  matchConditions:
+  - name: not-the-manager
+    expression: '!(request.userInfo.username == ''system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler'')'
+  variables:
+  - name: before
+    expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
+  - name: after
+    expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
+  - name: mayForce
+    expression: 'authorizer.group(''5spot.finos.org'').resource(''scheduledmachines'').namespace(request.namespace).name((object
+      != null ? object : oldObject).metadata.name).check(''force'').allowed()'
+  - name: mayReclaim
+    expression: '!has(object.spec.slotRef) || authorizer.group(''infra.homecluster.dev'').resource(''nodereclaims'').namespace(request.namespace).name(object.spec.slotRef.name).check(''reclaim'').allowed()
+      || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name(object.spec.slotRef.name).check(''patch'').allowed()'
+  - name: keepsTemplates
+    expression: '(oldObject == null ? !has(object.spec.clusterName) : has(object.spec.clusterName) == has(oldObject.spec.clusterName)
+      && (!has(object.spec.clusterName) || object.spec.clusterName == oldObject.spec.clusterName)) && (oldObject
+      == null ? !has(object.spec.bootstrapSpec) : has(object.spec.bootstrapSpec) == has(oldObject.spec.bootstrapSpec)
+      && (!has(object.spec.bootstrapSpec) || object.spec.bootstrapSpec == oldObject.spec.bootstrapSpec)) && (oldObject
+      == null ? !has(object.spec.infrastructureSpec) : has(object.spec.infrastructureSpec) == has(oldObject.spec.infrastructureSpec)
+      && (!has(object.spec.infrastructureSpec) || object.spec.infrastructureSpec == oldObject.spec.infrastructureSpec))
+      && (oldObject == null ? !has(object.spec.machineTemplate) : has(object.spec.machineTemplate) == has(oldObject.spec.machineTemplate)
+      && (!has(object.spec.machineTemplate) || object.spec.machineTemplate == oldObject.spec.machineTemplate)) &&
+      (oldObject == null ? !has(object.spec.nodeTaints) : has(object.spec.nodeTaints) == has(oldObject.spec.nodeTaints)
+      && (!has(object.spec.nodeTaints) || object.spec.nodeTaints == oldObject.spec.nodeTaints))'
+  validations:
+  - expression: '!object.spec.killSwitch || oldObject != null && oldObject.spec.killSwitch || variables.mayForce'
+    message: you are not allowed to turn on spec.killSwitch. Grant the RBAC verb "force" on "scheduledmachines",
+      for example with the ClusterRole homelab-autoscaler-admin
+    reason: Forbidden
+  - expression: '(oldObject == null ? !has(object.spec.killIfCommands) : has(object.spec.killIfCommands) == has(oldObject.spec.killIfCommands)
+      && (!has(object.spec.killIfCommands) || object.spec.killIfCommands == oldObject.spec.killIfCommands)) || variables.mayReclaim'
+    message: you are not allowed to write spec.killIfCommands, which reclaims the machine. Grant the RBAC verb "reclaim"
+      on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner
+    reason: Forbidden
+  - expression: '!object.spec.schedule.enabled || !(''5spot.finos.org/reclaim-disabled'' in variables.after) ||
+      ''5spot.finos.org/reclaim-disabled'' in variables.before && oldObject.spec.schedule.enabled && variables.before[''5spot.finos.org/reclaim-disabled'']
+      == variables.after[''5spot.finos.org/reclaim-disabled''] || variables.mayReclaim'
+    message: you are not allowed to enable this schedule, which returns the reclaimed machine. Grant the RBAC verb
+      "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner
+    reason: Forbidden
+  - expression: has(object.spec.slotRef) || variables.keepsTemplates || authorizer.group('cluster.x-k8s.io').resource('machines').namespace(request.namespace).check('create').allowed()
+    message: you are not allowed to create Cluster API Machines in this namespace, so a ScheduledMachine cannot
+      do that for you. Ask an administrator for the RBAC verb "create" on that resource
+    reason: Forbidden
+  - expression: has(object.spec.slotRef) || variables.keepsTemplates || authorizer.group(object.spec.bootstrapSpec.apiVersion.split('/')[0]).resource(object.spec.bootstrapSpec.kind.lowerAscii()
+      + 's').namespace(request.namespace).check('create').allowed()
+    message: you are not allowed to create the kind in spec.bootstrapSpec in this namespace, so a ScheduledMachine
+      cannot do that for you. Ask an administrator for the RBAC verb "create" on that resource
+    reason: Forbidden
+  - expression: has(object.spec.slotRef) || variables.keepsTemplates || authorizer.group(object.spec.infrastructureSpec.apiVersion.split('/')[0]).resource(object.spec.infrastructureSpec.kind.lowerAscii()
+      + 's').namespace(request.namespace).check('create').allowed()
+    message: you are not allowed to create the kind in spec.infrastructureSpec in this namespace, so a ScheduledMachine
+      cannot do that for you. Ask an administrator for the RBAC verb "create" on that resource
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: homelab-autoscaler-schedules
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  policyName: homelab-autoscaler-schedules
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: homelab-autoscaler-power-jobs
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - batch
+      apiVersions:
+      - '*'
+      operations:
+      - CREATE
+      - UPDATE
+      resources:
+      - jobs
+      scope: '*'
+  matchConditions:
+  - name: not-the-manager
+    expression: '!(request.userInfo.username == ''system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler'')'
+  variables:
+  - name: isPowerJob
+    expression: '''infra.homecluster.dev/node'' in (object != null && has(object.metadata.labels) ? object.metadata.labels
+      : {}) || ''type'' in (object != null && has(object.metadata.labels) ? object.metadata.labels : {}) && (has(object.metadata.ownerReferences)
+      ? object.metadata.ownerReferences : []).exists(owner, owner.kind == ''Node'') || (has(object.spec.template.spec.containers[0].env)
+      ? object.spec.template.spec.containers[0].env : []).exists(entry, entry.name in [''HOMELAB_OPERATION'', ''HOMELAB_SLOT''])
+      || oldObject != null && (''infra.homecluster.dev/node'' in (oldObject != null && has(oldObject.metadata.labels)
+      ? oldObject.metadata.labels : {}) || ''type'' in (oldObject != null && has(oldObject.metadata.labels) ? oldObject.metadata.labels
+      : {}) && (has(oldObject.metadata.ownerReferences) ? oldObject.metadata.ownerReferences : []).exists(owner,
+      owner.kind == ''Node'') || (has(oldObject.spec.template.spec.containers[0].env) ? oldObject.spec.template.spec.containers[0].env
+      : []).exists(entry, entry.name in [''HOMELAB_OPERATION'', ''HOMELAB_SLOT'']))'
+  validations:
+  - expression: '!variables.isPowerJob || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).check(''patch'').allowed()'
+    message: only the operator can create or change a power Job. To run your own Job, remove the label infra.homecluster.dev/node,
+      the variables HOMELAB_OPERATION and HOMELAB_SLOT, and owners of the kind Node
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: homelab-autoscaler-power-jobs
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  policyName: homelab-autoscaler-power-jobs
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: homelab-autoscaler-5spot-lease
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - coordination.k8s.io
+      apiVersions:
+      - '*'
+      operations:
+      - CREATE
+      - UPDATE
+      resources:
+      - leases
+      scope: '*'
+      resourceNames:
+      - 5spot-leader
+  validations:
+  - expression: authorizer.group('5spot.finos.org').resource('scheduledmachines').check('patch').allowed()
+    message: a Lease named 5spot-leader pauses all ScheduledMachines, so it needs permission to patch them in all
+      namespaces. Use another name
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: homelab-autoscaler-5spot-lease
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  policyName: homelab-autoscaler-5spot-lease
   validationActions:
   - Deny

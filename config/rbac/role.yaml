@@ -90,12 +90,6 @@ rules:
   - persistentvolumeclaims
   verbs:
   - get
-- apiGroups:
-  - authorization.k8s.io
-  resources:
-  - subjectaccessreviews
-  verbs:
-  - create
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -34,7 +34,7 @@ rules:
     resources: [nodeclaims]
     verbs: [create, delete, patch]
 ---
-# Can reclaim and return machines. The webhook checks for the verb "reclaim".
+# Can reclaim and return machines. An admission policy checks for the verb "reclaim".
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -69,6 +69,13 @@ rules:
   - apiGroups: [infra.homecluster.dev]
     resources: [nodereclaims]
     verbs: [get, list, watch]
+  # An admission policy checks for this verb, for example before a drain is skipped.
+  - apiGroups: [infra.homecluster.dev]
+    resources: [nodeclaims]
+    verbs: [force]
+  - apiGroups: [5spot.finos.org]
+    resources: [scheduledmachines]
+    verbs: [force]
   # Needed to resolve a failed shutdown manually.
   - apiGroups: [infra.homecluster.dev]
     resources: [nodes/status, nodeclaims/status]

@@ -34,7 +34,7 @@ class ClaimSource:
         never_powers_on: Its claims wait for a machine that is off, without a deadline, instead of powering it on.
         protects_from_scale_down: Cluster Autoscaler must not remove the node while the claim is active.
         resets_attempts: Its claims may start a machine whose recent startups all failed, and count as attempt 1.
-        manager_only: The webhook rejects its claims unless the manager creates them.
+        manager_only: An admission policy rejects its claims unless the manager creates them.
         cancelled_first: Its claims are released before others when Cluster Autoscaler lowers the target size.
         early_deletion_is_deliberate: If one of its claims is deleted before the startup begins, the machine's schedule
             assumes that a user wants the machine off, and skips the rest of its window.

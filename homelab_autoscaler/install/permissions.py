@@ -204,13 +204,6 @@ MANAGER_PERMISSIONS: Final = (
     Permission(
         PermissionScope.CLUSTER, "", "persistentvolumeclaims", ("get",), "find volumes of pods that stay on the node"
     ),
-    Permission(
-        PermissionScope.CLUSTER,
-        "authorization.k8s.io",
-        "subjectaccessreviews",
-        ("create",),
-        "validating webhook: check that the user may reclaim machines",
-    ),
 )
 
 AGENT_PERMISSIONS: Final = (
@@ -229,6 +222,9 @@ WEB_UI_SERVICE: Final = "homelab-autoscaler-web-ui"
 WEB_UI_PERMISSIONS: Final = (
     Permission(
         PermissionScope.CLUSTER, "authentication.k8s.io", "tokenreviews", ("create",), "authenticate web UI users"
+    ),
+    Permission(
+        PermissionScope.CLUSTER, "authorization.k8s.io", "subjectaccessreviews", ("create",), "authorize web UI users"
     ),
     Permission(
         PermissionScope.MANAGER,

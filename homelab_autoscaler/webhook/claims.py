@@ -26,15 +26,12 @@ NO_DEADLINE_WARNING = (
 
 
 class ClaimValidator:
-    """Checks that a new claim's slot is available and that its source and expiry time are allowed.
-
-    Claims from users other than the manager must also be allowed by the slot's schedule.
+    """Checks that a new claim's slot is available, that its schedule allows it, and that it has not expired.
 
     Args:
         get_slot: Returns a slot by namespace and name, or None.
         claims_of_slot: Returns the claims of a slot, given its namespace and name.
         closed_schedule_of_slot: Returns a `ClosedSchedule` if a slot's schedule forbids claims now, otherwise None.
-        manager_user: The manager's user name. Only this user may create claims with the source Adopt or Schedule.
         now: Returns the API server's time.
     """
 
@@ -43,13 +40,11 @@ class ClaimValidator:
         get_slot: Callable[[str, str], Node | None],
         claims_of_slot: Callable[[str, str], Iterable[NodeClaim]],
         closed_schedule_of_slot: Callable[[str, str], ClosedSchedule | None],
-        manager_user: str,
         now: Callable[[], datetime],
     ) -> None:
         self._get_slot = get_slot
         self._claims_of_slot = claims_of_slot
         self._closed_schedule_of_slot = closed_schedule_of_slot
-        self._manager_user = manager_user
         self._now = now
 
     def __call__(self, request: AdmissionRequest) -> Decision:
@@ -57,12 +52,8 @@ class ClaimValidator:
         if request.operation != "CREATE" or request.subresource:
             return allow()
         claim = request.decode(NodeClaim)
-        causes = [
-            *self._validate_slot(claim),
-            *self._validate_source(claim, request.user),
-            *self._validate_expiry(claim),
-        ]
-        if not causes and request.user != self._manager_user:
+        causes = [*self._validate_slot(claim), *self._validate_expiry(claim)]
+        if not causes:
             causes += self._validate_schedule(claim)
         warnings = [] if claim.spec.deadline_at else [NO_DEADLINE_WARNING]
         if causes:
@@ -114,11 +105,3 @@ class ClaimValidator:
                 f"{format_time(now)}). Omit the field to keep the claim until you delete it"
             )
             yield FieldCause("spec.expiresAt", text, "FieldValueInvalid")
-
-    def _validate_source(self, claim: NodeClaim, user: str) -> Iterable[FieldCause]:
-        if source_of(claim).manager_only and user != self._manager_user:
-            yield FieldCause(
-                "spec.call",
-                f'Forbidden: only the operator may use "{claim.spec.call}". Use "Manual"',
-                "FieldValueForbidden",
-            )

@@ -52,7 +52,6 @@ PATH_SCHEDULED_MACHINES: Final = "/validate-scheduledmachines"
 def build_handlers(
     manager: Manager,
     policy: PodPolicy,
-    manager_user: str,
     watch_namespace: str | None = None,
     allowed_nodes: tuple[str, ...] = (),
 ) -> dict[str, AdmissionHandler]:
@@ -62,7 +61,6 @@ def build_handlers(
         manager: Its cache must have informers for slots, Groups, claims and ScheduledMachines, with their indexes.
         allowed_nodes: Shell patterns of the nodes that slots may name. Empty allows all.
         policy: Restricts what the pods of a slot's lifecycle Jobs may refer to, such as Secrets.
-        manager_user: The manager's user name on the API server.
         watch_namespace: The only namespace that the manager watches, or None for all.
     """
     cached = _CachedReader(manager.cache)
@@ -75,7 +73,7 @@ def build_handlers(
 
         return {
             PATH_CLAIMS: ClaimValidator(
-                reader.get_slot, reader.claims_of_slot, closed_schedule_of_slot, manager_user, manager.clock.now
+                reader.get_slot, reader.claims_of_slot, closed_schedule_of_slot, manager.clock.now
             ),
             # `is_reclaimed` is only needed when a slot's node name changes, which is rare enough for an uncached read.
             PATH_SLOTS: SlotValidator(
@@ -87,8 +85,8 @@ def build_handlers(
                 allowed_nodes=allowed_nodes,
             ),
             PATH_GROUPS: GroupValidator(reader.slots_of_group),
-            PATH_RECLAIMS: ReclaimValidator(manager.client, reader.get_slot, manager_user),
-            PATH_SCHEDULED_MACHINES: ScheduledMachineValidator(reader.get_slot, reader.schedules_of_slot, manager_user),
+            PATH_RECLAIMS: ReclaimValidator(reader.get_slot),
+            PATH_SCHEDULED_MACHINES: ScheduledMachineValidator(reader.get_slot, reader.schedules_of_slot),
         }
 
     uncached_validators = build_validators(uncached)

@@ -28,22 +28,19 @@ class ScheduledMachineValidator:
     Args:
         get_slot: Returns a slot by namespace and name, or None.
         schedules_of_slot: Returns the ScheduledMachines of a slot, given its namespace and name.
-        manager_user: The manager's user name. Its requests are always allowed.
     """
 
     def __init__(
         self,
         get_slot: Callable[[str, str], Node | None],
         schedules_of_slot: Callable[[str, str], Iterable[ScheduledMachine]],
-        manager_user: str,
     ) -> None:
         self._get_slot = get_slot
         self._schedules_of_slot = schedules_of_slot
-        self._manager_user = manager_user
 
     def __call__(self, request: AdmissionRequest) -> Decision:
         """Validate an admission request."""
-        if request.operation not in {"CREATE", "UPDATE"} or request.subresource or request.user == self._manager_user:
+        if request.operation not in {"CREATE", "UPDATE"} or request.subresource:
             return allow()
         schedule = request.decode(ScheduledMachine)
         if schedule.deleting:

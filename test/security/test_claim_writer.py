@@ -1,12 +1,28 @@
 """A user who can only write NodeClaims."""
 
 import pytest
-from installed.claims import create_claim
+from installed.claims import claim_body, create_claim
 
+from homelab_api import names
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTSIDE_WINDOW
 from homelab_api.v2alpha1 import Node, NodeClaim
-from homelab_autoscaler.runtime import ForbiddenError
+from homelab_autoscaler.install.roles import POOLS_NAMESPACE
+from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
+
+CLAIMS = f"/apis/{names.GROUP}/v2alpha1/namespaces/{POOLS_NAMESPACE}/nodeclaims"
+NEEDS_FORCE = {
+    "force-drain": {"metadata": {"annotations": {names.ANNOTATION_FORCE_DRAIN: "true"}}},
+    "end-reason": {"metadata": {"annotations": {names.ANNOTATION_END_REASON: "KillSwitch"}}},
+    "outside-window": {"metadata": {"annotations": {ANNOTATION_OUTSIDE_WINDOW: "true"}}},
+    "abandon": {"metadata": {"annotations": {names.ANNOTATION_ABANDON: "uid"}}},
+    "paused-timers": {"metadata": {"annotations": {names.ANNOTATION_PAUSED_TIMERS: "{}"}}},
+    "scheduled-machine-uid": {"metadata": {"annotations": {ANNOTATION_MACHINE_UID: "uid"}}},
+    "finalizer": {"metadata": {"finalizers": [names.FINALIZER_MACHINE]}},
+    "drainTimeout": {"spec": {"drainTimeout": "0s"}},
+}
+"""Changes to a claim, by a word that the denial contains."""
 
 
 @pytest.fixture(scope="module")
@@ -14,14 +30,85 @@ def writer(cluster):
     return cluster.actor("claim-writer", "homelab-autoscaler-operator")
 
 
+@pytest.fixture(scope="module")
+def admin(cluster):
+    return cluster.actor("claim-admin", "homelab-autoscaler-admin")
+
+
+@pytest.fixture
+def stored(cluster):
+    """The name of a claim for a slot that does not exist."""
+    create_claim(cluster.client, "stored", "no-slot")
+    yield "stored"
+    cluster.plane.client.patch(f"{CLAIMS}/stored", {"metadata": {"finalizers": None}})
+    cluster.plane.client.delete(f"{CLAIMS}/stored")
+
+
+@pytest.mark.requirement("SEC-501")
+@pytest.mark.usefixtures("webhook_down")
+@pytest.mark.parametrize("word", NEEDS_FORCE)
+def test_overrides_need_the_force_verb(writer, admin, stored, word):
+    change = NEEDS_FORCE[word]
+    body = {key: {**value, **change[key]} if key in change else value for key, value in claim_body("new", "s").items()}
+    for request in (
+        lambda user: user.client.create_json(NodeClaim, body, POOLS_NAMESPACE, dry_run=True),
+        lambda user: user.client.patch(NodeClaim, stored, POOLS_NAMESPACE, MergePatch(change)),
+    ):
+        with pytest.raises(ForbiddenError, match=f'{word}.*Grant the RBAC verb "force"'):
+            request(writer)
+        request(admin)
+    # The writer cannot undo the change, but can still edit the claim.
+    undo = {section: dict.fromkeys(fields) for section, fields in change.items()}
+    assert (
+        writer.api.request("PATCH", f"{CLAIMS}/{stored}", body=undo, content_type=MergePatch.content_type).status == 403
+    )
+    writer.api.patch(f"{CLAIMS}/{stored}", {"metadata": {"annotations": {"example.com/note": "mine"}}})
+
+
+@pytest.mark.requirement("SEC-502", "CLAIM-212")
+@pytest.mark.usefixtures("webhook_down")
+def test_source_of_a_claim_cannot_be_forged(writer, admin):
+    for user in (writer, admin):
+        for call in ("Adopt", "Schedule", "ManualPowerOn"):
+            with pytest.raises(ForbiddenError, match=r"only the operator can set spec\.call"):
+                create_claim(user.client, "forged", "no-slot", call)
+    with pytest.raises(ForbiddenError, match=r"spec\.call other than"):
+        create_claim(writer.client, "forged", "no-slot", "IncreaseSize")
+
+
+@pytest.mark.requirement("SEC-501")
+@pytest.mark.usefixtures("webhook_down")
+def test_permission_on_the_status_is_not_enough_to_forge_it(cluster, admin, stored):
+    rule = {"apiGroups": [names.GROUP], "resources": ["nodeclaims", "nodeclaims/status"], "verbs": ["patch"]}
+    failed_boot = MergePatch({"status": {"phase": "failed", "reason": "StartupJobFailed"}})
+    user = cluster.actor("claim-status-writer", rules=[rule])
+    with pytest.raises(ForbiddenError, match="the status"):
+        user.client.patch(NodeClaim, stored, POOLS_NAMESPACE, failed_boot, subresource="status")
+    admin.client.patch(NodeClaim, stored, POOLS_NAMESPACE, failed_boot, subresource="status")
+
+
+@pytest.mark.requirement("SEC-503")
 @pytest.mark.usefixtures("operator")
-def test_claim_writer_powers_a_machine_on_and_off(cluster, pool, writer):
-    slot = cluster.add_machine(pool, "claimed")
-    pool.until("the slot has a phase", lambda: pool.slot(slot).status.phase)
-    claim = create_claim(writer.client, "by-writer", slot)
+def test_writer_powers_only_the_named_machine_and_waits_for_the_drain(cluster, pool, writer):
+    slot, other = cluster.add_machine(pool, "claimed"), cluster.add_machine(pool, "not-claimed")
+    pool.until("the slots have a phase", lambda: pool.slot(slot).status.phase and pool.slot(other).status.phase)
+    body = claim_body("by-writer", slot, group="other-pool")
+    body["metadata"]["labels"] = {names.LABEL_NODE: other}
+    body["metadata"]["ownerReferences"] = [pool.slot(other).owner_reference(controller=True).to_json()]
+    claim = writer.client.create_json(NodeClaim, body, pool.namespace)
     pool.until("the claim is ready", lambda: pool.phase(claim) == "ready")
     with pytest.raises(ForbiddenError):
         writer.client.delete(Node, slot, pool.namespace)
-    writer.client.delete(NodeClaim, claim.name, pool.namespace)
-    pool.until("the claim is gone", lambda: pool.phase(claim) == "gone")
-    assert cluster.commands(slot) == ["on", "off"]
+    with pytest.raises(ForbiddenError):
+        writer.client.create_json(NodeClaim, claim_body("elsewhere", slot), "default")
+
+    pod = cluster.run_tenant_pod("claim-tenant", f"node-{slot}", protected=True)
+    assert "released" in cluster.command(writer, "unclaim", slot).output
+    pool.until("the drain is blocked", lambda: "PodDisruptionBudget" in str(pool.slot(slot).status.conditions))
+    assert 'Grant the RBAC verb "force"' in cluster.command(writer, "unclaim", slot, "--force").output
+    assert cluster.commands(slot) == ["on"]
+
+    cluster.plane.client.delete(pod, {"gracePeriodSeconds": 0})
+    pool.until("the machine is off", lambda: cluster.commands(slot) == ["on", "off"])
+    assert "created" in cluster.command(writer, "claim", other, "--for=1h").output
+    assert "released" in cluster.command(writer, "unclaim", other).output

@@ -14,7 +14,7 @@ from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.manager.notifications import NotificationFlags, add_notifications
 from homelab_autoscaler.cli.manager.preflight import CrdVersionChecker, wait_for_api_server
 from homelab_autoscaler.cli.manager.web import add_web_ui
-from homelab_autoscaler.cli.manager.webhook import WebhookFlags, add_webhook, fetch_manager_user, service_account_name
+from homelab_autoscaler.cli.manager.webhook import WebhookFlags, add_webhook, fetch_own_service_account
 from homelab_autoscaler.cli.ports import check_free
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.cli.time_flags import parse_seconds
@@ -170,8 +170,7 @@ def _build_manager(
         driver_image=lambda: flags.driver_image or leader_label.image or _DEFAULT_DRIVER_IMAGE,
         image_node=flags.own_node,
     )
-    own_username = fetch_manager_user(manager.client, flags.webhook)
-    pod_policy = flags.webhook.pod_policy(service_account_name(own_username), flags.ports.grpc_service)
+    pod_policy = flags.webhook.pod_policy(fetch_own_service_account(manager.client), flags.ports.grpc_service)
     controller_options = ControllerOptions(
         namespace=pools_namespace,
         jobs=job_options,
@@ -195,7 +194,7 @@ def _build_manager(
     )
     manager.add(expiry_monitor)
     if flags.webhook.address:
-        certificates = add_webhook(manager, flags.webhook, pod_policy, own_username, pools_namespace, own_namespace)
+        certificates = add_webhook(manager, flags.webhook, pod_policy, pools_namespace, own_namespace)
         expiry_monitor.add("the validating webhook", certificates.expiry)
     if flags.ports.web_ui != "":  # None selects the default address.
         web_server = add_web_ui(manager, settings, flags.ports.web_ui, own_namespace, flags.ports.web_ui_hosts)

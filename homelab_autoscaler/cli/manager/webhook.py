@@ -11,7 +11,8 @@ import structlog
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
 from homelab_autoscaler.pod_policy import PodPolicy
-from homelab_autoscaler.runtime import ApiError, KindNotServedError
+from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
 from homelab_autoscaler.runtime.webhook import (
     CertificateError,
     ManagedCertificates,
@@ -20,7 +21,6 @@ from homelab_autoscaler.runtime.webhook import (
     WebhookServer,
 )
 from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME, build_handlers
-from homelab_autoscaler.webhook.identity import current_username, parse_service_account
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client, Manager
@@ -88,44 +88,21 @@ PROVIDER_SECRET_SUFFIXES = ("ca", "server", "client")
 """Name suffixes of the Secrets that hold the gRPC provider's certificates."""
 
 
-def fetch_manager_user(client: Client, flags: WebhookFlags) -> str:
-    """Request the operator's Kubernetes username from the API server, with a SelfSubjectReview.
-
-    Returns:
-        The username, or "" if it is unknown and the webhook is disabled.
+def fetch_own_service_account(client: Client) -> str | None:
+    """Return the name of the operator's ServiceAccount, or None if it runs as another kind of user.
 
     Raises:
-        UsageError: The webhook is enabled and the API server does not support SelfSubjectReview.
-        CommandError: The webhook is enabled and the request failed.
+        CommandError: The request failed. Without the name, a slot could use the operator's ServiceAccount.
     """
     try:
-        return current_username(client)
-    except KindNotServedError as error:
-        if flags.address:
-            raise UsageError(
-                "--webhook-address: the validating webhook needs the SelfSubjectReview API, which this cluster lacks. "
-                "Upgrade to Kubernetes 1.28 or later, or set an empty address to disable the webhook."
-            ) from error
+        user = client.create_json(SelfSubjectReview, body={}, namespace=None).status.user_info.username
     except ApiError as error:
-        if flags.address:
-            raise CommandError(f"cannot read the operator's username with a SelfSubjectReview: {error}") from error
-        log.warning(
-            "cannot determine the operator's ServiceAccount, so slots are not prevented from using it", error=str(error)
-        )
-    return ""
+        raise CommandError(f"cannot read the operator's username with a SelfSubjectReview: {error}") from error
+    return user.rpartition(":")[2] if user.startswith("system:serviceaccount:") else None
 
 
-def service_account_name(user: str) -> str | None:
-    """Return the ServiceAccount name in a username, or None if the user is not a ServiceAccount."""
-    account = parse_service_account(user)
-    if account is None:
-        return None
-    _namespace, name = account
-    return name
-
-
-def add_webhook(  # noqa: PLR0917 - the arguments are unrelated
-    manager: Manager, flags: WebhookFlags, policy: PodPolicy, user: str, pools_namespace: str | None, own_namespace: str
+def add_webhook(
+    manager: Manager, flags: WebhookFlags, policy: PodPolicy, pools_namespace: str | None, own_namespace: str
 ) -> MountedCertificates | ManagedCertificates:
     """Serve the validating webhook on every replica, and return its automatically refreshed certificates.
 
@@ -133,7 +110,6 @@ def add_webhook(  # noqa: PLR0917 - the arguments are unrelated
         manager: The manager. Its informers must already be registered.
         flags: The listen address and the certificate options.
         policy: What a slot's pods may use.
-        user: The operator's Kubernetes username.
         pools_namespace: The namespace that the operator watches, or None for all.
         own_namespace: The operator's namespace, which holds the certificate's Secret.
 
@@ -147,7 +123,7 @@ def add_webhook(  # noqa: PLR0917 - the arguments are unrelated
         certificates = _create_managed_certificates(manager, flags, own_namespace)
     manager.add(certificates, needs_leader=False)
     server = WebhookServer(flags.address, certificates, manager.clock, manager.metrics)
-    handlers_by_path = build_handlers(manager, policy, user, pools_namespace, flags.nodes)
+    handlers_by_path = build_handlers(manager, policy, pools_namespace, flags.nodes)
     for path, handler in handlers_by_path.items():
         server.register(path, handler)
     manager.add_webhook(server)

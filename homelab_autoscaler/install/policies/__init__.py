@@ -13,6 +13,7 @@ from homelab_autoscaler.install.policies.operator import dry_run_policy, fields_
 from homelab_autoscaler.install.policies.operator_jobs import jobs_policy
 from homelab_autoscaler.install.policies.operator_nodes import nodes_policy
 from homelab_autoscaler.install.policies.slots import slot_annotations_policy
+from homelab_autoscaler.install.policies.users import user_policies
 
 if TYPE_CHECKING:
     from homelab_autoscaler.install.policies.builder import Policy
@@ -31,4 +32,5 @@ def default_policies(install: InstallNamespaces) -> list[Policy]:
         reserved_keys_policy(),
         kubelet_nodes_policy(),
         mirror_pods_policy(install),
+        *user_policies(install),
     ]

@@ -38,3 +38,21 @@ class TokenReview(KubeObject):
 
     spec: JsonObject = Field(default_factory=dict, repr=False)
     status: _TokenStatus = Field(default_factory=_TokenStatus)
+
+
+class _UserInfo(KubeModel):
+    username: str = ""
+
+
+class _SelfStatus(KubeModel):
+    user_info: _UserInfo = Field(default_factory=_UserInfo)
+
+
+class SelfSubjectReview(KubeObject):
+    """Asks which user the caller is. Any user may create one."""
+
+    resource: ClassVar[ResourceInfo] = ResourceInfo(
+        "authentication.k8s.io", "v1", "SelfSubjectReview", "selfsubjectreviews", namespaced=False
+    )
+
+    status: _SelfStatus = Field(default_factory=_SelfStatus)

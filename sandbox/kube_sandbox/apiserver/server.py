@@ -74,7 +74,8 @@ class ApiServer:
         self._webhooks = WebhookAdmission(store)
         self.writes = WriteLog(self.options.write_log_size)
         registry = Registry()
-        admission = AdmissionChain(PolicyAdmission(store, registry), self._webhooks)
+        self._authorizer = Authorizer(store, enabled=self.options.rbac)
+        admission = AdmissionChain(PolicyAdmission(store, registry, self._authorizer), self._webhooks)
         self._state = ServerState(store, registry, self.clock, self.writes, admission)
         for resource in builtin_resources():
             self._state.registry.add(resource)
@@ -83,7 +84,6 @@ class ApiServer:
             # changes, which must be saved after the change that caused them.
             store.listeners.insert(0, self._journal.append)
             self._journal.load(store)
-        self._authorizer = Authorizer(store, enabled=self.options.rbac)
         tokens = read_token_file(self.options.token_file) if self.options.token_file else {}
         service_account_tokens = ServiceAccountTokens(self._state)
         self.authenticator = Authenticator(self._authorizer, service_account_tokens.user_for_token, tokens)

@@ -93,7 +93,6 @@ A "job release" is the patch that unsuspends a Job.
 """
 EXEMPT_RESOURCES = {
     "events": "no operation waits for an event",
-    "subjectaccessreviews": "used only by the webhook, which rejects the request on failure",
     "validatingwebhookconfigurations": "not part of any machine operation",
 }
 """Resources that the operator may write but no machine operation needs, with the reason."""

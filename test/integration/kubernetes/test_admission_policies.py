@@ -354,3 +354,18 @@ def test_policies_and_bindings_have_table_columns(api, wire, namespace):
     ]
     api.delete(f"{BINDINGS}/{namespace}")
     api.delete(f"{POLICIES}/{namespace}")
+
+
+def test_authorizer_checks_the_permissions_of_the_requesting_user(api, control_plane, enforce_policy, config_maps):
+    check = "authorizer.group('').resource('configmaps').namespace(request.namespace).name(request.name).check('paint')"
+    enforce_policy(validations=[{"expression": f"{check}.allowed()", "message": "may not paint"}])
+    rbac = config_maps.replace("/api/v1", "/apis/rbac.authorization.k8s.io/v1").removesuffix("/configmaps")
+    on_config_maps = {"apiGroups": [""], "resources": ["configmaps"]}
+    rules = [{**on_config_maps, "verbs": ["create"]}, {**on_config_maps, "verbs": ["paint"], "resourceNames": ["a"]}]
+    api.create(f"{rbac}/roles", {"metadata": {"name": "painter"}, "rules": rules})
+    subject = {"subjects": [{"kind": "User", "name": "painter"}], "roleRef": {"kind": "Role", "name": "painter"}}
+    api.create(f"{rbac}/rolebindings", {"metadata": {"name": "painter"}, **subject})
+    painter = control_plane.api("painter")
+    eventually(lambda: painter.request("POST", config_maps, body=colour("a", "red")).status == 201, 60, what="allowed")
+    with pytest.raises(ApiStatusError, match="may not paint"):
+        painter.create(config_maps, colour("b", "red"))

@@ -141,12 +141,12 @@ FIELDS = {
 def test_webhook_denies_hostile_field_with_short_response(make, field, text):
     kind, spec = FIELDS[field]
     handler = {
-        NodeClaim: ClaimValidator(get_no_object, find_no_objects, get_no_object, "manager", lambda: make.at(0)),
+        NodeClaim: ClaimValidator(get_no_object, find_no_objects, get_no_object, lambda: make.at(0)),
         Group: GroupValidator(find_no_objects),
         Node: SlotValidator(
             get_no_object, find_no_objects, find_no_objects, PodPolicy(images=("power",)), get_no_object
         ),
-        ScheduledMachine: ScheduledMachineValidator(get_no_object, find_no_objects, "manager"),
+        ScheduledMachine: ScheduledMachineValidator(get_no_object, find_no_objects),
     }[kind]
     base = {"slotRef": {"name": "m"}, "group": "pool", "call": "Manual"}
     response = review(handler, {"metadata": {"name": "x", "namespace": "lab"}, "spec": base | spec(HOSTILE[text])})
@@ -158,7 +158,7 @@ def test_webhook_denies_hostile_field_with_short_response(make, field, text):
 def test_webhook_response_lists_a_limited_number_of_causes():
     spec = {"slotRef": {"name": "m"}, "schedule": SCHEDULE, "killIfCommands": [" "] * 5_000}
     response = review(
-        ScheduledMachineValidator(get_no_object, find_no_objects, "manager"), {"metadata": {"name": "x"}, "spec": spec}
+        ScheduledMachineValidator(get_no_object, find_no_objects), {"metadata": {"name": "x"}, "spec": spec}
     )
     assert len(response) < 50_000
 

@@ -8,16 +8,14 @@ from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
 from homelab_autoscaler.webhook.claims import NO_DEADLINE_WARNING, ClaimValidator
 from homelab_autoscaler.webhook.slots import GroupValidator, SlotValidator
 
-MANAGER = "system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler"
 
-
-def review(obj, operation="CREATE", old=None, user="alice", subresource=""):
+def review(obj, operation="CREATE", old=None, subresource=""):
     return AdmissionRequest(
         uid="1",
         operation=operation,
         namespace="lab",
         name=obj.name if obj else old.name,
-        user=user,
+        user="alice",
         subresource=subresource,
         object=obj.to_json() if obj else None,
         old_object=old.to_json() if old else None,
@@ -29,7 +27,6 @@ def claim_admission(make, *claims, slot=True):
         lambda ns, n: make.slot(n) if slot else None,
         lambda ns, n: claims,
         lambda ns, n: None,
-        MANAGER,
         lambda: make.at(0),
     )
 
@@ -79,17 +76,6 @@ def test_claim_for_missing_slot_is_denied(make):
             "the slots"
         )
     }
-
-
-@pytest.mark.requirement("CLAIM-212")
-@pytest.mark.parametrize("call", ["Adopt", "Schedule", "ManualPowerOn"])
-def test_only_operator_may_create_claims_of_its_own_sources(make, call):
-    claim = make.claim(call=call)
-    assert causes(claim_admission(make)(review(claim)))["spec.call"] == (
-        f'Forbidden: only the operator may use "{call}". Use "Manual"'
-    )
-    assert claim_admission(make)(review(claim, user=MANAGER)).allowed
-    assert claim_admission(make)(review(make.claim(call="Manual"))).allowed
 
 
 @pytest.mark.requirement("CLAIM-120")
@@ -291,9 +277,7 @@ def test_service_account_without_mounted_token_gives_warning(make):
 
 
 def review_outside_window(make, closed, **metadata):
-    admission = ClaimValidator(
-        lambda ns, n: make.slot(n), lambda ns, n: (), lambda ns, n: closed, MANAGER, lambda: make.at(0)
-    )
+    admission = ClaimValidator(lambda ns, n: make.slot(n), lambda ns, n: (), lambda ns, n: closed, lambda: make.at(0))
     return admission(review(make.claim(call="Manual", spec={"deadlineAt": "2026-03-04T12:00:00Z"}, **metadata)))
 
 
@@ -321,11 +305,3 @@ def test_annotation_does_not_override_kill_switch(make):
     assert causes(decision) == {
         "spec.slotRef": 'Forbidden: slot "worker-01" cannot be claimed: the kill switch of schedule "office" is on'
     }
-
-
-def test_operator_claim_skips_schedule_window_check(make):
-    closed = ClosedSchedule("outside", None)
-    admission = ClaimValidator(
-        lambda ns, n: make.slot(n), lambda ns, n: (), lambda ns, n: closed, MANAGER, lambda: make.at(0)
-    )
-    assert admission(review(make.claim(call="Schedule"), user=MANAGER)).allowed

@@ -8,7 +8,6 @@ from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_autoscaler.runtime.webhook import AdmissionRequest
 from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator
 
-MANAGER = "system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler"
 OFFICE = {"daysOfWeek": ["mon-fri"], "hoursOfDay": ["9-17"]}
 SLOT_SPEC = {"slotRef": {"name": "worker-01"}, "schedule": OFFICE}
 CLUSTER_API_SPEC = {
@@ -27,11 +26,10 @@ def spec_with_schedule(**schedule):
     return {**SLOT_SPEC, "schedule": {**OFFICE, **schedule}}
 
 
-def review(make, body, old=None, *, user="alice", others=(), slot=True, subresource=""):
+def review(make, body, old=None, *, others=(), slot=True, subresource=""):
     admission = ScheduledMachineValidator(
         lambda namespace, name: make.slot(name) if slot else None,
         lambda namespace, name: [ScheduledMachine.from_json(other) for other in others],
-        MANAGER,
     )
     return admission(
         AdmissionRequest(
@@ -39,7 +37,7 @@ def review(make, body, old=None, *, user="alice", others=(), slot=True, subresou
             operation="UPDATE" if old else "CREATE",
             namespace="lab",
             name=body["metadata"]["name"],
-            user=user,
+            user="alice",
             subresource=subresource,
             object=body,
             old_object=old,
@@ -140,13 +138,12 @@ def test_existing_error_at_new_list_index_is_not_new(make):
 
 
 @pytest.mark.requirement("SCHEDULE-42")
-def test_deleting_object_operator_and_status_writes_skip_validation(make):
+def test_deleting_object_and_status_writes_skip_validation(make):
     wrong, deleting = (
         machine(spec_with_schedule(timezone="x")),
         {"deletionTimestamp": "2026-03-04T09:00:00Z", "finalizers": ["a"]},
     )
     assert review(make, machine(spec_with_schedule(timezone="x"), **deleting), machine()).allowed
-    assert review(make, wrong, machine(), user=MANAGER).allowed
     assert review(make, wrong, machine(), subresource="status").allowed
 
 

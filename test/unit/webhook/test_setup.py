@@ -53,7 +53,7 @@ class EmptyCacheManager:
 
 
 def judges(manager, namespace=None):
-    return build_handlers(manager, PodPolicy(), "manager", namespace)
+    return build_handlers(manager, PodPolicy(), namespace)
 
 
 @pytest.mark.requirement("CHANGE-13")

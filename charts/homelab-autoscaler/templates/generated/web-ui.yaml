@@ -43,6 +43,12 @@ rules:
       - tokenreviews
     verbs:
       - create
+  - apiGroups:
+      - authorization.k8s.io
+    resources:
+      - subjectaccessreviews
+    verbs:
+      - create
 {{- end }}
 {{- end }}
 {{- if .Values.webUI.enabled }}

@@ -1,6 +1,7 @@
 """The admission plugin that evaluates ValidatingAdmissionPolicies.
 
-Audit annotations are ignored. The `authorizer` variable, type checking and cost limits are not implemented.
+Audit annotations are ignored. Type checking and cost limits are not implemented. `authorizer` checks only the
+resource permissions of the request's user.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from kube_sandbox.apiserver.admission.matching import (
     matches_rules,
     matches_selectors,
 )
+from kube_sandbox.apiserver.auth.rbac import AuthorizationAttributes, Authorizer
 from kube_sandbox.apiserver.registry.selectors import label_selector_from_json
 from kube_sandbox.apiserver.schema import cel
 from kube_sandbox.apiserver.store import Key
@@ -70,7 +72,8 @@ class _ParametersError(Exception):
 class PolicyAdmission:
     """Evaluates the ValidatingAdmissionPolicies that match a request."""
 
-    def __init__(self, store: Store, registry: Registry) -> None:
+    def __init__(self, store: Store, registry: Registry, authorizer: Authorizer) -> None:
+        self._authorizer = authorizer
         self._store = store
         self._registry = registry
         self._policies: list[_Policy] | None = None
@@ -134,6 +137,11 @@ class PolicyAdmission:
             "oldObject": old,
             "request": build_admission_request(call, operation, options, name=name, dry_run=dry_run),
             "namespaceObject": self._namespace_object(call),
+            # Methods such as `authorizer.group(...)` add entries to this map.
+            "authorizer": {},
+            "check": lambda target, verb: {
+                "allowed": self._authorizer.is_allowed(call.user, AuthorizationAttributes(verb, **target))
+            },
         }
         denials = []
         for policy in self._bound_policies():

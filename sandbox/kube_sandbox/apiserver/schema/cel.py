@@ -82,7 +82,7 @@ def evaluate_with_extensions(expression: str, variables: JsonObject) -> Any:
     for name, function in FUNCTIONS.items():
         context.add_function(name, function)
     for name, value in variables.items():
-        context.add_variable(name, value)
+        (context.add_function if callable(value) else context.add_variable)(name, value)
     return compile_expression(expression).execute(context)
 
 

@@ -3,8 +3,8 @@
 Types that are opaque in kube-apiserver, such as quantities, are maps with one key here, for example
 `{"quantity": "1/2"}`. Expressions should only compare them or pass them to these functions.
 
-Not implemented: the authorizer, named formats, semantic versions, `format` verbs other than `%s` and `%d`, and optional
-field syntax (`a.?b`).
+Not implemented: named formats, semantic versions, `format` verbs other than `%s` and `%d`, and optional field syntax
+(`a.?b`).
 """
 
 from __future__ import annotations
@@ -126,7 +126,14 @@ def _contains_ip(value: Any, address: Any) -> bool:
     return ipaddress.ip_address(address[_IP] if isinstance(address, dict) else address) in _network(value)
 
 
+def _with_attribute(attribute: str) -> _Function:
+    return lambda target, value: {**target, attribute: value}
+
+
 FUNCTIONS: dict[str, _Function] = {
+    # The authorizer library. Its `check` depends on the request, so the caller passes it with the variables.
+    **{name: _with_attribute(name) for name in ("group", "resource", "subresource", "namespace", "name")},
+    "allowed": lambda decision: decision["allowed"],
     "find": _find,
     "findAll": _find_all,
     "format": _format,

@@ -17,7 +17,7 @@ def test_controllers_receive_manager_node_and_pod_names(monkeypatch):
 
     monkeypatch.setattr(run, "setup_controllers", assemble)
     monkeypatch.setattr(run, "cluster_config", lambda *_: ClientConfig.for_url("http://nowhere.invalid"))
-    for check in ("check_cluster", "check_free", "fetch_manager_user"):
+    for check in ("check_cluster", "check_free", "fetch_own_service_account"):
         monkeypatch.setattr(run, check, lambda *_: "")
     monkeypatch.setattr(run.CrdVersionChecker, "check", lambda _: None)
     monkeypatch.setattr(manager, "configure_logs", lambda *_: None)

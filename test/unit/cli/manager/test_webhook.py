@@ -2,11 +2,11 @@
 
 import pytest
 
-from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.cli.manager.webhook import WebhookFlags, fetch_manager_user, service_account_name
+from homelab_autoscaler.cli.errors import CommandError
+from homelab_autoscaler.cli.manager.webhook import WebhookFlags, fetch_own_service_account
 from homelab_autoscaler.install.permissions import CERTIFICATE_SECRETS
-from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError
-from homelab_autoscaler.webhook.identity import SelfSubjectReview
+from homelab_autoscaler.runtime import ForbiddenError
+from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
 
 GRPC = "homelab-autoscaler-grpc"
 
@@ -55,24 +55,11 @@ def test_policy_allows_other_values_unless_flags_restrict_them(make):
     assert "spec.startupPodSpec.volumes[0].secretName" not in violations
 
 
-def test_service_account_name_is_extracted_only_from_service_account_users():
-    assert (
-        service_account_name("system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler")
-        == "homelab-autoscaler"
-    )
-    assert service_account_name("alice") is None
+def test_own_service_account_is_known_only_for_service_account_users():
+    assert fetch_own_service_account(FakeReviewClient("system:serviceaccount:lab:operator")) == "operator"
+    assert fetch_own_service_account(FakeReviewClient("oidc:alice")) is None
 
 
-def test_webhook_fails_at_startup_on_kubernetes_older_than_1_28():
-    old = FakeReviewClient(KindNotServedError("the server could not find the requested resource"))
-    with pytest.raises(UsageError, match=r"--webhook-address: .* Upgrade to Kubernetes 1\.28 or later"):
-        fetch_manager_user(old, WebhookFlags(address=":9443"))
-    assert fetch_manager_user(old, WebhookFlags()) == ""
-
-
-def test_manager_identity_is_required_only_when_webhook_is_enabled():
-    forbidding = FakeReviewClient(ForbiddenError("no"))
+def test_operator_does_not_start_without_knowing_its_username():
     with pytest.raises(CommandError, match="cannot read the operator's username"):
-        fetch_manager_user(forbidding, WebhookFlags(address=":9443"))
-    assert fetch_manager_user(forbidding, WebhookFlags()) == ""
-    assert fetch_manager_user(FakeReviewClient("alice"), WebhookFlags(address=":9443")) == "alice"
+        fetch_own_service_account(FakeReviewClient(ForbiddenError("no")))

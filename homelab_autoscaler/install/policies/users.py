@@ -1,0 +1,277 @@
+"""The admission policies that keep users from gaining permissions through the operator.
+
+Some fields make the operator do more than their writer could, for example delete pods in all namespaces. RBAC cannot
+protect single fields, so these policies ask the API server's authorizer for a further permission. They apply in all
+namespaces. See docs/security/threat-model.md.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from homelab_api import names
+from homelab_api.fivespot import v1alpha1 as fivespot
+from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim, Reason, ReclaimSource
+from homelab_autoscaler.claim.sources import SOURCES
+from homelab_autoscaler.install.policies.builder import (
+    Policy,
+    changed_keys,
+    is_operator,
+    is_unchanged,
+    metadata_map,
+    or_default,
+    require,
+    resource_rule,
+)
+from homelab_autoscaler.install.roles import MANAGER
+from homelab_autoscaler.schedule.five_spot import FIVE_SPOT_LEASE
+from homelab_autoscaler.slot.job_identity import ENV_OPERATION, ENV_SLOT
+
+if TYPE_CHECKING:
+    from homelab_api.meta import JsonObject, ResourceInfo
+    from homelab_autoscaler.install.roles import InstallNamespaces
+
+_FORCE: Final = "force"
+"""A custom RBAC verb on claims and schedules. It allows skipping a drain and overriding the operator's records."""
+_RECLAIM: Final = "reclaim"
+"""A custom RBAC verb on NodeReclaims. It allows reclaiming and returning a machine."""
+
+_SCHEDULES: Final = fivespot.ScheduledMachine.resource
+_NAME: Final = "(object != null ? object : oldObject).metadata.name"
+"""The object's name. `request.name` is empty with `generateName` and when a collection is deleted."""
+
+
+def user_policies(install: InstallNamespaces) -> list[Policy]:
+    """Return the policies for the requests of all users except the operator."""
+    not_the_operator = {"not-the-manager": f"!({is_operator(install)})"}
+    return [
+        _claims_policy(not_the_operator),
+        _reclaims_policy(not_the_operator),
+        _schedules_policy(not_the_operator),
+        _jobs_policy(not_the_operator),
+        _five_spot_lease_policy(),
+    ]
+
+
+def _claims_policy(conditions: dict[str, str]) -> Policy:
+    claims = NodeClaim.resource
+    operator_only = [str(source.call) for source in SOURCES.values() if source.manager_only]
+    # The commands `claim` and `unclaim` write these annotations.
+    may_be_written = (
+        f"oldObject == null && key in {[names.ANNOTATION_REQUEST_ID, names.ANNOTATION_HANDOVER]} || "
+        f"key == '{names.ANNOTATION_END_REASON}' && key in variables.after && "
+        f"variables.after[key] == '{Reason.DELETED_BY_HAND}'"
+    )
+    needs_force = {
+        f"oldObject != null || object.spec.call == '{Call.MANUAL}'": f'a spec.call other than "{Call.MANUAL}"',
+        _keeps("spec.drainTimeout"): "spec.drainTimeout",
+        _keeps_finalizer(names.FINALIZER_MACHINE): f"the finalizer {names.FINALIZER_MACHINE}",
+        "!has(request.subResource) || request.subResource == ''": "the status",
+    }
+    hint = _grant_hint(_FORCE, claims, "admin")
+    return Policy(
+        name=f"{MANAGER}-claims",
+        rules=[resource_rule(claims.group, claims.plural, f"{claims.plural}/status")],
+        conditions=conditions,
+        variables={
+            "mayForce": _may(_FORCE, claims, _NAME),
+            **_changed_annotations(exempt=may_be_written),
+        },
+        validations=[
+            require(
+                f"oldObject != null || !(object.spec.call in {operator_only})",
+                f'only the operator can set spec.call to one of {", ".join(operator_only)}. Use "{Call.MANUAL}"',
+            ),
+            *(
+                require(f"{is_harmless} || variables.mayForce", f"you are not allowed to write {subject}. {hint}")
+                for is_harmless, subject in needs_force.items()
+            ),
+            _require_same_annotations(hint, unless="variables.mayForce"),
+        ],
+    )
+
+
+def _reclaims_policy(conditions: dict[str, str]) -> Policy:
+    reclaims, slots = NodeReclaim.resource, Node.resource
+    return Policy(
+        name=f"{MANAGER}-reclaims",
+        rules=[resource_rule(reclaims.group, reclaims.plural, operations=("CREATE", "UPDATE", "DELETE"))],
+        conditions=conditions,
+        variables={
+            "mayReclaim": _may(_RECLAIM, reclaims, _NAME),
+            # Deleting a slot ends its reclaim too. The garbage collector and the namespace controller pass this check.
+            "mayDeleteSlot": _may("delete", slots, _NAME),
+            **_changed_annotations(),
+        },
+        validations=[
+            require(
+                "variables.mayReclaim || oldObject != null && variables.mayDeleteSlot",
+                f"you are not allowed to reclaim or return this machine. {_grant_hint(_RECLAIM, reclaims, 'owner')}",
+            ),
+            require(
+                f"object == null || (oldObject == null ? object.spec.source == '{ReclaimSource.MANUAL}' "
+                f": {is_unchanged('spec.source')}) || variables.mayDeleteSlot",
+                f'only the operator can set spec.source. Omit it, or use "{ReclaimSource.MANUAL}"',
+            ),
+            _require_same_annotations("Remove it from your manifest", "object == null || variables.mayDeleteSlot"),
+        ],
+    )
+
+
+def _schedules_policy(conditions: dict[str, str]) -> Policy:
+    reclaims, slots, slot_name = NodeReclaim.resource, Node.resource, "object.spec.slotRef.name"
+    disabled_by = f"'{fivespot.ANNOTATION_RECLAIM_DISABLED}'"
+    was_enabled = (
+        f"{disabled_by} in variables.before && oldObject.spec.schedule.enabled && "
+        f"variables.before[{disabled_by}] == variables.after[{disabled_by}]"
+    )
+    reclaim_hint = _grant_hint(_RECLAIM, reclaims, "owner")
+    templates = ("clusterName", "bootstrapSpec", "infrastructureSpec", "machineTemplate", "nodeTaints")
+    created_kinds = {
+        "Cluster API Machines": _is_allowed("create", "'cluster.x-k8s.io'", "'machines'"),
+        **{f"the kind in spec.{field}": _may_create(field) for field in ("bootstrapSpec", "infrastructureSpec")},
+    }
+    return Policy(
+        name=f"{MANAGER}-schedules",
+        rules=[resource_rule(_SCHEDULES.group, _SCHEDULES.plural)],
+        conditions=conditions,
+        variables={
+            "before": metadata_map("oldObject", "annotations"),
+            "after": metadata_map("object", "annotations"),
+            "mayForce": _may(_FORCE, _SCHEDULES, _NAME),
+            # A slot author can set `killIfCommands` on the slot, and so already decides about its reclaims.
+            "mayReclaim": (
+                f"!has(object.spec.slotRef) || {_may(_RECLAIM, reclaims, slot_name)}"
+                f" || {_may('patch', slots, slot_name)}"
+            ),
+            "keepsTemplates": " && ".join(_keeps(f"spec.{field}") for field in templates),
+        },
+        validations=[
+            require(
+                "!object.spec.killSwitch || oldObject != null && oldObject.spec.killSwitch || variables.mayForce",
+                f"you are not allowed to turn on spec.killSwitch. {_grant_hint(_FORCE, _SCHEDULES, 'admin')}",
+            ),
+            require(
+                f"{_keeps('spec.killIfCommands')} || variables.mayReclaim",
+                f"you are not allowed to write spec.killIfCommands, which reclaims the machine. {reclaim_hint}",
+            ),
+            require(
+                f"!object.spec.schedule.enabled || !({disabled_by} in variables.after) || {was_enabled} || "
+                "variables.mayReclaim",
+                f"you are not allowed to enable this schedule, which returns the reclaimed machine. {reclaim_hint}",
+            ),
+            *(
+                require(
+                    f"has(object.spec.slotRef) || variables.keepsTemplates || {may_create}",
+                    f"you are not allowed to create {kind} in this namespace, so a ScheduledMachine cannot do that for "
+                    'you. Ask an administrator for the RBAC verb "create" on that resource',
+                )
+                for kind, may_create in created_kinds.items()
+            ),
+        ],
+    )
+
+
+def _jobs_policy(conditions: dict[str, str]) -> Policy:
+    """Return the policy for Jobs that `slot.job_identity` would take for the operator's."""
+    slots = Node.resource
+
+    def is_power_job(job: str) -> str:
+        labels, container = metadata_map(job, "labels"), f"{job}.spec.template.spec.containers[0]"
+        return (
+            f"'{names.LABEL_NODE}' in {labels} || '{names.LABEL_JOB_TYPE}' in {labels} && "
+            f"{or_default(f'{job}.metadata.ownerReferences', '[]')}.exists(owner, owner.kind == '{slots.kind}') || "
+            f"{or_default(f'{container}.env', '[]')}.exists(entry, entry.name in {[ENV_OPERATION, ENV_SLOT]})"
+        )
+
+    return Policy(
+        name=f"{MANAGER}-power-jobs",
+        rules=[resource_rule("batch", "jobs")],
+        conditions=conditions,
+        variables={"isPowerJob": f"{is_power_job('object')} || oldObject != null && ({is_power_job('oldObject')})"},
+        validations=[
+            require(
+                # A slot author already decides what these Jobs run. The garbage collector passes this check too.
+                f"!variables.isPowerJob || {_may('patch', slots)}",
+                f"only the operator can create or change a power Job. To run your own Job, remove the label "
+                f"{names.LABEL_NODE}, the variables {ENV_OPERATION} and {ENV_SLOT}, and owners of the kind Node",
+            )
+        ],
+    )
+
+
+def _five_spot_lease_policy() -> Policy:
+    """Return the policy for the Lease that pauses all schedules, from any namespace."""
+    may_manage_schedules = f"authorizer.group('{_SCHEDULES.group}').resource('{_SCHEDULES.plural}').check('patch')"
+    return Policy(
+        name=f"{MANAGER}-5spot-lease",
+        rules=[{**resource_rule("coordination.k8s.io", "leases"), "resourceNames": [FIVE_SPOT_LEASE]}],
+        validations=[
+            require(
+                f"{may_manage_schedules}.allowed()",
+                f"a Lease named {FIVE_SPOT_LEASE} pauses all ScheduledMachines, so it needs permission to patch them "
+                "in all namespaces. Use another name",
+            )
+        ],
+    )
+
+
+def _is_allowed(verb: str, group: str, resource: str, name: str = "") -> str:
+    """Return a CEL expression that checks a permission in the request's namespace. All arguments but `verb` are CEL.
+
+    The API server's cost limit allows two such checks in one expression.
+    """
+    named = f".name({name})" if name else ""
+    target = f"authorizer.group({group}).resource({resource}).namespace(request.namespace){named}"
+    return f"{target}.check('{verb}').allowed()"
+
+
+def _may(verb: str, resource: ResourceInfo, name: str = "") -> str:
+    return _is_allowed(verb, f"'{resource.group}'", f"'{resource.plural}'", name)
+
+
+def _may_create(field: str) -> str:
+    """Return a CEL expression that is true if the user may create the kind of an embedded object.
+
+    A policy cannot look up a kind's resource name. With an irregular plural, only a wildcard permission passes.
+    """
+    group, resource = f"object.spec.{field}.apiVersion.split('/')[0]", f"object.spec.{field}.kind.lowerAscii() + 's'"
+    return _is_allowed("create", group, resource)
+
+
+def _keeps(path: str) -> str:
+    """Return a CEL expression that is true unless the request sets, changes or removes an optional field."""
+    return f"(oldObject == null ? !has(object.{path}) : {is_unchanged(path)})"
+
+
+def _keeps_finalizer(finalizer: str) -> str:
+    def has_finalizer(obj: str) -> str:
+        return f"({obj} != null && has({obj}.metadata.finalizers) && '{finalizer}' in {obj}.metadata.finalizers)"
+
+    return f"{has_finalizer('object')} == {has_finalizer('oldObject')}"
+
+
+def _changed_annotations(exempt: str = "false") -> dict[str, str]:
+    """Return variables of which `changed` lists the project's annotations that the request sets, changes or removes.
+
+    Annotations are selected by prefix, so that new ones are protected too. `exempt` is a CEL condition on `key`.
+    """
+    domains = (names.GROUP, names.OPERATOR_DOMAIN, fivespot.GROUP)
+    is_ours = " || ".join(f"key.startsWith('{domain}/')" for domain in domains)
+    return {
+        "before": metadata_map("oldObject", "annotations"),
+        "after": metadata_map("object", "annotations"),
+        "changed": f"{changed_keys('variables.before', 'variables.after')}.filter(key, ({is_ours}) && !({exempt}))",
+    }
+
+
+def _require_same_annotations(fix: str, unless: str) -> JsonObject:
+    problem = "you are not allowed to write the annotation"
+    return {
+        **require(f"{unless} || size(variables.changed) == 0", f"{problem}s of the operator. {fix}"),
+        "messageExpression": f"'{problem} ' + variables.changed[0] + '. {fix}'",
+    }
+
+
+def _grant_hint(verb: str, resource: ResourceInfo, role: str) -> str:
+    return f'Grant the RBAC verb "{verb}" on "{resource.plural}", for example with the ClusterRole {MANAGER}-{role}'
