@@ -59,9 +59,8 @@ def test_overrides_need_the_force_verb(writer, admin, stored, word):
         request(admin)
     # The writer cannot undo the change, but can still edit the claim.
     undo = {section: dict.fromkeys(fields) for section, fields in change.items()}
-    assert (
-        writer.api.request("PATCH", f"{CLAIMS}/{stored}", body=undo, content_type=MergePatch.content_type).status == 403
-    )
+    with pytest.raises(ForbiddenError, match=word):
+        writer.client.patch(NodeClaim, stored, POOLS_NAMESPACE, MergePatch(undo))
     writer.api.patch(f"{CLAIMS}/{stored}", {"metadata": {"annotations": {"example.com/note": "mine"}}})
 
 
@@ -102,13 +101,15 @@ def test_writer_powers_only_the_named_machine_and_waits_for_the_drain(cluster, p
     with pytest.raises(ForbiddenError):
         writer.client.create_json(NodeClaim, claim_body("elsewhere", slot), "default")
 
-    pod = cluster.run_tenant_pod("claim-tenant", f"node-{slot}", protected=True)
-    assert "released" in cluster.command(writer, "unclaim", slot).output
+    tenant = cluster.tenant("claim-tenant")
+    pod = cluster.run_pod(tenant, f"node-{slot}", "protected")
+    cluster.forbid_evictions(tenant)
+    assert "released" in cluster.command(writer, "unclaim", slot)
     pool.until("the drain is blocked", lambda: "PodDisruptionBudget" in str(pool.slot(slot).status.conditions))
-    assert 'Grant the RBAC verb "force"' in cluster.command(writer, "unclaim", slot, "--force").output
+    assert 'Grant the RBAC verb "force"' in cluster.command(writer, "unclaim", slot, "--force")
     assert cluster.commands(slot) == ["on"]
 
     cluster.plane.client.delete(pod, {"gracePeriodSeconds": 0})
     pool.until("the machine is off", lambda: cluster.commands(slot) == ["on", "off"])
-    assert "created" in cluster.command(writer, "claim", other, "--for=1h").output
-    assert "released" in cluster.command(writer, "unclaim", other).output
+    assert "created" in cluster.command(writer, "claim", other, "--for=1h")
+    assert "released" in cluster.command(writer, "unclaim", other)

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import io
 import itertools
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 import yaml
 
+from homelab_autoscaler.cli.__main__ import main
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from installed.cluster import InstalledCluster
 
@@ -110,6 +112,32 @@ class SecuredCluster(InstalledCluster):
         """Return the identity of a node's kubelet."""
         name, groups = f"system:node:{node}", ("system:nodes",)
         return Actor(name, self.client_for(name, groups), self.plane.api(name, groups))
+
+    def command(self, actor: Actor, *arguments: str) -> str:
+        """Run `homelab-autoscaler` as the actor in the pools' namespace, and return its output and error messages."""
+        output = io.StringIO()
+        with contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
+            main([*arguments, f"--kubeconfig={self.kubeconfig_of(actor.name)}", f"--namespace={POOLS_NAMESPACE}"])
+        return output.getvalue()
+
+    def tenant(self, namespace: str) -> Actor:
+        """Create a namespace, and return a user of the same name who has the built-in `edit` role there."""
+        self.plane.client.create("/api/v1/namespaces", {"metadata": {"name": namespace}})
+        return self.actor(namespace, "edit", namespace=namespace)
+
+    def run_pod(self, tenant: Actor, node: str, name: str, metadata: JsonObject | None = None, **spec: object) -> str:
+        """Run a pod on a node in the tenant's namespace. Return its URL path once it is running."""
+        pods = f"/api/v1/namespaces/{tenant.name}/pods"
+        spec = {"nodeName": node, "containers": [{"name": "work", "image": "work"}], **spec}
+        tenant.api.create(pods, {"metadata": {"name": name, **(metadata or {})}, "spec": spec})
+        path = f"{pods}/{name}"
+        self.plane.eventually(lambda: tenant.api.get(path)["status"]["phase"] == "Running", f"{name} is running")
+        return path
+
+    def forbid_evictions(self, tenant: Actor) -> None:
+        """Create a PodDisruptionBudget for all of the tenant's pods."""
+        budget = {"metadata": {"name": "all"}, "spec": {"minAvailable": "100%", "selector": {}}}
+        tenant.api.create(f"/apis/policy/v1/namespaces/{tenant.name}/poddisruptionbudgets", budget)
 
     def _bind(self, user: str, role: str, namespace: str) -> None:
         admin = self.plane.client

@@ -1,0 +1,139 @@
+"""A user who can only write ScheduledMachines."""
+
+import pytest
+from capi.backend_harness import scheduled_machine_body
+from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
+
+from homelab_api import names
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, GROUP, ScheduledMachine
+from homelab_autoscaler.install.roles import POOLS_NAMESPACE
+from homelab_autoscaler.runtime import ForbiddenError, MergePatch
+
+pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
+
+WRITE = {"apiGroups": [GROUP], "resources": ["scheduledmachines"], "verbs": ["create", "patch", "delete"]}
+CREATED_KINDS = {
+    "Cluster API Machines": ("cluster.x-k8s.io", "machines"),
+    "spec.bootstrapSpec": ("bootstrap.cluster.x-k8s.io", "simulatedbootstraps"),
+    "spec.infrastructureSpec": ("infrastructure.cluster.x-k8s.io", "simulatedchassiss"),
+}
+
+
+def create(actor, name, schedule=ALWAYS_CLOSED, annotations=None, **spec):
+    metadata = {"name": name, "annotations": annotations}
+    body = {"metadata": metadata, "spec": {"slotRef": {"name": name}, "schedule": schedule, **spec}}
+    actor.client.create_json(ScheduledMachine, body, POOLS_NAMESPACE)
+
+
+def change(actor, name, **spec):
+    actor.client.patch(ScheduledMachine, name, POOLS_NAMESPACE, MergePatch({"spec": spec}))
+
+
+@pytest.fixture(scope="module")
+def writer(cluster):
+    return cluster.actor("schedule-writer", rules=[WRITE])
+
+
+@pytest.fixture(scope="module")
+def admin(cluster):
+    return cluster.actor("schedule-admin", "homelab-autoscaler-admin")
+
+
+@pytest.fixture(scope="module")
+def owner(cluster):
+    return cluster.actor("schedule-owner", "homelab-autoscaler-owner", rules=[WRITE])
+
+
+@pytest.mark.requirement("SEC-521")
+@pytest.mark.usefixtures("webhook_down")
+def test_kill_switch_needs_the_force_verb(writer, admin):
+    with pytest.raises(ForbiddenError, match=r'spec\.killSwitch.*verb "force"'):
+        create(writer, "killed", killSwitch=True)
+    create(writer, "killed")
+    with pytest.raises(ForbiddenError, match=r"spec\.killSwitch"):
+        change(writer, "killed", killSwitch=True)
+    change(admin, "killed", killSwitch=True)
+    change(writer, "killed", nodeDrainTimeout="1m")
+    writer.client.delete(ScheduledMachine, "killed", POOLS_NAMESPACE)
+
+
+@pytest.mark.requirement("SEC-522")
+@pytest.mark.usefixtures("webhook_down")
+def test_process_patterns_need_the_reclaim_verb(writer, owner, admin):
+    denial = r'spec\.killIfCommands.*verb "reclaim"'
+    with pytest.raises(ForbiddenError, match=denial):
+        create(writer, "watched", killIfCommands=["systemd"])
+    create(owner, "watched", killIfCommands=["steam"])
+    for patterns in (["systemd"], None):
+        with pytest.raises(ForbiddenError, match=denial):
+            change(writer, "watched", killIfCommands=patterns)
+    change(writer, "watched", nodeDrainTimeout="1m")
+    change(admin, "watched", killIfCommands=None)
+    writer.client.delete(ScheduledMachine, "watched", POOLS_NAMESPACE)
+
+
+@pytest.mark.requirement("SEC-522")
+@pytest.mark.usefixtures("webhook_down")
+def test_returning_a_machine_through_its_schedule_needs_the_reclaim_verb(writer, owner):
+    disabled_by_reclaim = {ANNOTATION_RECLAIM_DISABLED: "request"}
+    with pytest.raises(ForbiddenError, match="returns the reclaimed machine"):
+        create(writer, "reclaimed", annotations=disabled_by_reclaim)
+    create(writer, "reclaimed", {**ALWAYS_CLOSED, "enabled": False}, disabled_by_reclaim)
+    for enabled in (True, None):
+        with pytest.raises(ForbiddenError, match="returns the reclaimed machine"):
+            change(writer, "reclaimed", schedule={"enabled": enabled})
+    change(owner, "reclaimed", schedule={"enabled": True})
+    change(writer, "reclaimed", nodeDrainTimeout="1m")
+    with pytest.raises(ForbiddenError, match="returns the reclaimed machine"):
+        patch = MergePatch({"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED: "next-request"}}})
+        writer.client.patch(ScheduledMachine, "reclaimed", POOLS_NAMESPACE, patch)
+    writer.client.delete(ScheduledMachine, "reclaimed", POOLS_NAMESPACE)
+
+
+@pytest.mark.requirement("SEC-523")
+@pytest.mark.usefixtures("webhook_down")
+def test_cluster_api_schedule_needs_permission_to_create_its_objects(cluster, writer):
+    def user(name, kinds):
+        rules = [{"apiGroups": [group], "resources": [resource], "verbs": ["create"]} for group, resource in kinds]
+        return cluster.actor(name, rules=[WRITE, *rules])
+
+    body = scheduled_machine_body("capi", "v1beta2")
+    body["metadata"]["namespace"] = POOLS_NAMESPACE
+    for subject, missing in CREATED_KINDS.items():
+        lacking = user(f"without-{missing[1]}", set(CREATED_KINDS.values()) - {missing})
+        with pytest.raises(ForbiddenError, match=f"not allowed to create .*{subject}"):
+            lacking.client.create_json(ScheduledMachine, body, POOLS_NAMESPACE)
+    author = user("capi-author", CREATED_KINDS.values())
+    author.client.create_json(ScheduledMachine, body, POOLS_NAMESPACE)
+    with pytest.raises(ForbiddenError, match=r"spec\.infrastructureSpec"):
+        change(author, "capi", infrastructureSpec={"kind": "RemoteMachine"})
+    for spec in (
+        {"bootstrapSpec": {"spec": {"files": [{"contentFrom": {"secret": {"name": "bmc"}}}]}}},
+        {"nodeTaints": [{"key": "mine", "effect": "NoExecute"}]},
+        {"machineTemplate": {"labels": {"mine": "true"}}},
+        {"clusterName": "other"},
+    ):
+        with pytest.raises(ForbiddenError, match="not allowed to create"):
+            change(writer, "capi", **spec)
+    change(writer, "capi", schedule={"hoursOfDay": ["9-17"]})
+    writer.client.delete(ScheduledMachine, "capi", POOLS_NAMESPACE)
+
+
+@pytest.mark.slow
+@pytest.mark.requirement("SEC-524")
+@pytest.mark.usefixtures("operator")
+def test_writer_schedules_a_machine_but_cannot_end_a_manual_reclaim(cluster, pool, writer, owner):
+    slot = cluster.add_machine(pool, "scheduled")
+    create(writer, slot, ALWAYS_OPEN, gracefulShutdownTimeout="0s")
+    pool.until("the node is ready", lambda: pool.is_node_ready(f"node-{slot}"))
+    assert "reclaimed" in cluster.command(owner, "reclaim", slot, "--yes", "--wait")
+
+    # A new schedule has no record of the reclaim.
+    writer.client.delete(ScheduledMachine, slot, POOLS_NAMESPACE)
+    pool.until("it is gone", lambda: slot not in {m.name for m in pool.client.list(ScheduledMachine).items})
+    create(writer, slot, ALWAYS_OPEN)
+    pool.until("it has a phase", lambda: pool.client.get(ScheduledMachine, slot, POOLS_NAMESPACE).status.phase)
+    assert names.TAINT_RECLAIMED in {taint.key for taint in pool.node(f"node-{slot}").spec.taints}
+    assert not [claim for claim in pool.claims() if claim.slot_name == slot and claim.active]
+    assert cluster.commands(slot) == ["on"]
+    assert "returned" in cluster.command(owner, "return", slot)
