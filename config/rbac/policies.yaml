@@ -1148,16 +1148,6 @@ spec:
   - name: not-the-manager
     expression: '!(request.userInfo.username == ''system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler'')'
   variables:
-  - name: before
-    expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
-  - name: after
-    expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
-  - name: mayForce
-    expression: 'authorizer.group(''5spot.finos.org'').resource(''scheduledmachines'').namespace(request.namespace).name((object
-      != null ? object : oldObject).metadata.name).check(''force'').allowed()'
-  - name: mayReclaim
-    expression: '!has(object.spec.slotRef) || authorizer.group(''infra.homecluster.dev'').resource(''nodereclaims'').namespace(request.namespace).name(object.spec.slotRef.name).check(''reclaim'').allowed()
-      || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name(object.spec.slotRef.name).check(''patch'').allowed()'
   - name: keepsTemplates
     expression: '(oldObject == null ? !has(object.spec.clusterName) : has(object.spec.clusterName) == has(oldObject.spec.clusterName)
       && (!has(object.spec.clusterName) || object.spec.clusterName == oldObject.spec.clusterName)) && (oldObject
@@ -1170,20 +1160,10 @@ spec:
       (oldObject == null ? !has(object.spec.nodeTaints) : has(object.spec.nodeTaints) == has(oldObject.spec.nodeTaints)
       && (!has(object.spec.nodeTaints) || object.spec.nodeTaints == oldObject.spec.nodeTaints))'
   validations:
-  - expression: '!object.spec.killSwitch || oldObject != null && oldObject.spec.killSwitch || variables.mayForce'
+  - expression: '!object.spec.killSwitch || oldObject != null && oldObject.spec.killSwitch || authorizer.group(''5spot.finos.org'').resource(''scheduledmachines'').namespace(request.namespace).name((object
+      != null ? object : oldObject).metadata.name).check(''force'').allowed()'
     message: you are not allowed to turn on spec.killSwitch. Grant the RBAC verb "force" on "scheduledmachines",
       for example with the ClusterRole homelab-autoscaler-admin
-    reason: Forbidden
-  - expression: '(oldObject == null ? !has(object.spec.killIfCommands) : has(object.spec.killIfCommands) == has(oldObject.spec.killIfCommands)
-      && (!has(object.spec.killIfCommands) || object.spec.killIfCommands == oldObject.spec.killIfCommands)) || variables.mayReclaim'
-    message: you are not allowed to write spec.killIfCommands, which reclaims the machine. Grant the RBAC verb "reclaim"
-      on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner
-    reason: Forbidden
-  - expression: '!object.spec.schedule.enabled || !(''5spot.finos.org/reclaim-disabled'' in variables.after) ||
-      ''5spot.finos.org/reclaim-disabled'' in variables.before && oldObject.spec.schedule.enabled && variables.before[''5spot.finos.org/reclaim-disabled'']
-      == variables.after[''5spot.finos.org/reclaim-disabled''] || variables.mayReclaim'
-    message: you are not allowed to enable this schedule, which returns the reclaimed machine. Grant the RBAC verb
-      "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner
     reason: Forbidden
   - expression: has(object.spec.slotRef) || variables.keepsTemplates || authorizer.group('cluster.x-k8s.io').resource('machines').namespace(request.namespace).check('create').allowed()
     message: you are not allowed to create Cluster API Machines in this namespace, so a ScheduledMachine cannot
@@ -1208,6 +1188,74 @@ metadata:
     app.kubernetes.io/name: homelab-autoscaler
 spec:
   policyName: homelab-autoscaler-schedules
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: homelab-autoscaler-schedule-reclaims
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups:
+      - 5spot.finos.org
+      apiVersions:
+      - '*'
+      operations:
+      - CREATE
+      - UPDATE
+      - DELETE
+      resources:
+      - scheduledmachines
+      scope: '*'
+  matchConditions:
+  - name: not-the-manager
+    expression: '!(request.userInfo.username == ''system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler'')'
+  - name: has-a-slot
+    expression: 'has((object != null ? object : oldObject).spec.slotRef)'
+  variables:
+  - name: mayReclaim
+    expression: 'authorizer.group(''infra.homecluster.dev'').resource(''nodereclaims'').namespace(request.namespace).name((object
+      != null ? object : oldObject).spec.slotRef.name).check(''reclaim'').allowed() || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object
+      != null ? object : oldObject).spec.slotRef.name).check(''delete'').allowed()'
+  validations:
+  - expression: '(object != null && has(object.spec.killIfCommands) ? object.spec.killIfCommands : []) == (oldObject
+      != null && has(oldObject.spec.killIfCommands) ? oldObject.spec.killIfCommands : []) || variables.mayReclaim'
+    message: you are not allowed to set or remove spec.killIfCommands, which reclaims the machine. Grant the RBAC
+      verb "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner
+    reason: Forbidden
+  - expression: 'object == null || size((object != null && has(object.spec.killIfCommands) ? object.spec.killIfCommands
+      : [])) == 0 || (oldObject == null ? !has(object.metadata.ownerReferences) : has(object.metadata.ownerReferences)
+      == has(oldObject.metadata.ownerReferences) && (!has(object.metadata.ownerReferences) || object.metadata.ownerReferences
+      == oldObject.metadata.ownerReferences)) || variables.mayReclaim'
+    message: you are not allowed to change the owners of a schedule that has spec.killIfCommands. Grant the RBAC
+      verb "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner
+    reason: Forbidden
+  - expression: '(''5spot.finos.org/reclaim-disabled'' in (object != null && has(object.metadata.annotations) ?
+      object.metadata.annotations : {}) && object.spec.schedule.enabled ? (object != null && has(object.metadata.annotations)
+      ? object.metadata.annotations : {})[''5spot.finos.org/reclaim-disabled''] : '''') in ['''', (''5spot.finos.org/reclaim-disabled''
+      in (oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {}) && oldObject.spec.schedule.enabled
+      ? (oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})[''5spot.finos.org/reclaim-disabled'']
+      : '''')] || variables.mayReclaim'
+    message: you are not allowed to enable this schedule, which returns the reclaimed machine. Grant the RBAC verb
+      "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: homelab-autoscaler-schedule-reclaims
+  labels:
+    app.kubernetes.io/name: homelab-autoscaler
+spec:
+  policyName: homelab-autoscaler-schedule-reclaims
   validationActions:
   - Deny
 ---

@@ -68,6 +68,12 @@ def test_process_patterns_need_the_reclaim_verb(writer, owner, admin):
         with pytest.raises(ForbiddenError, match=denial):
             change(writer, "watched", killIfCommands=patterns)
     change(writer, "watched", nodeDrainTimeout="1m")
+    with pytest.raises(ForbiddenError, match=denial):
+        writer.client.delete(ScheduledMachine, "watched", POOLS_NAMESPACE)
+    with pytest.raises(ForbiddenError, match=denial):
+        owners = [{"apiVersion": "v1", "kind": "ConfigMap", "name": "gone", "uid": "gone"}]
+        patch = MergePatch({"metadata": {"ownerReferences": owners}})
+        writer.client.patch(ScheduledMachine, "watched", POOLS_NAMESPACE, patch)
     change(admin, "watched", killIfCommands=None)
     writer.client.delete(ScheduledMachine, "watched", POOLS_NAMESPACE)
 
@@ -122,7 +128,8 @@ def test_cluster_api_schedule_needs_permission_to_create_its_objects(cluster, wr
 @pytest.mark.slow
 @pytest.mark.requirement("SEC-524")
 @pytest.mark.usefixtures("operator")
-def test_writer_schedules_a_machine_but_cannot_end_a_manual_reclaim(cluster, pool, writer, owner):
+def test_writer_schedules_a_machine_but_cannot_end_a_manual_reclaim(cluster, pool, writer):
+    owner = cluster.actor("only-owner", "homelab-autoscaler-owner")
     slot = cluster.add_machine(pool, "scheduled")
     create(writer, slot, ALWAYS_OPEN, gracefulShutdownTimeout="0s")
     pool.until("the node is ready", lambda: pool.is_node_ready(f"node-{slot}"))
@@ -136,4 +143,4 @@ def test_writer_schedules_a_machine_but_cannot_end_a_manual_reclaim(cluster, poo
     assert names.TAINT_RECLAIMED in {taint.key for taint in pool.node(f"node-{slot}").spec.taints}
     assert not [claim for claim in pool.claims() if claim.slot_name == slot and claim.active]
     assert cluster.commands(slot) == ["on"]
-    assert "returned" in cluster.command(owner, "return", slot)
+    assert "returned" in cluster.command(owner, "return", slot, "--keep-disabled")

@@ -37,7 +37,7 @@ from homelab_autoscaler.cli.lookup import (
     unreconciled_slots_warning,
 )
 from homelab_autoscaler.cli.wait import Goal, TimeoutOption, apply_to_each, machine_goal, wait_seconds
-from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
+from homelab_autoscaler.lifecycle.shutdown.eviction import needs_ejection
 from homelab_autoscaler.lifecycle.snapshot import recorded_node_name
 from homelab_autoscaler.runtime import AlreadyExistsError, ForbiddenError, MergePatch, NotFoundError
 
@@ -128,7 +128,7 @@ def _describe_pods_to_delete(client: Client, target: Node | ScheduledMachine) ->
             f"Reclaiming {target.name} deletes its pods immediately, ignoring PodDisruptionBudgets. You do not have "
             "permission to list them."
         )
-    lines = sorted(f"  {pod.namespace}/{pod.name}" for pod in pods if needs_eviction(pod))
+    lines = sorted(f"  {pod.namespace}/{pod.name}" for pod in pods if needs_ejection(pod))
     if not lines:
         return f"{target.name} has no pods to delete."
     return "\n".join(

@@ -37,7 +37,9 @@ _RECLAIM: Final = "reclaim"
 """A custom RBAC verb on NodeReclaims. It allows reclaiming and returning a machine."""
 
 _SCHEDULES: Final = fivespot.ScheduledMachine.resource
-_NAME: Final = "(object != null ? object : oldObject).metadata.name"
+_ALL_WRITES: Final = ("CREATE", "UPDATE", "DELETE")
+_EITHER: Final = "(object != null ? object : oldObject)"
+_NAME: Final = f"{_EITHER}.metadata.name"
 """The object's name. `request.name` is empty with `generateName` and when a collection is deleted."""
 
 
@@ -48,6 +50,7 @@ def user_policies(install: InstallNamespaces) -> list[Policy]:
         _claims_policy(not_the_operator),
         _reclaims_policy(not_the_operator),
         _schedules_policy(not_the_operator),
+        _schedule_reclaims_policy(not_the_operator),
         _jobs_policy(not_the_operator),
         _five_spot_lease_policy(),
     ]
@@ -92,15 +95,14 @@ def _claims_policy(conditions: dict[str, str]) -> Policy:
 
 
 def _reclaims_policy(conditions: dict[str, str]) -> Policy:
-    reclaims, slots = NodeReclaim.resource, Node.resource
+    reclaims = NodeReclaim.resource
     return Policy(
         name=f"{MANAGER}-reclaims",
-        rules=[resource_rule(reclaims.group, reclaims.plural, operations=("CREATE", "UPDATE", "DELETE"))],
+        rules=[resource_rule(reclaims.group, reclaims.plural, operations=_ALL_WRITES)],
         conditions=conditions,
         variables={
             "mayReclaim": _may(_RECLAIM, reclaims, _NAME),
-            # Deleting a slot ends its reclaim too. The garbage collector and the namespace controller pass this check.
-            "mayDeleteSlot": _may("delete", slots, _NAME),
+            "mayDeleteSlot": _may_delete_slot(_NAME),
             **_changed_annotations(),
         },
         validations=[
@@ -119,13 +121,6 @@ def _reclaims_policy(conditions: dict[str, str]) -> Policy:
 
 
 def _schedules_policy(conditions: dict[str, str]) -> Policy:
-    reclaims, slots, slot_name = NodeReclaim.resource, Node.resource, "object.spec.slotRef.name"
-    disabled_by = f"'{fivespot.ANNOTATION_RECLAIM_DISABLED}'"
-    was_enabled = (
-        f"{disabled_by} in variables.before && oldObject.spec.schedule.enabled && "
-        f"variables.before[{disabled_by}] == variables.after[{disabled_by}]"
-    )
-    reclaim_hint = _grant_hint(_RECLAIM, reclaims, "owner")
     templates = ("clusterName", "bootstrapSpec", "infrastructureSpec", "machineTemplate", "nodeTaints")
     created_kinds = {
         "Cluster API Machines": _is_allowed("create", "'cluster.x-k8s.io'", "'machines'"),
@@ -135,30 +130,12 @@ def _schedules_policy(conditions: dict[str, str]) -> Policy:
         name=f"{MANAGER}-schedules",
         rules=[resource_rule(_SCHEDULES.group, _SCHEDULES.plural)],
         conditions=conditions,
-        variables={
-            "before": metadata_map("oldObject", "annotations"),
-            "after": metadata_map("object", "annotations"),
-            "mayForce": _may(_FORCE, _SCHEDULES, _NAME),
-            # A slot author can set `killIfCommands` on the slot, and so already decides about its reclaims.
-            "mayReclaim": (
-                f"!has(object.spec.slotRef) || {_may(_RECLAIM, reclaims, slot_name)}"
-                f" || {_may('patch', slots, slot_name)}"
-            ),
-            "keepsTemplates": " && ".join(_keeps(f"spec.{field}") for field in templates),
-        },
+        variables={"keepsTemplates": " && ".join(_keeps(f"spec.{field}") for field in templates)},
         validations=[
             require(
-                "!object.spec.killSwitch || oldObject != null && oldObject.spec.killSwitch || variables.mayForce",
+                "!object.spec.killSwitch || oldObject != null && oldObject.spec.killSwitch || "
+                f"{_may(_FORCE, _SCHEDULES, _NAME)}",
                 f"you are not allowed to turn on spec.killSwitch. {_grant_hint(_FORCE, _SCHEDULES, 'admin')}",
-            ),
-            require(
-                f"{_keeps('spec.killIfCommands')} || variables.mayReclaim",
-                f"you are not allowed to write spec.killIfCommands, which reclaims the machine. {reclaim_hint}",
-            ),
-            require(
-                f"!object.spec.schedule.enabled || !({disabled_by} in variables.after) || {was_enabled} || "
-                "variables.mayReclaim",
-                f"you are not allowed to enable this schedule, which returns the reclaimed machine. {reclaim_hint}",
             ),
             *(
                 require(
@@ -167,6 +144,42 @@ def _schedules_policy(conditions: dict[str, str]) -> Policy:
                     'you. Ask an administrator for the RBAC verb "create" on that resource',
                 )
                 for kind, may_create in created_kinds.items()
+            ),
+        ],
+    )
+
+
+def _schedule_reclaims_policy(conditions: dict[str, str]) -> Policy:
+    """Return the policy for the parts of a slot's schedule that reclaim or return the machine."""
+    reclaims, slot_name = NodeReclaim.resource, f"{_EITHER}.spec.slotRef.name"
+    hint = _grant_hint(_RECLAIM, reclaims, "owner")
+
+    def patterns(obj: str) -> str:
+        return f"({obj} != null && has({obj}.spec.killIfCommands) ? {obj}.spec.killIfCommands : [])"
+
+    def reclaim_to_end(obj: str) -> str:
+        annotations, key = metadata_map(obj, "annotations"), f"'{fivespot.ANNOTATION_RECLAIM_DISABLED}'"
+        return f"({key} in {annotations} && {obj}.spec.schedule.enabled ? {annotations}[{key}] : '')"
+
+    return Policy(
+        name=f"{MANAGER}-schedule-reclaims",
+        rules=[resource_rule(_SCHEDULES.group, _SCHEDULES.plural, operations=_ALL_WRITES)],
+        conditions={**conditions, "has-a-slot": f"has({_EITHER}.spec.slotRef)"},
+        variables={"mayReclaim": f"{_may(_RECLAIM, reclaims, slot_name)} || {_may_delete_slot(slot_name)}"},
+        validations=[
+            require(
+                f"{patterns('object')} == {patterns('oldObject')} || variables.mayReclaim",
+                f"you are not allowed to set or remove spec.killIfCommands, which reclaims the machine. {hint}",
+            ),
+            require(
+                # With an owner that does not exist, the garbage collector would delete the schedule.
+                f"object == null || size({patterns('object')}) == 0 || {_keeps('metadata.ownerReferences')} || "
+                "variables.mayReclaim",
+                f"you are not allowed to change the owners of a schedule that has spec.killIfCommands. {hint}",
+            ),
+            require(
+                f"{reclaim_to_end('object')} in ['', {reclaim_to_end('oldObject')}] || variables.mayReclaim",
+                f"you are not allowed to enable this schedule, which returns the reclaimed machine. {hint}",
             ),
         ],
     )
@@ -228,6 +241,14 @@ def _is_allowed(verb: str, group: str, resource: str, name: str = "") -> str:
 
 def _may(verb: str, resource: ResourceInfo, name: str = "") -> str:
     return _is_allowed(verb, f"'{resource.group}'", f"'{resource.plural}'", name)
+
+
+def _may_delete_slot(name: str) -> str:
+    """Return a CEL expression that is true for users who can end a reclaim anyway, by deleting its slot.
+
+    These include the garbage collector and the namespace controller, whatever their usernames are.
+    """
+    return _may("delete", Node.resource, name)
 
 
 def _may_create(field: str) -> str:

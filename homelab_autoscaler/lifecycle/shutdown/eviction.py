@@ -73,6 +73,16 @@ def needs_eviction(pod: Pod) -> bool:
     return owner is None or owner.kind != "DaemonSet"
 
 
+def needs_ejection(pod: Pod) -> bool:
+    """Return whether a reclaim has to remove this pod. Unlike a drain, it spares only built-in DaemonSets.
+
+    A pod's author can name any owner, and the garbage collector verifies only owners of a kind that it knows.
+    """
+    owner = pod.metadata.controller_owner()
+    has_unverified_owner = owner is not None and owner.kind == "DaemonSet" and owner.api_version != "apps/v1"
+    return needs_eviction(pod) or (has_unverified_owner and not pod.ended)
+
+
 def is_overdue(pod: Pod, now: datetime) -> bool:
     """Return whether the pod is still terminating well after its grace period, so that it may never disappear."""
     grace_ends_at = pod.metadata.deletion_timestamp
@@ -100,10 +110,10 @@ class PodEvictor:
         self._clock = clock
         self._step_seconds = step_seconds
 
-    def remaining_pods(self, node_name: str) -> list[Pod]:
-        """List the pods that a drain still has to remove, uncached."""
+    def remaining_pods(self, node_name: str, must_go: Callable[[Pod], bool] = needs_eviction) -> list[Pod]:
+        """List the pods that still have to be removed, by default in a drain. The list is uncached."""
         pods = self._client.list(Pod, field_selector=f"spec.nodeName={node_name}").items
-        return sorted((pod for pod in pods if needs_eviction(pod)), key=lambda pod: (pod.namespace, pod.name))
+        return sorted(filter(must_go, pods), key=lambda pod: (pod.namespace, pod.name))
 
     def is_empty(self, node_name: str) -> bool:
         """Return whether a drain has no pod to remove. False if the pods cannot be listed."""
@@ -149,13 +159,13 @@ class PodEvictor:
 
         Args:
             node: The Node, already cordoned.
-            keep: Selects pods to keep, in addition to those that every drain skips.
+            keep: Selects pods to keep, in addition to those that every reclaim skips.
             force_after: How long a pod may remain after its grace period has ended.
 
         Returns:
             The `namespace/name` of every pod that still existed, including terminating ones.
         """
-        remaining = [pod for pod in self.remaining_pods(node.name) if not keep(pod)]
+        remaining = [pod for pod in self.remaining_pods(node.name, needs_ejection) if not keep(pod)]
         ready = node.condition("Ready")
         may_force = ready is not None and ready.status == "True"
         now = self._clock.now()

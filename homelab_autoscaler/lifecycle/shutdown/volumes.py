@@ -7,7 +7,9 @@ stopped. The Node is kept that long, because the VolumeAttachments refer to it.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+import re
+from itertools import islice
+from typing import TYPE_CHECKING, Final
 
 import structlog
 
@@ -22,6 +24,11 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Client
 
 log = structlog.get_logger(__name__)
+
+_PVC_NAME: Final = re.compile(r"[a-z0-9][-.a-z0-9]{0,252}")
+"""The API server accepts any text as a pod's `claimName`, even one that cannot be part of a URL."""
+_MAX_PVC_READS: Final = 100
+"""A pod can name thousands of PVCs. The volumes of those that are not read are awaited until the wait times out."""
 
 
 class VolumeReader:
@@ -58,12 +65,12 @@ class VolumeReader:
 
     def _volumes_of(self, pods: Iterable[Pod]) -> Iterable[str]:
         """Yield the names of the pods' PersistentVolumes. Skip a PVC that is missing or may not be read."""
-        for pod in pods:
-            for name in pod.pvc_names:
-                try:
-                    yield self._client.get(PersistentVolumeClaim, name, pod.namespace).spec.volume_name
-                except NotFoundError:
-                    continue
-                except ApiError as error:
-                    if not error.refused:
-                        raise
+        claims = ((pod.namespace, name) for pod in pods for name in pod.pvc_names if _PVC_NAME.fullmatch(name))
+        for namespace, name in islice(claims, _MAX_PVC_READS):
+            try:
+                yield self._client.get(PersistentVolumeClaim, name, namespace).spec.volume_name
+            except NotFoundError:
+                continue
+            except ApiError as error:
+                if not error.refused:
+                    raise

@@ -47,6 +47,7 @@ def operator(installed):
     return installed.client_for(MANAGER_USER)
 
 
+@pytest.mark.requirement("SEC-514")
 @pytest.mark.parametrize("user", ["author", "administrator"])
 def test_only_operator_can_set_or_change_annotations(installed, operator, user_client, user):
     client = user_client if user == "author" else installed.client
