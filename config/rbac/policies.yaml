@@ -1006,11 +1006,11 @@ spec:
   - name: after
     expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
   - name: changed
-    expression: (variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key])
-      + variables.before.filter(key, !(key in variables.after))).filter(key, (key.startsWith('infra.homecluster.dev/')
-      || key.startsWith('homelab-autoscaler.dev/') || key.startsWith('5spot.finos.org/')) && !(oldObject == null
-      && key in ['infra.homecluster.dev/request-id', 'infra.homecluster.dev/handover-from'] || key == 'infra.homecluster.dev/end-reason'
-      && key in variables.after && variables.after[key] == 'DeletedByHand'))
+    expression: '(variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before)
+      || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).filter(key,
+      (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''homelab-autoscaler.dev/'') || key.startsWith(''5spot.finos.org/''))
+      && !(oldObject == null && key in [''infra.homecluster.dev/request-id'', ''infra.homecluster.dev/handover-from'']
+      || key == ''infra.homecluster.dev/end-reason'' && key in variables.after && variables.after[key] == ''DeletedByHand''))'
   validations:
   - expression: oldObject != null || !(object.spec.call in ['Schedule', 'Adopt', 'ManualPowerOn'])
     message: only the operator can set spec.call to one of Schedule, Adopt, ManualPowerOn. Use "Manual"
@@ -1091,9 +1091,10 @@ spec:
   - name: after
     expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
   - name: changed
-    expression: (variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key])
-      + variables.before.filter(key, !(key in variables.after))).filter(key, (key.startsWith('infra.homecluster.dev/')
-      || key.startsWith('homelab-autoscaler.dev/') || key.startsWith('5spot.finos.org/')) && !(false))
+    expression: '(variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before)
+      || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).filter(key,
+      (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''homelab-autoscaler.dev/'') || key.startsWith(''5spot.finos.org/''))
+      && !(false))'
   validations:
   - expression: variables.mayReclaim || oldObject != null && variables.mayDeleteSlot
     message: you are not allowed to reclaim or return this machine. Grant the RBAC verb "reclaim" on "nodereclaims",
@@ -1225,6 +1226,14 @@ spec:
     expression: 'authorizer.group(''infra.homecluster.dev'').resource(''nodereclaims'').namespace(request.namespace).name((object
       != null ? object : oldObject).spec.slotRef.name).check(''reclaim'').allowed() || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object
       != null ? object : oldObject).spec.slotRef.name).check(''delete'').allowed()'
+  - name: ends
+    expression: '(''5spot.finos.org/reclaim-disabled'' in (object != null && has(object.metadata.annotations) ?
+      object.metadata.annotations : {}) && object.spec.schedule.enabled ? (object != null && has(object.metadata.annotations)
+      ? object.metadata.annotations : {})[''5spot.finos.org/reclaim-disabled''] : '''')'
+  - name: endedBefore
+    expression: '(''5spot.finos.org/reclaim-disabled'' in (oldObject != null && has(oldObject.metadata.annotations)
+      ? oldObject.metadata.annotations : {}) && oldObject.spec.schedule.enabled ? (oldObject != null && has(oldObject.metadata.annotations)
+      ? oldObject.metadata.annotations : {})[''5spot.finos.org/reclaim-disabled''] : '''')'
   validations:
   - expression: '(object != null && has(object.spec.killIfCommands) ? object.spec.killIfCommands : []) == (oldObject
       != null && has(oldObject.spec.killIfCommands) ? oldObject.spec.killIfCommands : []) || variables.mayReclaim'
@@ -1238,12 +1247,7 @@ spec:
     message: you are not allowed to change the owners of a schedule that has spec.killIfCommands. Grant the RBAC
       verb "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner
     reason: Forbidden
-  - expression: '(''5spot.finos.org/reclaim-disabled'' in (object != null && has(object.metadata.annotations) ?
-      object.metadata.annotations : {}) && object.spec.schedule.enabled ? (object != null && has(object.metadata.annotations)
-      ? object.metadata.annotations : {})[''5spot.finos.org/reclaim-disabled''] : '''') in ['''', (''5spot.finos.org/reclaim-disabled''
-      in (oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {}) && oldObject.spec.schedule.enabled
-      ? (oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})[''5spot.finos.org/reclaim-disabled'']
-      : '''')] || variables.mayReclaim'
+  - expression: variables.ends == '' || variables.ends == variables.endedBefore || variables.mayReclaim
     message: you are not allowed to enable this schedule, which returns the reclaimed machine. Grant the RBAC verb
       "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner
     reason: Forbidden

@@ -165,7 +165,11 @@ def _schedule_reclaims_policy(conditions: dict[str, str]) -> Policy:
         name=f"{MANAGER}-schedule-reclaims",
         rules=[resource_rule(_SCHEDULES.group, _SCHEDULES.plural, operations=_ALL_WRITES)],
         conditions={**conditions, "has-a-slot": f"has({_EITHER}.spec.slotRef)"},
-        variables={"mayReclaim": f"{_may(_RECLAIM, reclaims, slot_name)} || {_may_delete_slot(slot_name)}"},
+        variables={
+            "mayReclaim": f"{_may(_RECLAIM, reclaims, slot_name)} || {_may_delete_slot(slot_name)}",
+            "ends": reclaim_to_end("object"),
+            "endedBefore": reclaim_to_end("oldObject"),
+        },
         validations=[
             require(
                 f"{patterns('object')} == {patterns('oldObject')} || variables.mayReclaim",
@@ -178,7 +182,7 @@ def _schedule_reclaims_policy(conditions: dict[str, str]) -> Policy:
                 f"you are not allowed to change the owners of a schedule that has spec.killIfCommands. {hint}",
             ),
             require(
-                f"{reclaim_to_end('object')} in ['', {reclaim_to_end('oldObject')}] || variables.mayReclaim",
+                "variables.ends == '' || variables.ends == variables.endedBefore || variables.mayReclaim",
                 f"you are not allowed to enable this schedule, which returns the reclaimed machine. {hint}",
             ),
         ],

@@ -57,7 +57,7 @@ def test_optional_admission_policies_are_unchanged_by_second_apply(kubeconfig):
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("FIELD-8")
+@pytest.mark.requirement("FIELD-8", "SEC-515")
 @pytest.mark.parametrize("component", COMPONENTS)
 def test_each_component_builds_on_default_install(component, tmp_path):
     config = os.path.relpath(ROOT / "config", tmp_path)
@@ -78,3 +78,7 @@ def test_each_component_builds_on_default_install(component, tmp_path):
     resources = deployment["spec"]["template"]["spec"]["containers"][0]["resources"]
     assert (resources["requests"] == resources["limits"]) == ("guaranteed" in component)
     assert (deployment["spec"]["replicas"] == 2) == ("high-availability" in component)
+    webhooks = next(body["webhooks"] for body in built if body["kind"] == "ValidatingWebhookConfiguration")
+    fail_closed = {hook["rules"][0]["resources"][0] for hook in webhooks if hook["failurePolicy"] == "Fail"}
+    assert fail_closed == ({"nodes", "nodeclaims"} if "high-availability" in component else set())
+    assert {verb for hook in webhooks for rule in hook["rules"] for verb in rule["operations"]} == {"CREATE", "UPDATE"}

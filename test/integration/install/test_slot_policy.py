@@ -15,7 +15,10 @@ from homelab_autoscaler.runtime.testing import eventually
 
 pytestmark = [pytest.mark.any_control_plane, pytest.mark.requirement("NODEMETA-10")]
 
-RECORDS = dict.fromkeys(names.OPERATOR_ONLY_ANNOTATIONS, "from the operator")
+RECORDS = {
+    f"{names.GROUP}/{name}": "from the operator"
+    for name in ("manual-request", "remembered-node", "powered-on", "power-debt", "shutdown-ledger", "last-reclaim")
+}
 DENIAL = "only the operator can set or change the annotation"
 
 

@@ -216,12 +216,6 @@ rules:
       - persistentvolumeclaims
     verbs:
       - get
-  - apiGroups:
-      - authorization.k8s.io
-    resources:
-      - subjectaccessreviews
-    verbs:
-      - create
 {{- end }}
 {{- if .Values.rbac.create }}
 ---
@@ -269,6 +263,18 @@ rules:
       - get
       - list
       - watch
+  - apiGroups:
+      - infra.homecluster.dev
+    resources:
+      - nodeclaims
+    verbs:
+      - force
+  - apiGroups:
+      - '5spot.finos.org'
+    resources:
+      - scheduledmachines
+    verbs:
+      - force
   - apiGroups:
       - infra.homecluster.dev
     resources:
@@ -475,6 +481,99 @@ subjects:
     name: {{ include "homelab-autoscaler.serviceAccountName" . | quote }}
     namespace: '{{ .Release.Namespace }}'
 {{- end }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-5spot-lease
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - coordination.k8s.io
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+        resourceNames:
+          - '5spot-leader'
+        resources:
+          - leases
+        scope: '*'
+  validations:
+    - expression: 'authorizer.group(''5spot.finos.org'').resource(''scheduledmachines'').check(''patch'').allowed()'
+      message: 'a Lease named 5spot-leader pauses all ScheduledMachines, so it needs permission to patch them in all namespaces. Use another name'
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-claims
+spec:
+  failurePolicy: Fail
+  matchConditions:
+    - expression: '!(request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'')'
+      name: not-the-manager
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - infra.homecluster.dev
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+        resources:
+          - nodeclaims
+          - nodeclaims/status
+        scope: '*'
+  validations:
+    - expression: 'oldObject != null || !(object.spec.call in [''Schedule'', ''Adopt'', ''ManualPowerOn''])'
+      message: 'only the operator can set spec.call to one of Schedule, Adopt, ManualPowerOn. Use "Manual"'
+      reason: Forbidden
+    - expression: 'oldObject != null || object.spec.call == ''Manual'' || variables.mayForce'
+      message: 'you are not allowed to write a spec.call other than "Manual". Grant the RBAC verb "force" on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin'
+      reason: Forbidden
+    - expression: '(oldObject == null ? !has(object.spec.drainTimeout) : has(object.spec.drainTimeout) == has(oldObject.spec.drainTimeout) && (!has(object.spec.drainTimeout) || object.spec.drainTimeout == oldObject.spec.drainTimeout)) || variables.mayForce'
+      message: 'you are not allowed to write spec.drainTimeout. Grant the RBAC verb "force" on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin'
+      reason: Forbidden
+    - expression: '(object != null && has(object.metadata.finalizers) && ''infra.homecluster.dev/machine'' in object.metadata.finalizers) == (oldObject != null && has(oldObject.metadata.finalizers) && ''infra.homecluster.dev/machine'' in oldObject.metadata.finalizers) || variables.mayForce'
+      message: 'you are not allowed to write the finalizer infra.homecluster.dev/machine. Grant the RBAC verb "force" on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin'
+      reason: Forbidden
+    - expression: '!has(request.subResource) || request.subResource == '''' || variables.mayForce'
+      message: 'you are not allowed to write the status. Grant the RBAC verb "force" on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin'
+      reason: Forbidden
+    - expression: 'variables.mayForce || size(variables.changed) == 0'
+      message: 'you are not allowed to write the annotations of the operator. Grant the RBAC verb "force" on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin'
+      messageExpression: '''you are not allowed to write the annotation '' + variables.changed[0] + ''. Grant the RBAC verb "force" on "nodeclaims", for example with the ClusterRole homelab-autoscaler-admin'''
+      reason: Forbidden
+  variables:
+    - expression: 'authorizer.group(''infra.homecluster.dev'').resource(''nodeclaims'').namespace(request.namespace).name((object != null ? object : oldObject).metadata.name).check(''force'').allowed()'
+      name: mayForce
+    - expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
+      name: before
+    - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
+      name: after
+    - expression: '(variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).filter(key, (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''homelab-autoscaler.dev/'') || key.startsWith(''5spot.finos.org/'')) && !(oldObject == null && key in [''infra.homecluster.dev/request-id'', ''infra.homecluster.dev/handover-from''] || key == ''infra.homecluster.dev/end-reason'' && key in variables.after && variables.after[key] == ''DeletedByHand''))'
+      name: changed
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -1062,6 +1161,96 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+  name: homelab-autoscaler-power-jobs
+spec:
+  failurePolicy: Fail
+  matchConditions:
+    - expression: '!(request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'')'
+      name: not-the-manager
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - batch
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+        resources:
+          - jobs
+        scope: '*'
+  validations:
+    - expression: '!variables.isPowerJob || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).check(''patch'').allowed()'
+      message: 'only the operator can create or change a power Job. To run your own Job, remove the label infra.homecluster.dev/node, the variables HOMELAB_OPERATION and HOMELAB_SLOT, and owners of the kind Node'
+      reason: Forbidden
+  variables:
+    - expression: '''infra.homecluster.dev/node'' in (object != null && has(object.metadata.labels) ? object.metadata.labels : {}) || ''type'' in (object != null && has(object.metadata.labels) ? object.metadata.labels : {}) && (has(object.metadata.ownerReferences) ? object.metadata.ownerReferences : []).exists(owner, owner.kind == ''Node'') || (has(object.spec.template.spec.containers[0].env) ? object.spec.template.spec.containers[0].env : []).exists(entry, entry.name in [''HOMELAB_OPERATION'', ''HOMELAB_SLOT'']) || oldObject != null && (''infra.homecluster.dev/node'' in (oldObject != null && has(oldObject.metadata.labels) ? oldObject.metadata.labels : {}) || ''type'' in (oldObject != null && has(oldObject.metadata.labels) ? oldObject.metadata.labels : {}) && (has(oldObject.metadata.ownerReferences) ? oldObject.metadata.ownerReferences : []).exists(owner, owner.kind == ''Node'') || (has(oldObject.spec.template.spec.containers[0].env) ? oldObject.spec.template.spec.containers[0].env : []).exists(entry, entry.name in [''HOMELAB_OPERATION'', ''HOMELAB_SLOT'']))'
+      name: isPowerJob
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-reclaims
+spec:
+  failurePolicy: Fail
+  matchConditions:
+    - expression: '!(request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'')'
+      name: not-the-manager
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - infra.homecluster.dev
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+          - DELETE
+        resources:
+          - nodereclaims
+        scope: '*'
+  validations:
+    - expression: 'variables.mayReclaim || oldObject != null && variables.mayDeleteSlot'
+      message: 'you are not allowed to reclaim or return this machine. Grant the RBAC verb "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner'
+      reason: Forbidden
+    - expression: 'object == null || (oldObject == null ? object.spec.source == ''Manual'' : has(object.spec.source) == has(oldObject.spec.source) && (!has(object.spec.source) || object.spec.source == oldObject.spec.source)) || variables.mayDeleteSlot'
+      message: 'only the operator can set spec.source. Omit it, or use "Manual"'
+      reason: Forbidden
+    - expression: 'object == null || variables.mayDeleteSlot || size(variables.changed) == 0'
+      message: 'you are not allowed to write the annotations of the operator. Remove it from your manifest'
+      messageExpression: '''you are not allowed to write the annotation '' + variables.changed[0] + ''. Remove it from your manifest'''
+      reason: Forbidden
+  variables:
+    - expression: 'authorizer.group(''infra.homecluster.dev'').resource(''nodereclaims'').namespace(request.namespace).name((object != null ? object : oldObject).metadata.name).check(''reclaim'').allowed()'
+      name: mayReclaim
+    - expression: 'authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object != null ? object : oldObject).metadata.name).check(''delete'').allowed()'
+      name: mayDeleteSlot
+    - expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
+      name: before
+    - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
+      name: after
+    - expression: '(variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).filter(key, (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''homelab-autoscaler.dev/'') || key.startsWith(''5spot.finos.org/'')) && !(false))'
+      name: changed
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   name: homelab-autoscaler-reserved-keys
 spec:
   failurePolicy: Fail
@@ -1151,6 +1340,102 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+  name: homelab-autoscaler-schedule-reclaims
+spec:
+  failurePolicy: Fail
+  matchConditions:
+    - expression: '!(request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'')'
+      name: not-the-manager
+    - expression: 'has((object != null ? object : oldObject).spec.slotRef)'
+      name: has-a-slot
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - '5spot.finos.org'
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+          - DELETE
+        resources:
+          - scheduledmachines
+        scope: '*'
+  validations:
+    - expression: '(object != null && has(object.spec.killIfCommands) ? object.spec.killIfCommands : []) == (oldObject != null && has(oldObject.spec.killIfCommands) ? oldObject.spec.killIfCommands : []) || variables.mayReclaim'
+      message: 'you are not allowed to set or remove spec.killIfCommands, which reclaims the machine. Grant the RBAC verb "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner'
+      reason: Forbidden
+    - expression: 'object == null || size((object != null && has(object.spec.killIfCommands) ? object.spec.killIfCommands : [])) == 0 || (oldObject == null ? !has(object.metadata.ownerReferences) : has(object.metadata.ownerReferences) == has(oldObject.metadata.ownerReferences) && (!has(object.metadata.ownerReferences) || object.metadata.ownerReferences == oldObject.metadata.ownerReferences)) || variables.mayReclaim'
+      message: 'you are not allowed to change the owners of a schedule that has spec.killIfCommands. Grant the RBAC verb "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner'
+      reason: Forbidden
+    - expression: 'variables.ends == '''' || variables.ends == variables.endedBefore || variables.mayReclaim'
+      message: 'you are not allowed to enable this schedule, which returns the reclaimed machine. Grant the RBAC verb "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner'
+      reason: Forbidden
+  variables:
+    - expression: 'authorizer.group(''infra.homecluster.dev'').resource(''nodereclaims'').namespace(request.namespace).name((object != null ? object : oldObject).spec.slotRef.name).check(''reclaim'').allowed() || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object != null ? object : oldObject).spec.slotRef.name).check(''delete'').allowed()'
+      name: mayReclaim
+    - expression: '(''5spot.finos.org/reclaim-disabled'' in (object != null && has(object.metadata.annotations) ? object.metadata.annotations : {}) && object.spec.schedule.enabled ? (object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})[''5spot.finos.org/reclaim-disabled''] : '''')'
+      name: ends
+    - expression: '(''5spot.finos.org/reclaim-disabled'' in (oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {}) && oldObject.spec.schedule.enabled ? (oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})[''5spot.finos.org/reclaim-disabled''] : '''')'
+      name: endedBefore
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-schedules
+spec:
+  failurePolicy: Fail
+  matchConditions:
+    - expression: '!(request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'')'
+      name: not-the-manager
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - apiGroups:
+          - '5spot.finos.org'
+        apiVersions:
+          - '*'
+        operations:
+          - CREATE
+          - UPDATE
+        resources:
+          - scheduledmachines
+        scope: '*'
+  validations:
+    - expression: '!object.spec.killSwitch || oldObject != null && oldObject.spec.killSwitch || authorizer.group(''5spot.finos.org'').resource(''scheduledmachines'').namespace(request.namespace).name((object != null ? object : oldObject).metadata.name).check(''force'').allowed()'
+      message: 'you are not allowed to turn on spec.killSwitch. Grant the RBAC verb "force" on "scheduledmachines", for example with the ClusterRole homelab-autoscaler-admin'
+      reason: Forbidden
+    - expression: 'has(object.spec.slotRef) || variables.keepsTemplates || authorizer.group(''cluster.x-k8s.io'').resource(''machines'').namespace(request.namespace).check(''create'').allowed()'
+      message: 'you are not allowed to create Cluster API Machines in this namespace, so a ScheduledMachine cannot do that for you. Ask an administrator for the RBAC verb "create" on that resource'
+      reason: Forbidden
+    - expression: 'has(object.spec.slotRef) || variables.keepsTemplates || authorizer.group(object.spec.bootstrapSpec.apiVersion.split(''/'')[0]).resource(object.spec.bootstrapSpec.kind.lowerAscii() + ''s'').namespace(request.namespace).check(''create'').allowed()'
+      message: 'you are not allowed to create the kind in spec.bootstrapSpec in this namespace, so a ScheduledMachine cannot do that for you. Ask an administrator for the RBAC verb "create" on that resource'
+      reason: Forbidden
+    - expression: 'has(object.spec.slotRef) || variables.keepsTemplates || authorizer.group(object.spec.infrastructureSpec.apiVersion.split(''/'')[0]).resource(object.spec.infrastructureSpec.kind.lowerAscii() + ''s'').namespace(request.namespace).check(''create'').allowed()'
+      message: 'you are not allowed to create the kind in spec.infrastructureSpec in this namespace, so a ScheduledMachine cannot do that for you. Ask an administrator for the RBAC verb "create" on that resource'
+      reason: Forbidden
+  variables:
+    - expression: '(oldObject == null ? !has(object.spec.clusterName) : has(object.spec.clusterName) == has(oldObject.spec.clusterName) && (!has(object.spec.clusterName) || object.spec.clusterName == oldObject.spec.clusterName)) && (oldObject == null ? !has(object.spec.bootstrapSpec) : has(object.spec.bootstrapSpec) == has(oldObject.spec.bootstrapSpec) && (!has(object.spec.bootstrapSpec) || object.spec.bootstrapSpec == oldObject.spec.bootstrapSpec)) && (oldObject == null ? !has(object.spec.infrastructureSpec) : has(object.spec.infrastructureSpec) == has(oldObject.spec.infrastructureSpec) && (!has(object.spec.infrastructureSpec) || object.spec.infrastructureSpec == oldObject.spec.infrastructureSpec)) && (oldObject == null ? !has(object.spec.machineTemplate) : has(object.spec.machineTemplate) == has(oldObject.spec.machineTemplate) && (!has(object.spec.machineTemplate) || object.spec.machineTemplate == oldObject.spec.machineTemplate)) && (oldObject == null ? !has(object.spec.nodeTaints) : has(object.spec.nodeTaints) == has(oldObject.spec.nodeTaints) && (!has(object.spec.nodeTaints) || object.spec.nodeTaints == oldObject.spec.nodeTaints))'
+      name: keepsTemplates
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   name: homelab-autoscaler-slot-annotations
 spec:
   failurePolicy: Fail
@@ -1179,11 +1464,51 @@ spec:
     - expression: '!(''infra.homecluster.dev/remembered-node'' in variables.after) || ''infra.homecluster.dev/remembered-node'' in variables.before && variables.before[''infra.homecluster.dev/remembered-node''] == variables.after[''infra.homecluster.dev/remembered-node'']'
       message: 'only the operator can set or change the annotation infra.homecluster.dev/remembered-node. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
       reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/powered-on'' in variables.after) || ''infra.homecluster.dev/powered-on'' in variables.before && variables.before[''infra.homecluster.dev/powered-on''] == variables.after[''infra.homecluster.dev/powered-on'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/powered-on. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/power-debt'' in variables.after) || ''infra.homecluster.dev/power-debt'' in variables.before && variables.before[''infra.homecluster.dev/power-debt''] == variables.after[''infra.homecluster.dev/power-debt'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/power-debt. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/shutdown-ledger'' in variables.after) || ''infra.homecluster.dev/shutdown-ledger'' in variables.before && variables.before[''infra.homecluster.dev/shutdown-ledger''] == variables.after[''infra.homecluster.dev/shutdown-ledger'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/shutdown-ledger. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
+    - expression: '!(''infra.homecluster.dev/last-reclaim'' in variables.after) || ''infra.homecluster.dev/last-reclaim'' in variables.before && variables.before[''infra.homecluster.dev/last-reclaim''] == variables.after[''infra.homecluster.dev/last-reclaim'']'
+      message: 'only the operator can set or change the annotation infra.homecluster.dev/last-reclaim. Remove it from your manifest. To keep it when you restore a backup, see "Back up and restore" in the maintenance guide'
+      reason: Forbidden
   variables:
     - expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
       name: before
     - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
       name: after
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-5spot-lease
+spec:
+  policyName: homelab-autoscaler-5spot-lease
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-claims
+spec:
+  policyName: homelab-autoscaler-claims
+  validationActions:
+    - Deny
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -1291,9 +1616,65 @@ metadata:
     {{- with include "homelab-autoscaler.labels" . | fromYaml }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+  name: homelab-autoscaler-power-jobs
+spec:
+  policyName: homelab-autoscaler-power-jobs
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-reclaims
+spec:
+  policyName: homelab-autoscaler-reclaims
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   name: homelab-autoscaler-reserved-keys
 spec:
   policyName: homelab-autoscaler-reserved-keys
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-schedule-reclaims
+spec:
+  policyName: homelab-autoscaler-schedule-reclaims
+  validationActions:
+    - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  labels:
+    app.kubernetes.io/name: {{ include "homelab-autoscaler.name" . | quote }}
+    {{- with include "homelab-autoscaler.labels" . | fromYaml }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  name: homelab-autoscaler-schedules
+spec:
+  policyName: homelab-autoscaler-schedules
   validationActions:
     - Deny
 ---
