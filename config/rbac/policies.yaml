@@ -459,13 +459,13 @@ spec:
       : []).filter(c, c.type != ''Suspended''))'
     message: the operator can change only the condition Suspended in the status of a node
     reason: Forbidden
-  - expression: request.operation == 'DELETE' || (variables.labels.all(key, (key.startsWith('infra.homecluster.dev/')
-      || key.startsWith('5spot.finos.org/') || key.startsWith('node-restriction.kubernetes.io/homelab-')) || key
-      in variables.newLabels && !(key in ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master',
+  - expression: request.operation == 'DELETE' || (variables.labels.all(key, key == '5spot.finos.org/reclaim-agent'
+      || key in variables.newLabels && !(key in ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master',
       'node-role.kubernetes.io/controlplane', 'node-role.kubernetes.io/etcd', 'node-role.kubernetes.io/arbiter'])
-      && !key.contains('node-restriction.kubernetes.io/')))
-    message: the operator cannot set control plane labels or labels in node-restriction.kubernetes.io, or remove
-      others' labels
+      && (!key.contains('node-restriction.kubernetes.io/') || key in ['node-restriction.kubernetes.io/homelab-namespace',
+      'node-restriction.kubernetes.io/homelab-worker'])))
+    message: the operator cannot remove labels, or set control plane roles or other node-restriction.kubernetes.io
+      labels
     reason: Forbidden
   - expression: request.operation == 'DELETE' || ((variables.addedTaints + variables.removedTaints).all(key, !(key
       in ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master', 'node-role.kubernetes.io/controlplane',
@@ -475,19 +475,17 @@ spec:
   - expression: 'request.operation == ''DELETE'' || (!variables.isProtected || has(variables.new.spec.providerID)
       == has(variables.old.spec.providerID) && (!has(variables.new.spec.providerID) || variables.new.spec.providerID
       == variables.old.spec.providerID) && variables.labels.all(key, !(key in variables.newLabels)) && variables.annotations.all(key,
-      !(key in variables.newAnnotations) && ((key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''5spot.finos.org/'')
-      || key.startsWith(''node-restriction.kubernetes.io/homelab-'')) || key == ''cluster-autoscaler.kubernetes.io/scale-down-disabled''
-      && ''infra.homecluster.dev/scale-down-disabled'' in variables.oldAnnotations)) && variables.addedTaints.size()
-      == 0 && variables.removedTaints.all(key, (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''5spot.finos.org/'')
-      || key.startsWith(''node-restriction.kubernetes.io/homelab-'')) || key in [''ToBeDeletedByClusterAutoscaler'',
-      ''DeletionCandidateOfClusterAutoscaler''] || ''5spot.finos.org/applied-taints'' in variables.oldAnnotations
-      && variables.oldAnnotations[''5spot.finos.org/applied-taints''].contains(''"'' + key + ''"'')) && ((has(variables.old.spec.unschedulable)
-      ? variables.old.spec.unschedulable : false) == (has(variables.new.spec.unschedulable) ? variables.new.spec.unschedulable
-      : false) || (has(variables.old.spec.unschedulable) ? variables.old.spec.unschedulable : false) && (''infra.homecluster.dev/cordoned-by''
-      in variables.oldAnnotations || variables.oldTaints.exists(t, t.key == ''ToBeDeletedByClusterAutoscaler'')))
-      && (has(variables.new.status.conditions) ? variables.new.status.conditions : []).all(c, c.type != ''Suspended''
-      || c.status == ''False'' || c in (has(variables.old.status.conditions) ? variables.old.status.conditions :
-      [])))'
+      !(key in variables.newAnnotations) && ((key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''5spot.finos.org/''))
+      || key == ''cluster-autoscaler.kubernetes.io/scale-down-disabled'' && ''infra.homecluster.dev/scale-down-disabled''
+      in variables.oldAnnotations)) && variables.addedTaints.size() == 0 && variables.removedTaints.all(key, (key.startsWith(''infra.homecluster.dev/'')
+      || key.startsWith(''5spot.finos.org/'')) || key in [''ToBeDeletedByClusterAutoscaler'', ''DeletionCandidateOfClusterAutoscaler'']
+      || ''5spot.finos.org/applied-taints'' in variables.oldAnnotations && variables.oldAnnotations[''5spot.finos.org/applied-taints''].contains(''"''
+      + key + ''"'')) && ((has(variables.old.spec.unschedulable) ? variables.old.spec.unschedulable : false) ==
+      (has(variables.new.spec.unschedulable) ? variables.new.spec.unschedulable : false) || (has(variables.old.spec.unschedulable)
+      ? variables.old.spec.unschedulable : false) && (''infra.homecluster.dev/cordoned-by'' in variables.oldAnnotations
+      || variables.oldTaints.exists(t, t.key == ''ToBeDeletedByClusterAutoscaler''))) && (has(variables.new.status.conditions)
+      ? variables.new.status.conditions : []).all(c, c.type != ''Suspended'' || c.status == ''False'' || c in (has(variables.old.status.conditions)
+      ? variables.old.status.conditions : [])))'
     message: the node is protected, so the operator can only remove its own changes. See the Helm values under nodes
     reason: Forbidden
   - expression: '!(request.userInfo.username == ''system:serviceaccount:homelab-autoscaler-system:homelab-cluster-autoscaler'')

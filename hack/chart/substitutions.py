@@ -8,6 +8,7 @@ from chart.template import Block, ExtraEntries, InAction, Inline
 from homelab_api.names import DEFAULT_NAMESPACE, LABEL_MANAGER
 from homelab_autoscaler.install.policies.operator import CLUSTER_API_POLICY
 from homelab_autoscaler.install.policies.operator_jobs import JOBS_POLICY
+from homelab_autoscaler.install.policies.operator_nodes import NODES_POLICY
 from homelab_autoscaler.install.roles import (
     AGENT,
     AUTOSCALER,
@@ -26,6 +27,10 @@ def _include(helper: str) -> str:
 
 def _include_quoted(helper: str) -> Inline:
     return Inline(f"{_include(helper)} | quote")
+
+
+def _cel_list(value: str) -> Inline:
+    return Inline(f"default list .Values.{value} | toJson | quote")
 
 
 def _flag_values(flag: str) -> Inline:
@@ -100,8 +105,9 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
         "spec variables 0 expression": _flag_values("--allowed-service-account"),
         "spec variables 1 expression": _flag_values("--allowed-secret"),
     },
+    ("ValidatingAdmissionPolicy", NODES_POLICY): {"spec variables 1 expression": _cel_list("nodes.allowed")},
     ("ValidatingAdmissionPolicy", CLUSTER_API_POLICY): {
-        "spec variables 0 expression": Inline("default list .Values.clusterAPI.namespaces | toJson | quote")
+        "spec variables 0 expression": _cel_list("clusterAPI.namespaces")
     },
     # The operator and `doctor` look it up by this fixed name.
     ("ValidatingWebhookConfiguration", MANAGER): {"metadata name": MANAGER},

@@ -139,14 +139,18 @@ def check_webhook(state: DoctorState) -> Iterator[Finding]:
 
 
 def check_admission_policy(state: DoctorState) -> Iterator[Finding]:
-    """Check that the admission policy rejected the forged annotations that `read_doctor_state` sent as a dry run."""
+    """Check that all admission policies exist, and that one rejected the dry run of `read_doctor_state`."""
     check = DoctorCheck.ADMISSION_POLICY
+    fix = "Install or upgrade the Helm chart. With Kustomize, apply your overlay again."
+    if missing := _missing_policies(state):
+        yield check.warning(f"These admission policies are not active: {', '.join(missing)}.", fix=fix)
+        return
     for namespace, error in state.policy_errors.items():
         if error is None or any(cause.field == INVALID_TEST_FIELD for cause in error.causes()):
             yield check.warning(
                 f"The admission policy {SLOT_POLICY_NAME} is not active in namespace {namespace}, so a user who can "
                 "edit slots can forge the operator's annotations.",
-                fix="Install or upgrade the Helm chart. With Kustomize, apply config/default.",
+                fix=fix,
             )
         elif SLOT_POLICY_NAME in error.message:
             yield check.passed(f"Only the operator can write its slot annotations in namespace {namespace}.")
@@ -154,22 +158,16 @@ def check_admission_policy(state: DoctorState) -> Iterator[Finding]:
             yield check.skipped(f"The test request did not reach the admission policy: {error.message}")
 
 
-def check_policies_installed(state: DoctorState) -> Iterator[Finding]:
-    """Check that the default admission policies, and those of the features in use, exist and deny requests."""
-    check = DoctorCheck.ADMISSION_POLICY
+def _missing_policies(state: DoctorState) -> list[str]:
+    """Return the default policies, and those of the features in use, that are known not to deny requests."""
     if state.enforced_policies is None:
-        yield check.skipped("You do not have permission to list ValidatingAdmissionPolicies and their bindings.")
-        return
+        return []
     expected = [
         *default_policies(InstallNamespaces()),
         *(wake_on_lan_policies(InstallNamespaces()) if any(map(uses_wake_on_lan, state.slots)) else ()),
         *(agent_policies() if state.agent_pods else ()),
     ]
-    if missing := [policy.name for policy in expected if policy.name not in state.enforced_policies]:
-        yield check.warning(
-            f"These admission policies are missing or have no binding that denies requests: {', '.join(missing)}.",
-            fix="Install or upgrade the Helm chart. With Kustomize, apply your overlay again.",
-        )
+    return [policy.name for policy in expected if policy.name not in state.enforced_policies]
 
 
 def check_certificates(state: DoctorState) -> Iterator[Finding]:

@@ -174,6 +174,7 @@ def test_name_and_namespace_overrides_apply_to_all_objects(render):
 def test_permissions_and_policies_follow_the_values(render):
     flags = "--allowed-service-account=power-*,--allowed-secret,*-ipmi,--allowed-secret=*-ssh"
     values = ["certManager.enabled=true", "clusterAPI.enabled=true", "clusterAPI.namespaces={lab}", "dryRun=true"]
+    values += ["nodes.allowControlPlane=true", "nodes.allowed={worker-*}"]
     manifests = objects(*render(*values, f"extraArgs={{{flags}}}"))
 
     def expressions(policy, field="variables"):
@@ -182,6 +183,8 @@ def test_permissions_and_policies_follow_the_values(render):
 
     assert expressions("jobs")["allowedServiceAccounts"] == '["power-*"]'
     assert expressions("jobs")["allowedSecrets"] == '["*-ipmi","*-ssh"]'
+    assert expressions("nodes")["allowControlPlane"] == "true"
+    assert expressions("nodes")["allowedNodes"] == '["worker-*"]'
     assert expressions("cluster-api")["allowedNamespaces"] == '["lab"]'
     assert expressions("dry-run", "matchConditions")["is-dry-run"] == "true"
     assert "validatingwebhookconfigurations" not in str(manifests["ClusterRole", None, MANAGER])

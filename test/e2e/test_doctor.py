@@ -22,7 +22,6 @@ def test_doctor_reports_missing_webhook_and_exits_1(lab):
     assert [entry["check"] for entry in findings if entry["status"] in {"WARN", "FAIL"}] == [
         "Webhook",
         "AdmissionPolicy",
-        "AdmissionPolicy",
     ]
     assert {entry["status"] for entry in findings if entry["check"] == "PowerControl"} == {"PASS"}
     text = lab.cli("doctor", "--no-probe", check=False).stdout

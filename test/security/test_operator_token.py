@@ -287,6 +287,7 @@ def test_token_changes_only_some_fields_of_a_worker(thief):
         {"metadata": {"labels": {ROLE: ""}}},
         {"metadata": {"labels": {"node-restriction.kubernetes.io/trusted": "true"}}},
         {"metadata": {"labels": {"team.node-restriction.kubernetes.io/homelab-a": "true"}}},
+        {"metadata": {"labels": {names.LABEL_LAN: "true"}}},
         {"metadata": {"labels": {"zone": None}}},
         {"metadata": {"finalizers": ["example.com/stuck"]}},
         {"metadata": MISSING_OWNER},

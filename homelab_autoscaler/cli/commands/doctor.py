@@ -40,7 +40,6 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     installation.check_operator,
     installation.check_webhook,
     installation.check_admission_policy,
-    installation.check_policies_installed,
     installation.check_certificates,
     installation.check_clocks,
     pool.check_pools,

@@ -33,11 +33,7 @@ NODES_POLICY: Final = f"{MANAGER}-operator-nodes"
 
 _ROLES: Final = list(names.CONTROL_PLANE_LABELS)
 _AUTOSCALER_TAINTS: Final = [names.TAINT_TO_BE_DELETED, names.TAINT_DELETION_CANDIDATE]
-_RESTRICTED_DOMAIN: Final = "node-restriction.kubernetes.io"
-_OWN_KEY: Final = (
-    f"(key.startsWith('{names.GROUP}/') || key.startsWith('{fivespot.GROUP}/')"
-    f" || key.startsWith('{_RESTRICTED_DOMAIN}/homelab-'))"
-)
+_OWN_KEY: Final = f"(key.startsWith('{names.GROUP}/') || key.startsWith('{fivespot.GROUP}/'))"
 
 
 def nodes_policy(install: InstallNamespaces) -> Policy:
@@ -45,7 +41,7 @@ def nodes_policy(install: InstallNamespaces) -> Policy:
     is_pod = "request.resource.resource == 'pods'"
     is_autoscaler = is_service_account(install.manager, AUTOSCALER)
     variables = {
-        # The Helm chart fills these two from its values. A Kustomize patch finds them by their position.
+        # The Helm chart sets these two from its values. A Kustomize patch finds them by their position.
         "allowControlPlane": "false",
         "allowedNodes": "[]",
         "old": "dyn(oldObject)",
@@ -119,9 +115,11 @@ def _update_rules() -> dict[str, str]:
             f" && {conditions['old']}.filter(c, c.type != '{SUSPENDED}')"
             f" == {conditions['new']}.filter(c, c.type != '{SUSPENDED}')"
         ),
-        f"the operator cannot set control plane labels or labels in {_RESTRICTED_DOMAIN}, or remove others' labels": (
-            f"variables.labels.all(key, {_OWN_KEY} || key in variables.newLabels && !(key in {_ROLES})"
-            f" && !key.contains('{_RESTRICTED_DOMAIN}/'))"
+        f"the operator cannot remove labels, or set control plane roles or other {names.RESTRICTED_DOMAIN} labels": (
+            f"variables.labels.all(key, key == '{names.LABEL_RECLAIM_AGENT}' || key in variables.newLabels"
+            f" && !(key in {_ROLES})"
+            f" && (!key.contains('{names.RESTRICTED_DOMAIN}/')"
+            f" || key in {[names.LABEL_NAMESPACE, names.LABEL_WORKER]}))"
         ),
         "the operator cannot add or remove control plane taints or taints in node.kubernetes.io": (
             "(variables.addedTaints + variables.removedTaints)"

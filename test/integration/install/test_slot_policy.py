@@ -7,7 +7,7 @@ from installed.cluster import MANAGER_USER
 
 from homelab_api import names
 from homelab_api.v2alpha1 import Node
-from homelab_autoscaler.doctor.cluster import check_admission_policy, check_policies_installed
+from homelab_autoscaler.doctor.cluster import check_admission_policy
 from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch, SystemClock
@@ -96,4 +96,3 @@ def test_slot_can_be_deleted_and_restored_by_impersonating_operator(installed, o
 def test_doctor_finds_the_policy(installed, operator):
     state = read_doctor_state(installed.client, SystemClock(), DoctorTarget((POOLS_NAMESPACE,)))
     assert [finding.status for finding in check_admission_policy(state)] == ["PASS"]
-    assert list(check_policies_installed(state)) == []
