@@ -174,10 +174,11 @@ class PoolState:
         """
         with self.index.lock:
             self.index.prune_overlay()
-            slot = self._slot_of_instance(ref) if ref.is_fake else self._slot_of_node(ref.name)
+            is_instance = self._is_instance(ref)
+            slot = self._slot_of_instance(ref) if is_instance else self._slot_of_node(ref.name)
             if slot is None:
                 return None
-            if not ref.is_fake and not self._is_managed_by_autoscaler(slot):
+            if not is_instance and not self._is_managed_by_autoscaler(slot):
                 return None
             group = self.index.groups.objects.get(ObjectKey(slot.namespace, slot.group))
             return self._view_or_none(group) if group is not None else None
@@ -189,7 +190,7 @@ class PoolState:
             CallError: The node belongs to another group, or never belonged to the pool.
         """
         with self.index.lock:
-            return self._resolve_instance(view, ref) if ref.is_fake else self._resolve_node(view, ref)
+            return self._resolve_instance(view, ref) if self._is_instance(ref) else self._resolve_node(view, ref)
 
     def has_registered_node(self, claim: NodeClaim) -> bool:
         """Return whether the claim's machine has a node that is Ready or at least as new as the claim.
@@ -233,6 +234,10 @@ class PoolState:
         limit = _MAX_REMOVED_INSTANCE_IDS + sum(len(view.instances) for view in self._views.values())
         while len(self._slot_by_instance_id) > limit:
             self._slot_by_instance_id.popitem(last=False)
+
+    def _is_instance(self, ref: NodeRef) -> bool:
+        """Return whether to find the slot by the provider ID. A kubelet can make its Node look like a fake node."""
+        return ref.is_fake and self.index.node(ref.name) is None
 
     def _slot_of_node(self, name: str) -> Node | None:
         """Return the node's slot. If several slots name the node, prefer one that has a claim."""

@@ -379,3 +379,11 @@ def test_unregistered_machine_is_released_despite_a_node_from_an_earlier_boot(en
     claim = env.claim(slot, phase="booting", node_name="lab-0", created=env.later(60))
     env.scaler.delete("lab", [env.fake_node(claim_provider_id(claim), "unregistered")])
     assert env.target() == 0
+
+
+@pytest.mark.requirement("SEC-412")
+def test_node_that_poses_as_another_machines_instance_releases_only_its_own_claim(env, three_ready):
+    attacker, victim = three_ready[:2]
+    annotations = {names.ANNOTATION_FAKE_NODE_REASON: "unregistered"}
+    env.scaler.delete("lab", [NodeRef(node_of(attacker).name, node_of(victim).provider_id, annotations)])
+    assert [claim.name for claim in env.store.all(NodeClaim) if claim.deleting] == [attacker.name]
