@@ -167,6 +167,10 @@ certManager:
   # Get the webhook certificate from cert-manager instead of the built-in CA.
   enabled: false
 
+webhookClientAuth:
+  # Make the webhook require the API server's client certificate. Prepare this as the hardening guide describes.
+  enabled: false
+
 highAvailability:
   # Run two replicas with a PodDisruptionBudget, and reject slots and claims while the webhook is unavailable.
   enabled: false
@@ -296,6 +300,27 @@ networkPolicy:
   - namespaceSelector:
       matchLabels:
         kubernetes.io/metadata.name: monitoring
+  # Sources that can connect to the webhook. Set this to the addresses of your API servers. Defaults to all.
+  webhookIngress: []
+  # Sources that can connect to the gRPC provider. Defaults to pods with the labels of Cluster Autoscaler.
+  grpcIngress:
+  - namespaceSelector: {}
+    podSelector:
+      matchLabels:
+        app: cluster-autoscaler
+  - namespaceSelector: {}
+    podSelector:
+      matchLabels:
+        k8s-app: cluster-autoscaler
+  - namespaceSelector: {}
+    podSelector:
+      matchExpressions:
+      - key: app.kubernetes.io/name
+        operator: In
+        values:
+        - cluster-autoscaler
+        - clusterapi-cluster-autoscaler
+        - externalgrpc-cluster-autoscaler
 
 crds:
   # Install and upgrade the CRDs. Set this to false when you downgrade.

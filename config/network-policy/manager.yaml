@@ -13,8 +13,8 @@ spec:
       app.kubernetes.io/name: homelab-autoscaler
   policyTypes: [Ingress]
   ingress:
-    # The webhook is open to all sources, because a selector cannot match the API server. It changes nothing and returns
-    # no secrets.
+    # The webhook is open to all sources, because a selector cannot match the API server. To restrict it, add `from`
+    # with the addresses of your API servers.
     - ports:
         - port: webhook
           protocol: TCP

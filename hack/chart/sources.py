@@ -28,6 +28,7 @@ COMPONENTS = {
     "components/notifications": ".Values.notifications.enabled",
     "components/wake-on-lan": ".Values.wakeOnLan.enabled",
     "components/web-ui": ".Values.webUI.enabled",
+    "components/webhook-client-auth": ".Values.webhookClientAuth.enabled",
     "prometheus": ".Values.serviceMonitor.enabled",
 }
 """The Helm value that enables each folder."""

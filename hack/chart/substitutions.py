@@ -111,6 +111,10 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
     },
     # The operator and `doctor` look it up by this fixed name.
     ("ValidatingWebhookConfiguration", MANAGER): {"metadata name": MANAGER},
+    ("NetworkPolicy", MANAGER): {
+        "spec ingress 0 from": Block(".Values.networkPolicy.webhookIngress"),
+        "spec ingress 1 from": Block(".Values.networkPolicy.grpcIngress"),
+    },
     ("NetworkPolicy", f"{MANAGER}-jobs"): {"spec egress -1 to": Block(".Values.networkPolicy.jobEgress")},
     ("NetworkPolicy", f"{MANAGER}-metrics"): {"spec ingress 0 from": Block(".Values.networkPolicy.metricsIngress")},
     ("ServiceMonitor", MANAGER): {

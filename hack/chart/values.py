@@ -187,6 +187,11 @@ VALUES = (
         "certManager.enabled", False, "Get the webhook certificate from cert-manager instead of the built-in CA."
     ),
     ChartValue(
+        "webhookClientAuth.enabled",
+        False,
+        "Make the webhook require the API server's client certificate. Prepare this as the hardening guide describes.",
+    ),
+    ChartValue(
         "highAvailability.enabled",
         False,
         "Run two replicas with a PodDisruptionBudget, and reject slots and claims while the webhook is unavailable.",
@@ -221,6 +226,18 @@ VALUES = (
         "networkPolicy.metricsIngress",
         [],
         "Sources that can scrape metrics if `serviceMonitor.enabled` is set. Defaults to the namespace `monitoring`.",
+        _PEERS,
+    ),
+    ChartValue(
+        "networkPolicy.webhookIngress",
+        [],
+        "Sources that can connect to the webhook. Set this to the addresses of your API servers. Defaults to all.",
+        _OBJECT_LIST,
+    ),
+    ChartValue(
+        "networkPolicy.grpcIngress",
+        [],
+        "Sources that can connect to the gRPC provider. Defaults to pods with the labels of Cluster Autoscaler.",
         _PEERS,
     ),
     ChartValue("crds.enabled", True, "Install and upgrade the CRDs. Set this to false when you downgrade."),

@@ -125,7 +125,8 @@ def check_webhook(state: DoctorState) -> Iterator[Finding]:
             yield check.failed(
                 f"The validating webhook is not active in namespace {namespace}.",
                 fix="Install the Helm chart, and include this namespace with pools.namespace or allNamespaces.enabled. "
-                "With Kustomize, apply config/default.",
+                "With Kustomize, apply config/default. If you set webhookClientAuth.enabled or "
+                "networkPolicy.webhookIngress, check the API server's client certificate and address.",
             )
         elif isinstance(error, ForbiddenError) and any(cause.field == INVALID_TEST_FIELD for cause in error.causes()):
             yield check.passed(f"The validating webhook is active in namespace {namespace}.")

@@ -9,6 +9,11 @@ from __future__ import annotations
 from enum import Enum
 from typing import Final
 
+from homelab_api.meta import abbreviate
+
+_MAX_MESSAGE_LENGTH: Final = 2000
+"""A message can quote the request, and is copied to the log and to events."""
+
 
 class ErrorCode(Enum):
     """The gRPC status code of a failed call. Names match `grpc.StatusCode`, and values say when each applies."""
@@ -19,7 +24,6 @@ class ErrorCode(Enum):
     ABORTED = "a concurrent change interfered; the client should retry"
     DEADLINE_EXCEEDED = "the client stopped waiting; the call was rolled back"
     UNAVAILABLE = "the API server is unreachable, or the cache has not synced"
-    PERMISSION_DENIED = "the client certificate is not on the allow list"
     UNIMPLEMENTED = "not configured; the autoscaler uses its defaults"
     INTERNAL = "the API server denied a request, or the provider has a bug"
 
@@ -28,9 +32,9 @@ class CallError(Exception):
     """A call failed. The client receives the code and the message."""
 
     def __init__(self, code: ErrorCode, message: str) -> None:
-        super().__init__(message)
         self.code = code
-        self.message = message
+        self.message = abbreviate(message, _MAX_MESSAGE_LENGTH)
+        super().__init__(self.message)
 
 
 # Reasons of warning events on a Group.

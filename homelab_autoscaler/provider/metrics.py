@@ -37,9 +37,9 @@ class ProviderMetrics:
             ("certificate",),
             registry=registry,
         )
-        self._unused_connections = Gauge(
-            "homelab_autoscaler_provider_silent_tls_connections",
-            "Total TLS connections that made no gRPC call, for example failed handshakes and port checks",
+        self._rejected_connections = Counter(
+            "homelab_autoscaler_provider_rejected_connections",
+            "Connections that did not present Cluster Autoscaler's certificate, including port checks",
             registry=registry,
         )
 
@@ -53,6 +53,6 @@ class ProviderMetrics:
         for name, until in expiry.items():
             self._expiry.labels(name).set(until.timestamp())
 
-    def add_unused_connections(self, count: int) -> None:
-        """Count TLS connections that made no gRPC call, for example after a failed handshake or a port check."""
-        self._unused_connections.inc(count)
+    def add_rejected_connections(self, count: int) -> None:
+        """Count connections whose client was not authenticated."""
+        self._rejected_connections.inc(count)

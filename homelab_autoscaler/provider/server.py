@@ -6,32 +6,35 @@ could give conflicting answers about one pool.
 
 from __future__ import annotations
 
+import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-import grpc
 import structlog
 from grpc_health.v1 import health, health_pb2, health_pb2_grpc
 from grpc_reflection.v1alpha import reflection
 
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_autoscaler.provider.autoscaler_status import AutoscalerCallTracker
+from homelab_autoscaler.provider.gateway import CLIENT_NAME, Gateway
 from homelab_autoscaler.provider.leader import LeaderLabel
+from homelab_autoscaler.provider.limits import WORKERS, limited_server
 from homelab_autoscaler.provider.metrics import ProviderMetrics
 from homelab_autoscaler.provider.scale import Scaler
 from homelab_autoscaler.provider.service import SERVICE_NAME, CloudProviderService
 from homelab_autoscaler.provider.state.index import IndexUpdater, PoolIndex
 from homelab_autoscaler.provider.state.pool import PoolState
-from homelab_autoscaler.provider.tls import CLIENT_NAME, HANDSHAKE_TIMEOUT, ConnectionTracker, RotatingCredentials
-from homelab_autoscaler.runtime.certs import CertificateError, MutualTlsFiles, MutualTlsSecrets
+from homelab_autoscaler.runtime.certs import CertificateError, MutualTlsFiles, MutualTlsSecrets, server_context
 from homelab_autoscaler.runtime.errors import ApiError
-from homelab_autoscaler.runtime.http import parse_address
+from homelab_autoscaler.runtime.stop import StopSignal
 
 if TYPE_CHECKING:
+    import ssl
     from datetime import datetime
 
+    import grpc
     from prometheus_client import CollectorRegistry
 
     from homelab_api.v2alpha1 import Group
@@ -40,7 +43,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.client import Client
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.recorder import EventRecorder
-    from homelab_autoscaler.runtime.stop import StopSignal
     from homelab_autoscaler.settings import Settings
 
 log = structlog.get_logger(__name__)
@@ -48,25 +50,7 @@ log = structlog.get_logger(__name__)
 DEFAULT_ADDRESS: Final = ":50051"
 _CACHE_SYNC_TIMEOUT: Final = 120.0
 _STOP_GRACE: Final = 2.0
-MAX_REQUEST_BYTES: Final = 4 * 1024 * 1024
-MAX_CONNECTIONS: Final = 256
-MAX_CONCURRENT_CALLS: Final = 100
-# https://github.com/grpc/grpc/blob/master/include/grpc/impl/channel_arg_names.h
-_SERVER_OPTIONS: Final = {
-    # With SO_REUSEPORT, two processes could bind the same port and each receive some of the calls.
-    "grpc.so_reuseport": 0,
-    "grpc.max_receive_message_length": MAX_REQUEST_BYTES,
-    "grpc.max_concurrent_streams": MAX_CONCURRENT_CALLS,
-    # Keeps a connection flood from using up the operator's file descriptors.
-    "grpc.max_allowed_incoming_connections": MAX_CONNECTIONS,
-    "grpc.server_handshake_timeout_ms": int(HANDSHAKE_TIMEOUT * 1000),
-    "grpc.max_connection_idle_ms": 5 * 60_000,
-    # Clients must reconnect, so a certificate that has expired or whose CA was replaced loses its access.
-    "grpc.max_connection_age_ms": 60 * 60_000,
-    "grpc.max_connection_age_grace_ms": 60_000,
-    "grpc.keepalive_time_ms": 60_000,
-    "grpc.keepalive_timeout_ms": 20_000,
-}
+_REJECTION_REPORT_INTERVAL: Final = 10.0
 
 
 class ProviderError(Exception):
@@ -86,9 +70,6 @@ class ProviderOptions:
         certificate: PEM file to use instead of the operator's own CA. Requires `key` and `client_ca`.
         key: PEM file with the certificate's private key.
         client_ca: PEM file with the CA of client certificates.
-        clients: Names of the client certificates that may call. The default is the client certificate that the operator
-            issues or, with PEM files, any certificate from `client_ca`.
-        threads: Maximum number of worker threads. They are started on demand.
         call_timeout: Seconds allowed for a call that uses the API server. The autoscaler waits 5 by default.
         certificate_check_interval: Seconds between certificate checks.
         dry_run: The operator does not power any machine on or off.
@@ -102,8 +83,6 @@ class ProviderOptions:
     certificate: str | None = None
     key: str | None = None
     client_ca: str | None = None
-    clients: tuple[str, ...] | None = None
-    threads: int = 32
     call_timeout: float = 4.0
     certificate_check_interval: float = 3600.0
     dry_run: bool = False
@@ -158,8 +137,7 @@ class ProviderServer:
         self._index_updater = IndexUpdater(cache, self.index, namespace)
         self._metrics = ProviderMetrics(registry)
         self._tls_source = None if options.plaintext else self._certificate_source()
-        self._credentials: RotatingCredentials | None = None
-        self._connections = ConnectionTracker(clock)
+        self._tls_context: ssl.SSLContext | None = None
         self._expiry: dict[str, datetime] = {}
         self._serving = threading.Event()
         self.port = 0
@@ -186,13 +164,24 @@ class ProviderServer:
                 f"the provider's caches did not sync within {_CACHE_SYNC_TIMEOUT:.0f} s. Check the log for failed "
                 "list or watch requests"
             )
-        executor = ThreadPoolExecutor(self.options.threads, thread_name_prefix="provider-call")
-        server = grpc.server(
-            executor, options=list(_SERVER_OPTIONS.items()), maximum_concurrent_rpcs=MAX_CONCURRENT_CALLS
-        )
+        self._load_initial_certificates()
+        # Only this user can open the directory, so no client can bypass the gateway.
+        with tempfile.TemporaryDirectory(prefix="provider-") as directory:
+            self._serve(f"{directory}/socket", stop)
+
+    def _serve(self, socket_path: str, stop: StopSignal) -> None:
+        executor = ThreadPoolExecutor(WORKERS, thread_name_prefix="provider-call")
+        server = limited_server(executor)
         health_service = self._add_services(server)
-        self.port = self._bind(server)
+        gateway = self._bind(socket_path)
+        self.port = gateway.port
+        server.add_insecure_port(f"unix:{socket_path}")
         server.start()
+        stop_gateway = StopSignal()  # The gateway stops last, so that running calls can finish.
+        gateway_thread = threading.Thread(
+            target=gateway.run, args=(stop_gateway,), name="provider-gateway", daemon=True
+        )
+        gateway_thread.start()
         try:
             self.leader_label.acquire()  # The gRPC Service selects the pod with this label.
             for name in (health.OVERALL_HEALTH, SERVICE_NAME):
@@ -200,7 +189,7 @@ class ProviderServer:
             tls = not self.options.plaintext
             log.info("gRPC provider started", address=self.options.address, port=self.port, tls=tls)
             self._serving.set()
-            self._maintain_tls(stop)
+            self._maintain_tls(gateway, stop)
         finally:
             self._serving.clear()
             health_service.enter_graceful_shutdown()
@@ -208,13 +197,11 @@ class ProviderServer:
             # Limit the wait, because a running handler can keep the server from stopping within `_STOP_GRACE`.
             server.stop(_STOP_GRACE).wait(_STOP_GRACE + 1)
             executor.shutdown(wait=False)
+            stop_gateway.set()
+            gateway_thread.join()
 
     def _add_services(self, server: grpc.Server) -> health.HealthServicer:
         """Register the provider, health and reflection services, and return the health service."""
-        clients = self.options.clients
-        if clients is None:
-            uses_own_ca = not (self.options.certificate or self.options.plaintext)
-            clients = (CLIENT_NAME,) if uses_own_ca else ()  # Empty allows every client.
         service = CloudProviderService(
             self._client,
             self.pool,
@@ -222,8 +209,6 @@ class ProviderServer:
             self._metrics,
             self._publish_warning,
             clock=self._clock,
-            connections=self._connections,
-            allowed_clients=clients,
             call_timeout=self.options.call_timeout,
             on_refresh=self.call_tracker.record_call,
         )
@@ -233,27 +218,19 @@ class ProviderServer:
         reflection.enable_server_reflection((SERVICE_NAME, health.SERVICE_NAME, reflection.SERVICE_NAME), server)
         return health_service
 
-    def _bind(self, server: grpc.Server) -> int:
-        """Load the certificates, bind the address and return the port."""
+    def _bind(self, socket_path: str) -> Gateway:
         address = self.options.address
         try:
-            host, port = parse_address(address)
+            return Gateway(address, socket_path, lambda: self._tls_context)
         except ValueError as error:
             raise ProviderError(str(error)) from error
-        # grpcio needs a host. With "[::]" it serves IPv4 and IPv6, or only IPv4 if the node has no IPv6.
-        target = address if host else f"[::]:{port}"
-        credentials = self._load_credentials()
-        try:
-            if credentials is None:
-                return server.add_insecure_port(target)
-            return server.add_secure_port(target, credentials)
-        except RuntimeError as error:
+        except OSError as error:
             raise ProviderError(
                 f"cannot listen on {address} for Cluster Autoscaler: the address is in use or is not local. Set "
                 f"another --grpc-address ({error})"
             ) from error
 
-    def _load_credentials(self) -> grpc.ServerCredentials | None:
+    def _load_initial_certificates(self) -> None:
         address = self.options.address
         if self._tls_source is None:
             log.warning(
@@ -261,30 +238,35 @@ class ProviderServer:
                 "experiments",
                 address=address,
             )
-            return None
+            return
         try:
-            bundle = self._tls_source.load()
+            self._load_certificates(self._tls_source)
         except (CertificateError, ApiError) as error:
             raise ProviderError(
                 f"cannot load the TLS certificate for the gRPC provider on {address}: {error}"
             ) from error
-        self._credentials = RotatingCredentials(bundle, self._connections)
+
+    def _load_certificates(self, source: MutualTlsSource) -> None:
+        bundle = source.load()
+        context = server_context(bundle.server, bundle.client_ca)
+        context.set_alpn_protocols(["h2"])
+        self._tls_context = context
         self._expiry = bundle.expiry
         self._metrics.set_certificate_expiry(self._expiry)
-        return self._credentials.for_server()
 
-    def _maintain_tls(self, stop: StopSignal) -> None:
-        """Report TLS connections that made no call, and renew certificates. Blocks until `stop` is set."""
+    def _maintain_tls(self, gateway: Gateway, stop: StopSignal) -> None:
+        """Report rejected connections and renew certificates. Blocks until `stop` is set."""
         interval = self.options.certificate_check_interval
         next_renewal = self._clock.monotonic() + interval
-        while not self._clock.sleep(min(HANDSHAKE_TIMEOUT, interval), stop):
-            if unused_count := self._connections.pop_unused():
-                self._metrics.add_unused_connections(unused_count)
+        while not self._clock.sleep(min(_REJECTION_REPORT_INTERVAL, interval), stop):
+            count, reason = gateway.pop_rejections()
+            if count:
+                self._metrics.add_rejected_connections(count)
                 log.warning(
-                    "TLS connections made no call: the client has no certificate from the provider's CA, does not "
-                    "trust that CA, or only probed the port. In the cloud-config of Cluster Autoscaler, set cert, "
-                    "key and cacert to the files of the client Secret",
-                    connections=unused_count,
+                    "rejected gRPC connections. If they are from Cluster Autoscaler, set cert, key and cacert in its "
+                    "cloud-config to the files of the client Secret",
+                    connections=count,
+                    last_reason=reason,
                 )
             if self._clock.monotonic() >= next_renewal:
                 next_renewal = self._clock.monotonic() + interval
@@ -292,17 +274,12 @@ class ProviderServer:
 
     def renew_certificates(self) -> None:
         """Reload the certificates for new connections. On failure, keep the current ones."""
-        if self._tls_source is None or self._credentials is None:
+        if self._tls_source is None:
             return
         try:
-            bundle = self._tls_source.load()
+            self._load_certificates(self._tls_source)
         except (CertificateError, ApiError) as error:
             log.exception("failed to reload the provider's certificates; keeping the current ones", error=str(error))
-            return
-        if self._credentials.update(bundle):
-            log.info("certificate renewed for new connections")
-        self._expiry = bundle.expiry
-        self._metrics.set_certificate_expiry(self._expiry)
 
     def _certificate_source(self) -> MutualTlsSource:
         options = self.options

@@ -15,6 +15,7 @@ import grpc
 import structlog
 from google.protobuf.any_pb2 import Any as AnyMessage
 
+from homelab_api import names
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.v2alpha1 import Group
 from homelab_autoscaler.provider.errors import (
@@ -29,13 +30,12 @@ from homelab_autoscaler.provider.pricing import node_price, pod_price
 from homelab_autoscaler.provider.scale import to_call_error
 from homelab_autoscaler.provider.state.pool import NodeRef
 from homelab_autoscaler.provider.template import gpu_label, gpu_types, template_node
-from homelab_autoscaler.provider.tls import client_names
 from homelab_autoscaler.runtime.deadline import time_limit
 from homelab_autoscaler.runtime.errors import ApiError, NotFoundError
 from homelab_autoscaler.runtime.isolation import SkipOnError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterator
+    from collections.abc import Callable, Iterator
 
     from google.protobuf.message import Message
 
@@ -44,7 +44,6 @@ if TYPE_CHECKING:
     from homelab_autoscaler.provider.scale import Scaler
     from homelab_autoscaler.provider.state.pool import PoolState
     from homelab_autoscaler.provider.state.view import GroupView, Instance
-    from homelab_autoscaler.provider.tls import ConnectionTracker
     from homelab_autoscaler.runtime.client import Client
     from homelab_autoscaler.runtime.clock import Clock
 
@@ -54,6 +53,8 @@ log = structlog.get_logger(__name__)
 SERVICE_NAME: Final[str] = pb.DESCRIPTOR.services_by_name["CloudProvider"].full_name
 ERROR_CLASS_OTHER: Final = 99
 """Cluster Autoscaler's `OtherErrorClass`, for instance errors other than a lack of capacity."""
+MAX_DELETED_NODES: Final = 5000
+"""The most nodes that Kubernetes supports in a cluster."""
 _DEADLINE_SHARE: Final = 0.8
 """The share of the client's deadline that a scale-up may use. The rest is left for a rollback and the response."""
 _SECONDS_PER_HOUR: Final = 3600.0
@@ -91,10 +92,8 @@ class CloudProviderService:
         metrics: Records every call.
         publish_warning: Reports rejected scaling calls as events.
         clock: Enforces timeouts.
-        connections: Records the peer of every call, to detect TLS handshakes that no call follows.
-        allowed_clients: Certificate names that may call. If empty, any certificate from the trusted CA is accepted.
         call_timeout: Seconds allowed for a call that uses the API server. The autoscaler waits 5 seconds.
-        on_refresh: Called on each authorized `Refresh`, with which the autoscaler starts every loop.
+        on_refresh: Called on each `Refresh`, with which the autoscaler starts every loop.
     """
 
     def __init__(
@@ -106,8 +105,6 @@ class CloudProviderService:
         publish_warning: WarningPublisher,
         *,
         clock: Clock,
-        connections: ConnectionTracker,
-        allowed_clients: Collection[str] = (),
         call_timeout: float = 4.0,
         on_refresh: Callable[[], None] = lambda: None,
     ) -> None:
@@ -117,8 +114,6 @@ class CloudProviderService:
         self._metrics = metrics
         self._publish_warning = publish_warning
         self._clock = clock
-        self._connections = connections
-        self._allowed_clients = frozenset(allowed_clients)
         self._call_timeout = call_timeout
         self._on_refresh = on_refresh
         # By group ID. An entry is valid until the group has a new view.
@@ -232,6 +227,8 @@ class CloudProviderService:
         """Delete the claims of the given nodes. Publish a warning for each machine that is unexpectedly kept."""
 
         def respond() -> pb.NodeGroupDeleteNodesResponse:
+            if len(request.nodes) > MAX_DELETED_NODES:
+                raise CallError(ErrorCode.INVALID_ARGUMENT, f"a call can delete at most {MAX_DELETED_NODES} nodes")
             call_time_limit = time_limit(self._clock, self._call_timeout)
             with self._warn_on_error(request.id, SCALE_DOWN_REJECTED), call_time_limit:
                 warn_kept = partial(self.warn, request.id, INSTANCE_KEPT)
@@ -260,7 +257,7 @@ class CloudProviderService:
 
         def respond() -> pb.PricingNodePriceResponse:
             node = request.node
-            price = node_price(self._state.views(), node.name, dict(node.labels), _period_in_hours(request))
+            price = node_price(self._state.views(), node.name, node.labels, _period_in_hours(request))
             return pb.PricingNodePriceResponse(price=price)
 
         return self._handle_call("PricingNodePrice", context, respond)
@@ -364,46 +361,37 @@ class CloudProviderService:
                 index.put(found, from_watch=False)
 
     def _handle_call(self, method: str, context: grpc.ServicerContext, respond: Callable[[], M]) -> M:
-        """Authorize the client, run `respond`, record metrics and convert errors to gRPC status codes."""
+        """Run `respond`, record metrics and convert errors to gRPC status codes."""
         started = time.perf_counter()
         code = "OK"
         try:
-            self._connections.record_call(context.peer())
-            self._authorize(method, context)
             return respond()
         except Exception as error:  # noqa: BLE001 - grpcio would send the exception text to the client
-            failure = _log_failure(method, error)
-            code = failure.code.name
-            context.abort(grpc.StatusCode[code], failure.message)
+            # Keep no reference to the exception. Its traceback would keep the request in memory.
+            code, message = _log_failure(method, error)
         finally:
             self._metrics.observe_call(method, code, time.perf_counter() - started)
-
-    def _authorize(self, method: str, context: grpc.ServicerContext) -> None:
-        if self._allowed_clients and self._allowed_clients.isdisjoint(client_names(context)):
-            log.warning("client not allowed", method=method, peer=context.peer(), allowed=sorted(self._allowed_clients))
-            raise CallError(
-                ErrorCode.PERMISSION_DENIED,
-                f"the client certificate must have one of the names {sorted(self._allowed_clients)}",
-            )
+        return context.abort(grpc.StatusCode[code], message)
 
 
-def _log_failure(method: str, error: Exception) -> CallError:
-    """Log a failed call and return the error to send to the client."""
+def _log_failure(method: str, error: Exception) -> tuple[str, str]:
+    """Log a failed call and return the name of the status code and the message for the client."""
     if isinstance(error, CallError):
         # UNIMPLEMENTED is the normal answer to an optional call that is not configured.
         log_at_level = log.debug if error.code is ErrorCode.UNIMPLEMENTED else log.warning
         log_at_level("call rejected", method=method, code=error.code.name, error=error.message)
-        return error
+        return error.code.name, error.message
     if isinstance(error, ApiError):
         failure = to_call_error(method, error)
         log.warning("call failed", method=method, code=failure.code.name, error=failure.message)
-        return failure
+        return failure.code.name, failure.message
     log.error("call failed with an unexpected error", method=method, exc_info=error)
-    return CallError(ErrorCode.INTERNAL, f"{method}: internal error. See the operator's log for details")
+    return ErrorCode.INTERNAL.name, f"{method}: internal error. See the operator's log for details"
 
 
 def _to_node_ref(node: pb.ExternalGrpcNode) -> NodeRef:
-    return NodeRef(node.name, node.providerID, dict(node.annotations))
+    key = names.ANNOTATION_FAKE_NODE_REASON  # No other annotation is needed, and there can be very many.
+    return NodeRef(node.name, node.providerID, {key: node.annotations[key]} if key in node.annotations else {})
 
 
 def _to_instance_message(instance: Instance) -> pb.Instance:

@@ -33,8 +33,6 @@ SECURITY_HEADERS: Final = {
     "Cross-Origin-Resource-Policy": "same-origin",
     "Cache-Control": "no-store",
 }
-MAX_CONNECTIONS: Final = 128
-"""Four times `streams.MAX_STREAMS`, so that open event streams leave enough connections for page loads."""
 _ETAG_LENGTH: Final = 24
 _LOOPBACK: Final = ("localhost", "127.0.0.1", "::1")
 
@@ -72,7 +70,7 @@ class WebServer(HttpServer):
         app.add_routes(routes)
         self._remote_access = remote_access
         tls = remote_access.certificates.context if remote_access else None
-        super().__init__(self.name, address, app, tls=tls, max_connections=MAX_CONNECTIONS)
+        super().__init__(self.name, address, app, tls=tls)
 
     def expiry(self) -> dict[str, datetime]:
         """Return the expiry time of each certificate in use, by role. The result is empty on loopback."""

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 MAX_STREAMS: Final = 32
+"""Half of the server's connections, so that open event streams leave enough of them for page loads."""
 RETRY_AFTER: Final = 15
 """Seconds after which a rejected client may try again."""
 MAX_QUEUED_EVENTS: Final = 64

@@ -77,8 +77,8 @@ class ClaimValidator:
             if other.active and other.name != claim.name and not is_replaceable:
                 yield FieldCause(
                     "spec.slotRef",
-                    f'Forbidden: slot "{slot.name}" already has the active NodeClaim "{other.name}" in phase '
-                    f'"{other.phase}". A slot can have only one active claim, so use that claim or delete it first',
+                    f'Forbidden: slot "{slot.name}" already has an active NodeClaim. A slot can have only one, so use '
+                    f"that claim or delete it first. Run `homelab-autoscaler explain {slot.name}` to see it",
                     "FieldValueForbidden",
                 )
                 return
@@ -88,12 +88,19 @@ class ClaimValidator:
         closed_schedule = self._closed_schedule_of_slot(claim.namespace, claim.slot_name)
         if closed_schedule is None:
             return
-        hint = ""
-        if not closed_schedule.kill_switch:  # The annotation cannot override the kill switch.
-            if claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true":
-                return
-            hint = f'. To claim it anyway, annotate the claim with {ANNOTATION_OUTSIDE_WINDOW}="true"'
-        text = f'Forbidden: slot "{claim.slot_name}" cannot be claimed: {closed_schedule.message}{hint}'
+        if closed_schedule.kill_switch:  # The annotation cannot override the kill switch.
+            reason = "the kill switch of its schedule is on"
+        elif claim.metadata.annotations.get(ANNOTATION_OUTSIDE_WINDOW) == "true":
+            return
+        else:
+            reason = (
+                "its schedule has no open window. To claim it anyway, annotate the claim with "
+                f'{ANNOTATION_OUTSIDE_WINDOW}="true"'
+            )
+        text = (
+            f'Forbidden: slot "{claim.slot_name}" cannot be claimed: {reason}. Run `homelab-autoscaler explain '
+            f"{claim.slot_name}` for details"
+        )
         yield FieldCause("spec.slotRef", text, "FieldValueForbidden")
 
     def _validate_expiry(self, claim: NodeClaim) -> Iterable[FieldCause]:

@@ -7,6 +7,7 @@ result is final.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
@@ -20,7 +21,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
     INDEX_SLOT,
     slot_of_scheduled_machine,
 )
-from homelab_autoscaler.runtime import NotFoundError
+from homelab_autoscaler.runtime import ApiError, NotFoundError
 from homelab_autoscaler.runtime.webhook import NotReadyError, allow
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
@@ -166,8 +167,9 @@ class _UncachedReader:
 class _ConfirmingHandler:
     """Validates against the caches and confirms every rejection with uncached reads.
 
-    Stale data therefore never causes a rejection. It can let an invalid request through, so the controllers enforce the
-    rules as well. Requests in a namespace that the manager does not watch are allowed with a warning.
+    Stale data therefore causes a rejection only if those reads fail. It can let an invalid request through, so the
+    controllers enforce the rules as well. Requests in a namespace that the manager does not watch are allowed with a
+    warning.
     """
 
     def __init__(
@@ -198,4 +200,7 @@ class _ConfirmingHandler:
         if unsynced:
             raise NotReadyError(f"caches have not synced yet: {', '.join(unsynced)}")
         decision = self._cached_validator(request)
-        return decision if decision.allowed else self._uncached_validator(request)
+        if not decision.allowed:
+            with suppress(ApiError):
+                return self._uncached_validator(request)
+        return decision

@@ -65,11 +65,10 @@ class ScheduledMachineValidator:
                 "has no effect until you create it"
             )
         others = [other for other in self._schedules_of_slot(schedule.namespace, name) if other.name != schedule.name]
-        effective = effective_schedule(others)
-        if effective is not None:
+        if effective_schedule(others) is not None:
             yield (
-                f'spec.slotRef.name: slot "{name}" already has the ScheduledMachine "{effective.name}". Only the '
-                "oldest one applies, so delete one of them"
+                f'spec.slotRef.name: slot "{name}" already has another ScheduledMachine. Only the oldest one applies, '
+                "so delete one of them"
             )
 
 

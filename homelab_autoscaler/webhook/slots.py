@@ -81,8 +81,8 @@ class SlotValidator:
         for other in self._slots_of_node(name):
             if (other.namespace, other.name) != (slot.namespace, slot.name):
                 text = (
-                    f'Duplicate value: "{name}" is already used by slot {other.namespace}/{other.name}. A node can '
-                    "have only one slot"
+                    f'Duplicate value: "{name}" is already used by another slot. A node can have only one slot. Run '
+                    "`kubectl get nodes.infra.homecluster.dev -A` to find it"
                 )
                 yield FieldCause(_NODE_NAME_PATH, text, "FieldValueDuplicate")
                 return
@@ -92,7 +92,7 @@ class SlotValidator:
         for claim in self._claims_of_slot(slot.namespace, slot.name):
             if claim.active:
                 text = (
-                    f'Forbidden: cannot be changed while NodeClaim "{claim.name}" is active. Run `homelab-autoscaler '
+                    f"Forbidden: cannot be changed while the slot has an active NodeClaim. Run `homelab-autoscaler "
                     f"unclaim {slot.name}` first"
                 )
                 yield FieldCause(_NODE_NAME_PATH, text, "FieldValueForbidden")
@@ -169,16 +169,16 @@ class GroupValidator:
         return reject(causes, warnings) if causes else allow(*warnings)
 
     def _validate_taints(self, group: Group, old: Group | None, slots: Iterable[Node]) -> Iterable[FieldCause]:
-        for slot in slots:
-            old_violations = set(conflicting_taints(slot, old)) if old is not None else set()
-            for path, text in conflicting_taints(slot, group):
-                is_slot_taint = path.startswith("spec.")  # The CRD checks the Group's own taints.
-                if is_slot_taint and (path, text) not in old_violations:
-                    yield FieldCause(
-                        "spec.nodeReadinessTaints",
-                        f'Invalid value: slot "{slot.name}" {path}: {text}',
-                        "FieldValueInvalid",
-                    )
+        slot_taints = {(taint.key, taint.effect) for slot in slots for taint in slot.spec.node_taints}
+        old_taints = {(taint.key, taint.effect) for taint in old.spec.node_readiness_taints} if old else set()
+        for taint in group.spec.node_readiness_taints:
+            if (taint.key, taint.effect) in slot_taints - old_taints:
+                yield FieldCause(
+                    "spec.nodeReadinessTaints",
+                    f'Invalid value: "{taint.key}:{taint.effect}" is also in spec.nodeTaints of a slot in this pool, '
+                    "so its node would never become ready. Remove it from one of the two lists",
+                    "FieldValueInvalid",
+                )
 
     def _warnings(self, group: Group, slots: Sequence[Node]) -> Iterable[str]:
         if slots and group.spec.min_size > len(slots):

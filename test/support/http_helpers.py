@@ -87,3 +87,11 @@ def text_route(path, text):
         return web.Response(text=text)
 
     return web.get(path, handle)
+
+
+def http2_frame(kind, flags, stream, payload=b""):
+    """Encode an HTTP/2 frame. The kinds include HEADERS (1), RST_STREAM (3), SETTINGS (4) and CONTINUATION (9)."""
+    return len(payload).to_bytes(3) + bytes([kind, flags]) + stream.to_bytes(4) + payload
+
+
+HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + http2_frame(4, 0, 0)

@@ -158,6 +158,15 @@ def manager(
             show_default="the operator issues a certificate",
         ),
     ] = None,
+    webhook_client_ca: Annotated[
+        str | None,
+        _flag(
+            _WEBHOOK,
+            "FILE",
+            "Require a client certificate from this CA (PEM). Configure the API server to send one first.",
+            show_default="clients are not authenticated",
+        ),
+    ] = None,
     webhook_service: Annotated[
         str, _flag(_WEBHOOK, "NAME", "The name of the Service and of the certificate Secret.")
     ] = "homelab-autoscaler-webhook",
@@ -245,6 +254,7 @@ def manager(
             webhook=WebhookFlags(
                 address=webhook_address,
                 cert_dir=webhook_cert_dir,
+                client_ca=webhook_client_ca,
                 service=webhook_service,
                 hosts=tuple(webhook_host or ()),
                 configuration=webhook_configuration,

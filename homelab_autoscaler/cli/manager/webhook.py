@@ -12,6 +12,7 @@ from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.install.permissions import WEB_UI_SERVICE
 from homelab_autoscaler.pod_policy import PodPolicy
 from homelab_autoscaler.runtime import ApiError
+from homelab_autoscaler.runtime.certs import read_ca_file
 from homelab_autoscaler.runtime.client.reviews import SelfSubjectReview
 from homelab_autoscaler.runtime.webhook import (
     CertificateError,
@@ -35,6 +36,7 @@ class WebhookFlags:
     Attributes:
         address: The listen address. If it is "", the webhook is disabled and only the controllers enforce the policy.
         cert_dir: The directory of a mounted certificate, or None to let the operator issue its own.
+        client_ca: A PEM file with the CA of the API server's client certificate, or None to answer every client.
         service: The name of the webhook's Service, and of the Secret that holds its certificate.
         hosts: Additional DNS names and IP addresses for a certificate that the operator issues.
         configuration: The name of the ValidatingWebhookConfiguration.
@@ -47,6 +49,7 @@ class WebhookFlags:
 
     address: str = ""
     cert_dir: str | None = None
+    client_ca: str | None = None
     service: str = "homelab-autoscaler-webhook"
     hosts: tuple[str, ...] = ()
     configuration: str = WEBHOOK_CONFIGURATION_NAME
@@ -114,8 +117,13 @@ def add_webhook(
         own_namespace: The operator's namespace, which holds the certificate's Secret.
 
     Raises:
-        UsageError: The mounted certificate is unusable.
+        UsageError: The mounted certificate or the client CA is unusable.
     """
+    if flags.client_ca is not None:
+        try:
+            read_ca_file(Path(flags.client_ca))
+        except CertificateError as error:
+            raise UsageError(f"--webhook-client-ca: {error}") from error
     certificates: MountedCertificates | ManagedCertificates
     if flags.cert_dir:
         certificates = _load_mounted_certificates(manager, flags)
@@ -132,7 +140,9 @@ def add_webhook(
 
 
 def _load_mounted_certificates(manager: Manager, flags: WebhookFlags) -> MountedCertificates:
-    certificates = MountedCertificates(Path(str(flags.cert_dir)), manager.clock, manager.metrics)
+    certificates = MountedCertificates(
+        Path(str(flags.cert_dir)), manager.clock, manager.metrics, client_ca=flags.client_ca
+    )
     try:
         certificates.load()
     except CertificateError as error:
@@ -148,4 +158,4 @@ def _create_managed_certificates(manager: Manager, flags: WebhookFlags, own_name
         names=(f"{service}.{own_namespace}.svc", f"{service}.{own_namespace}", service, *flags.hosts),
         validating=(flags.configuration,),
     )
-    return ManagedCertificates(manager.client, manager.clock, options, manager.metrics)
+    return ManagedCertificates(manager.client, manager.clock, options, manager.metrics, client_ca=flags.client_ca)

@@ -133,13 +133,14 @@ class OverlayStore(Generic[T]):
 
     def prune_overlay(self) -> list[StoreChange[T]]:
         """Drop the overlay entries that the watch has caught up with."""
-        if not self._overlay:
-            self._overlay_heap.clear()
-            return []
+        # Check this even if the overlay is empty. Otherwise the next write would be dropped for an earlier rollback.
         if self.position_source is not None and self.position_source().rewinds != self._rewinds:
             # The API server's state was rolled back, so the overlay describes writes that no longer exist.
             self._rewinds = self.position_source().rewinds
             return [self._remove_from_overlay(key) for key in list(self._overlay)]
+        if not self._overlay:
+            self._overlay_heap.clear()
+            return []
         position = self._position()
         changes: list[StoreChange[T]] = []
         while self._overlay_heap and position.isdigit() and self._overlay_heap[0].version <= int(position):

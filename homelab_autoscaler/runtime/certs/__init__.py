@@ -9,6 +9,7 @@ from homelab_autoscaler.runtime.certs.mutual import (
     MutualTlsFiles,
     MutualTlsSecrets,
     MutualTlsSource,
+    read_ca_file,
 )
 from homelab_autoscaler.runtime.certs.pki import (
     CertificateError,
@@ -21,6 +22,7 @@ from homelab_autoscaler.runtime.certs.serving import (
     ManagedCertificates,
     ManagedCertificatesOptions,
     MountedCertificates,
+    server_context,
 )
 
 __all__ = [
@@ -36,4 +38,6 @@ __all__ = [
     "create_ca",
     "issue_client_certificate",
     "issue_server_certificate",
+    "read_ca_file",
+    "server_context",
 ]

@@ -75,18 +75,25 @@ class MutualTlsFiles:
         """Read and validate the files."""
         try:
             server = KeyPair(self._certificate.read_bytes(), self._key.read_bytes())
-            client_ca = self._client_ca.read_bytes()
         except OSError as error:
             raise CertificateError(f"cannot read {error.filename}: {error.strerror}") from error
         try:
             server.validate()
         except CertificateError as error:
             raise CertificateError(f"{self._certificate}, {self._key}: {error}") from error
-        try:
-            parse_certificates(client_ca)
-        except CertificateError as error:
-            raise CertificateError(f"{self._client_ca}: {error}") from error
-        return MutualTlsBundle(server, client_ca, {"server": server.not_after})
+        return MutualTlsBundle(server, read_ca_file(self._client_ca), {"server": server.not_after})
+
+
+def read_ca_file(path: Path) -> bytes:
+    """Return a PEM bundle of CA certificates. Raises CertificateError if the file is missing or has none."""
+    try:
+        bundle = path.read_bytes()
+        parse_certificates(bundle)
+    except OSError as error:
+        raise CertificateError(f"cannot read {path}: {error.strerror}") from error
+    except CertificateError as error:
+        raise CertificateError(f"{path}: {error}") from error
+    return bundle
 
 
 class MutualTlsSecrets:

@@ -7,12 +7,14 @@ import ssl
 import tempfile
 from dataclasses import dataclass
 from datetime import datetime, timedelta
+from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple
 
 import structlog
 from pydantic import Field
 
 from homelab_api.meta import JsonObject, KubeObject, ResourceInfo
+from homelab_autoscaler.runtime.certs.mutual import read_ca_file
 from homelab_autoscaler.runtime.certs.pki import (
     CA_LIFETIME,
     CertificateError,
@@ -27,7 +29,6 @@ from homelab_autoscaler.runtime.errors import ApiError, NotFoundError
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
-    from pathlib import Path
 
     from homelab_api.core import Secret
     from homelab_autoscaler.runtime.client import Client
@@ -73,17 +74,22 @@ _ConfigurationKind = type[ValidatingWebhookConfiguration] | type[MutatingWebhook
 
 class _LoadedCertificate(NamedTuple):
     pair: KeyPair
+    client_ca: bytes | None
     context: ssl.SSLContext
 
 
 class _ServingCertificate:
-    """Holds the certificate that a server presents to new connections."""
+    """Holds the certificate that a server presents to new connections.
+
+    With `client_ca`, clients need a certificate from a CA in that PEM file. Every call of `use` reads the file again.
+    """
 
     name = "certificates"
     """The name under which the manager runs a subclass."""
 
-    def __init__(self, clock: Clock) -> None:
+    def __init__(self, clock: Clock, client_ca: str | None) -> None:
         self._clock = clock
+        self._client_ca = client_ca
         # One attribute, so that other threads always see a matching pair and context.
         self._current: _LoadedCertificate | None = None
 
@@ -94,8 +100,9 @@ class _ServingCertificate:
 
     def use(self, pair: KeyPair) -> None:
         """Present `pair` from now on. If `pair` is unusable, raise CertificateError and keep the old certificate."""
-        if pair != self.pair:
-            self._current = _LoadedCertificate(pair, _server_context(pair))
+        client_ca = None if self._client_ca is None else read_ca_file(Path(self._client_ca))
+        if self._current is None or (pair, client_ca) != (self._current.pair, self._current.client_ca):
+            self._current = _LoadedCertificate(pair, client_ca, server_context(pair, client_ca))
 
     def context(self) -> ssl.SSLContext:
         """Return the TLS context for the next connection. Raises CertificateError if there is no certificate."""
@@ -127,9 +134,15 @@ class MountedCertificates(_ServingCertificate):
     """
 
     def __init__(
-        self, directory: Path, clock: Clock, metrics: Metrics | None = None, *, interval: float = 10.0
+        self,
+        directory: Path,
+        clock: Clock,
+        metrics: Metrics | None = None,
+        *,
+        interval: float = 10.0,
+        client_ca: str | None = None,
     ) -> None:
-        super().__init__(clock)
+        super().__init__(clock, client_ca)
         self._directory = directory
         self._metrics = metrics
         self._interval = interval
@@ -192,9 +205,15 @@ class ManagedCertificates(_ServingCertificate):
     """
 
     def __init__(
-        self, client: Client, clock: Clock, options: ManagedCertificatesOptions, metrics: Metrics | None = None
+        self,
+        client: Client,
+        clock: Clock,
+        options: ManagedCertificatesOptions,
+        metrics: Metrics | None = None,
+        *,
+        client_ca: str | None = None,
     ) -> None:
-        super().__init__(clock)
+        super().__init__(clock, client_ca)
         self._client = client
         self._secrets = SecretStore(client, options.namespace)
         self._options = options
@@ -302,7 +321,12 @@ def _is_valid_at(certificate: bytes, now: datetime) -> bool:
         return False
 
 
-def _server_context(pair: KeyPair) -> ssl.SSLContext:
+def server_context(pair: KeyPair, client_ca: bytes | None = None) -> ssl.SSLContext:
+    """Return a server's TLS context. With `client_ca`, clients need a certificate from a CA in that PEM bundle.
+
+    Raises:
+        CertificateError: A certificate or the key is unusable.
+    """
     pair.validate()
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
@@ -312,6 +336,10 @@ def _server_context(pair: KeyPair) -> ssl.SSLContext:
             file.write(pair.certificate + b"\n" + pair.key)
             file.flush()
             context.load_cert_chain(file.name)
+        if client_ca is not None:
+            context.load_verify_locations(cadata=client_ca.decode("ascii", "ignore"))
+            context.verify_mode = ssl.CERT_REQUIRED
+            context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # The bundle may hold only an intermediate CA.
     except OSError as error:
         raise CertificateError(f"cannot load the certificate for TLS: {error}") from error
     return context

@@ -1,23 +1,33 @@
-"""A manager runnable that serves an aiohttp application on its own event loop."""
+"""A manager runnable that serves an aiohttp application on its own event loop.
+
+Each connection serves one request. Otherwise aiohttp would queue up to 32 pipelined requests for every client, and a
+proxy that disagrees about where a body ends could pass on its rest as a second request.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import logging
 import re
-import socket
-from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 import structlog
 from aiohttp import web
 
-from homelab_autoscaler.runtime.http.listen import listen, parse_address
+from homelab_autoscaler.runtime.http.accept import (
+    CLIENT_TIMEOUT,
+    RECEIVE_BUFFER_BYTES,
+    SHUTDOWN_TIMEOUT,
+    Acceptor,
+    open_transport,
+)
 
 if TYPE_CHECKING:
+    import socket
     import ssl
     from collections.abc import Callable
 
@@ -27,10 +37,8 @@ if TYPE_CHECKING:
 
 MAX_CONNECTIONS: Final = 64
 MAX_HEADERS: Final = 64
-CLIENT_TIMEOUT: Final = 30.0
-"""Seconds that a client may take to finish the TLS handshake, send its headers, or accept more of a response."""
-_SHUTDOWN_TIMEOUT: Final = 1.0
-_BACKLOG: Final = 1024
+MAX_HEAD_BYTES: Final = 32 * 1024
+"""The limit for the request line and all headers together."""
 _MIN_COMPRESSED_SIZE: Final = 1024
 _GZIP: Final = re.compile(r"gzip(;q=(1|0\.0*[1-9])[.\d]*)?")
 """Matches an Accept-Encoding entry that allows gzip: one without a quality value, or with one above 0."""
@@ -65,115 +73,72 @@ class HttpServer:
         workers: int = 4,
         max_connections: int = MAX_CONNECTIONS,
     ) -> None:
-        app.middlewares.insert(0, _log_failures)
+        app.middlewares[:0] = [_ignore_later_requests, _log_failures]
         app.on_response_prepare.append(_set_common_headers)
         self._app = app
         self._tls = tls
         self._executor = ThreadPoolExecutor(workers, f"{name}/worker")
-        self._max_connections = max_connections
-        self._client_ips: dict[socket.socket, str] = {}
-        self._handshakes: set[asyncio.Task[None]] = set()
-        self._listeners = listen(*parse_address(address), backlog=_BACKLOG)
-        self.port: int = self._listeners[0].getsockname()[1]
+        self._acceptor = Acceptor(address, max_connections)
+        self.port = self._acceptor.port
 
     def run(self, stop: StopSignal) -> None:
         """Serve until `stop` is set, then close all connections and wait for the worker threads."""
-        try:
-            asyncio.run(self._serve(stop))
-        finally:
-            for listener in self._listeners:
-                listener.close()
+        asyncio.run(self._serve(stop))
 
     async def _serve(self, stop: StopSignal) -> None:
-        loop = asyncio.get_running_loop()
-        stopped = asyncio.Event()
-        loop.set_default_executor(self._executor)
-        runner = web.AppRunner(
-            self._app,
-            access_log=None,
-            logger=_protocol_log,
-            handler_cancellation=True,
-            auto_decompress=False,
-            max_headers=MAX_HEADERS,
-            keepalive_timeout=CLIENT_TIMEOUT,  # Also limits the time until the headers are complete.
-            shutdown_timeout=_SHUTDOWN_TIMEOUT,
-        )
+        asyncio.get_running_loop().set_default_executor(self._executor)
+        runner = web.AppRunner(self._app, handler_cancellation=True, shutdown_timeout=SHUTDOWN_TIMEOUT)
         await runner.setup()
         assert runner.server is not None
-
-        def wake() -> None:
-            with suppress(RuntimeError):  # The loop has already ended with an error.
-                loop.call_soon_threadsafe(stopped.set)
-
-        # Accept connections here, because aiohttp's `TCPSite` has no connection limit and keeps one TLS context.
-        for listener in self._listeners:
-            listener.setblocking(False)
-            loop.add_reader(listener, self._accept, listener, runner.server)
-        unsubscribe = stop.on_set(wake)
         try:
-            await stopped.wait()
+            await self._acceptor.serve(stop, partial(self._connect, runner.server))
         finally:
-            unsubscribe()
-            for listener in self._listeners:
-                loop.remove_reader(listener)
-            await self._close_connections(runner.server)
+            for handler in runner.server.connections:
+                if handler.transport is not None:
+                    handler.transport.abort()
             await runner.cleanup()
 
-    def _accept(self, listener: socket.socket, server: web.Server) -> None:
-        try:
-            connection, (client_ip, *_) = listener.accept()
-        except OSError:  # For example, the client has already disconnected.
-            return
-        self._make_room()
-        self._client_ips[connection] = client_ip
-        handshake = asyncio.create_task(self._connect(connection, server))
-        self._handshakes.add(handshake)
-        handshake.add_done_callback(self._handshakes.discard)
-
-    def _make_room(self) -> None:
-        """At the connection limit, close the oldest connection of the client IP that has the most connections.
-
-        Rejecting the new connection instead would let one client block the kubelet's probes.
-        """
-        # Forget closed connections, whose file descriptor is -1.
-        self._client_ips = {
-            connection: client_ip for connection, client_ip in self._client_ips.items() if connection.fileno() != -1
-        }
-        if len(self._client_ips) >= self._max_connections:
-            counts = Counter(self._client_ips.values())
-            # The dict is ordered oldest first, and `max` returns the first of several equal entries.
-            oldest = max(self._client_ips, key=lambda connection: counts[self._client_ips[connection]])
-            del self._client_ips[oldest]
-            _disconnect(oldest)
-
-    async def _connect(self, connection: socket.socket, server: web.Server) -> None:
+    async def _connect(self, server: web.Server, connection: socket.socket) -> None:
         try:
             context = self._tls() if self._tls else None
         except Exception as error:  # noqa: BLE001 - the readiness check reports a missing certificate
             _log.debug("no certificate for a new connection", error=str(error))
             connection.close()
             return
-        with suppress(AttributeError, OSError):  # Only Linux has this option. It drops clients that stop reading.
-            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, int(CLIENT_TIMEOUT * 1000))
-        with suppress(OSError):  # The handshake failed, and asyncio has closed the socket.
-            await asyncio.get_running_loop().connect_accepted_socket(
-                server, connection, ssl=context, ssl_handshake_timeout=CLIENT_TIMEOUT if context else None
-            )
-
-    async def _close_connections(self, server: web.Server) -> None:
-        for connection in self._client_ips:
-            _disconnect(connection)
-        if self._handshakes:
-            await asyncio.wait(self._handshakes, timeout=_SHUTDOWN_TIMEOUT)
-        for handler in server.connections:
-            if handler.transport is not None:
-                handler.transport.abort()
+        with suppress(OSError):
+            await open_transport(connection, _Connection(server), context)
 
 
-def _disconnect(connection: socket.socket) -> None:
-    """End a connection in any state. The transport that owns the socket sees the end of input and closes it."""
-    with suppress(OSError):
-        connection.shutdown(socket.SHUT_RDWR)
+class _Connection(web.RequestHandler):
+    """Adds `MAX_HEAD_BYTES` to aiohttp, which limits only the number of headers and the size of each."""
+
+    def __init__(self, server: web.Server) -> None:
+        super().__init__(
+            server,
+            loop=asyncio.get_running_loop(),
+            access_log=None,
+            logger=_protocol_log,
+            auto_decompress=False,
+            max_headers=MAX_HEADERS,
+            read_bufsize=RECEIVE_BUFFER_BYTES,
+            keepalive_timeout=CLIENT_TIMEOUT,  # Limits the time until the headers are complete.
+        )
+        self._incomplete_head: bytes | None = b""
+
+    def data_received(self, data: bytes) -> None:
+        if self._incomplete_head is not None:
+            head = (self._incomplete_head + data).lstrip(b"\r\n")[:MAX_HEAD_BYTES]
+            self._incomplete_head = None if b"\r\n\r\n" in head else head
+        if len(self._incomplete_head or b"") < MAX_HEAD_BYTES:
+            super().data_received(data)
+        elif self.transport is not None:
+            self.transport.abort()
+
+
+@web.middleware
+async def _ignore_later_requests(request: web.Request, handler: Handler) -> web.StreamResponse:
+    request.content.on_eof(request.protocol.close)
+    return await handler(request)
 
 
 @web.middleware
@@ -190,6 +155,8 @@ async def _log_failures(request: web.Request, handler: Handler) -> web.StreamRes
 
 
 async def _set_common_headers(_: web.Request, response: web.StreamResponse) -> None:
+    response.force_close()
+    response.headers["Connection"] = "close"
     response.headers["X-Content-Type-Options"] = "nosniff"
     response.headers.popall("Server", None)
 

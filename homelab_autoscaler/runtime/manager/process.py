@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import ctypes
 import os
 import signal
 import sys
+from contextlib import suppress
 from typing import TYPE_CHECKING, NoReturn
 
 from homelab_autoscaler.runtime.leaderelection import LeadershipLost
@@ -17,6 +19,8 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.manager.manager import Manager
 
 EXIT_FAILED = 1
+_M_MMAP_THRESHOLD, _M_ARENA_MAX = -3, -8
+_LARGE_BUFFER_BYTES = 128 * 1024
 
 
 def exit_now(code: int = EXIT_FAILED) -> NoReturn:
@@ -50,7 +54,19 @@ def run_process(
     """
     stop = stop or StopSignal()
     stop_on_signals(stop)
+    _share_freed_memory()
     try:
         manager.run(stop)
     except LeadershipLost:
         exit_process()
+
+
+def _share_freed_memory() -> None:
+    """Make glibc use one heap for all threads, and return large buffers to the kernel. See mallopt(3).
+
+    By default, every thread keeps its own peak usage, so the peaks of unrelated requests add up.
+    """
+    with suppress(AttributeError):  # Other C libraries do not have the function.
+        mallopt = ctypes.CDLL(None).mallopt
+        mallopt(_M_ARENA_MAX, 1)
+        mallopt(_M_MMAP_THRESHOLD, _LARGE_BUFFER_BYTES)

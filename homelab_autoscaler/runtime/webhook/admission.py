@@ -13,6 +13,7 @@ from pydantic import ValidationError
 from homelab_api.meta import JsonObject, KubeObject, abbreviate
 
 T = TypeVar("T", bound=KubeObject)
+V = TypeVar("V")
 Operation = Literal["CREATE", "UPDATE", "DELETE", "CONNECT"]
 API_VERSION = "admission.k8s.io/v1"
 _MAX_CAUSES = 100
@@ -194,24 +195,32 @@ def read_review(body: bytes) -> AdmissionRequest:
         short_version = abbreviate(version) if isinstance(version, str) else ""
         raise MalformedReviewError(f'apiVersion "{short_version}" is not supported: use {API_VERSION}')
     request = review.get("request")
-    if not isinstance(request, dict) or not request.get("uid"):
+    if not isinstance(request, dict) or not 0 < len(_field(request, "uid", str)) <= _MAX_TEXT_LENGTH:
         raise MalformedReviewError("the review has no request with a uid")
-    kind, resource, user = (request.get(key) or {} for key in ("kind", "resource", "userInfo"))
+    kind, resource, user = (_field(request, key, dict) for key in ("kind", "resource", "userInfo"))
     return AdmissionRequest(
         uid=request["uid"],
-        operation=request.get("operation", ""),
-        kind=kind.get("kind", ""),
-        resource=resource.get("resource", ""),
-        subresource=request.get("subResource") or "",
-        name=request.get("name") or "",
-        namespace=request.get("namespace") or "",
-        user=user.get("username", ""),
-        groups=tuple(user.get("groups") or ()),
+        operation=_field(request, "operation", str),
+        kind=_field(kind, "kind", str),
+        resource=_field(resource, "resource", str),
+        subresource=_field(request, "subResource", str),
+        name=_field(request, "name", str),
+        namespace=_field(request, "namespace", str),
+        user=_field(user, "username", str),
+        groups=tuple(_field(user, "groups", list)),
         dry_run=bool(request.get("dryRun")),
-        object=request.get("object"),
-        old_object=request.get("oldObject"),
-        options=request.get("options") or {},
+        object=_field(request, "object", dict) or None,
+        old_object=_field(request, "oldObject", dict) or None,
+        options=_field(request, "options", dict),
     )
+
+
+def _field(parent: JsonObject, key: str, expected: type[V]) -> V:
+    """Return a field of a review, or an empty value if it is missing."""
+    value = parent.get(key) or expected()
+    if not isinstance(value, expected):
+        raise MalformedReviewError(f"the field {key} has the wrong type")
+    return value
 
 
 def write_review(uid: str, decision: Decision) -> bytes:

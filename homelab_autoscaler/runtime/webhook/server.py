@@ -1,10 +1,10 @@
 """The HTTPS server for admission webhooks.
 
-The size of a review is checked before its JSON is decoded. JSON tokens are limited as well as bytes, because a two-byte
-value can take a hundred bytes once it is decoded.
+With failurePolicy Ignore, the API server admits an object after any error or timeout. So that an object's content
+cannot turn validation off, a review that cannot be read or validated is denied with a regular response.
 
-A body is *large* if it has many bytes, which limits how many are read at a time. A review is *expensive* to decode if
-its body is large or has many tokens. Expensive reviews are decoded one at a time.
+JSON tokens are limited as well as bytes, because a two-byte value can take a hundred bytes once it is decoded. A review
+is *large* if it has many of either. Large reviews are read and validated one at a time.
 """
 
 from __future__ import annotations
@@ -14,13 +14,15 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 import structlog
 from aiohttp import web
 
 from homelab_api.meta import abbreviate
-from homelab_autoscaler.runtime.http.server import CLIENT_TIMEOUT, HttpServer
+from homelab_autoscaler.runtime.deadline import time_limit
+from homelab_autoscaler.runtime.http.accept import CLIENT_TIMEOUT, RECEIVE_BUFFER_BYTES
+from homelab_autoscaler.runtime.http.server import HttpServer
 from homelab_autoscaler.runtime.webhook.admission import (
     AdmissionHandler,
     Decision,
@@ -34,27 +36,41 @@ from homelab_autoscaler.runtime.webhook.admission import (
 
 if TYPE_CHECKING:
     import ssl
+    from collections.abc import Callable
+
+    from aiohttp import StreamReader
 
     from homelab_autoscaler.runtime.clock import Clock
     from homelab_autoscaler.runtime.metrics import Metrics
     from homelab_autoscaler.runtime.stop import StopSignal
 
-BODY_LIMIT: Final = 7 * 1024 * 1024
-"""Bytes. Enough for the old and the new version of the largest object that the API server accepts."""
-SMALL_BODY_BYTES: Final = 128 * 1024
-"""A body of up to this many bytes is read immediately. Only `_MAX_LARGE_BODIES` larger ones are handled at a time."""
-TOKEN_LIMIT: Final = 100_000
+BODY_LIMIT: Final = 2 * 1024 * 1024
+"""Bytes. More than etcd stores in one object, so that a user can replace any stored object with a small one."""
+TOKEN_LIMIT: Final = 30_000
 """A review with more JSON tokens is denied without being decoded."""
-CHEAP_TOKEN_COUNT: Final = 5_000
-"""A review with more brackets and commas is expensive to decode, even if it has few bytes."""
+SMALL_BODY_BYTES: Final = 64 * 1024
+SMALL_TOKEN_COUNT: Final = 5_000
+REVIEW_TIMEOUT: Final = 2.5
+"""Seconds. Less than the `timeoutSeconds` of the webhook configuration."""
+_API_TIMEOUT: Final = 2.0
+"""Seconds for all API requests of one review."""
+_SMALL_REVIEW_WORKERS: Final = 3
 
 _JSON_TOKEN: Final = re.compile(rb'"(?:[^"\\]++|\\.)*+"?|[\[{,]')
 """Matches a string, an opening bracket or a comma. The possessive quantifiers (`++`, `*+`) prevent backtracking."""
 _UID: Final = re.compile(rb'"uid":\s*"([\w-]+)"')
 _UID_SEARCH_BYTES: Final = 1024
+_SHRINK_HINT: Final = (
+    "Shorten or simplify the object. If its stored metadata is the cause, first remove the large annotations or "
+    "managedFields without changing the spec"
+)
 _MAX_LOGGED_LENGTH = 2000
-_MAX_LARGE_BODIES = 2
 _log = structlog.get_logger("homelab_autoscaler.runtime.webhook")
+
+
+class _Reply(NamedTuple):
+    status: int
+    body: bytes
 
 
 class CertificateSource(Protocol):
@@ -72,13 +88,13 @@ class CertificateSource(Protocol):
 class WebhookServer:
     """Routes admission reviews to handlers by path. Pass it to `Manager.add_webhook`.
 
-    It runs on every replica, not only on the leader. If a handler raises an exception, the server returns 500, so that
-    the webhook's failurePolicy applies. Clients are not authenticated, so the size of reviews is limited.
+    It runs on every replica, not only on the leader. If a handler raises an exception, the request is denied. Clients
+    are authenticated only if the TLS context of `certificates` requires it.
 
     Args:
         address: `host:port` or `:port`.
         certificates: None serves plain HTTP, for tests or behind a TLS proxy.
-        clock: Measures latency.
+        clock: Measures latency and limits the API requests of handlers.
         metrics: The manager's metrics.
     """
 
@@ -90,11 +106,12 @@ class WebhookServer:
         self._metrics = metrics
         self._paths: set[str] = set()
         self._serving = False
-        self._large_body_semaphore = asyncio.Semaphore(_MAX_LARGE_BODIES)
-        self._expensive_worker = ThreadPoolExecutor(max_workers=1, thread_name_prefix=f"{self.name}/large")
+        self._small_reviews = _ReviewQueue(f"{self.name}/small", _SMALL_REVIEW_WORKERS)
+        self._large_reviews = _ReviewQueue(f"{self.name}/large", 1)
+        self._large_body_lock = asyncio.Lock()
         self._app = web.Application()
         tls = None if certificates is None else certificates.context
-        self._server = HttpServer(self.name, address, self._app, tls=tls, workers=8)
+        self._server = HttpServer(self.name, address, self._app, tls=tls)
 
     @property
     def port(self) -> int:
@@ -129,101 +146,117 @@ class WebhookServer:
         """Serve until stopped."""
         self._serving = True
         try:
-            with self._expensive_worker:
+            with self._small_reviews.executor, self._large_reviews.executor:
                 self._server.run(stop)
         finally:
             self._serving = False
 
     async def _handle(self, path: str, handler: AdmissionHandler, request: web.Request) -> web.Response:
-        size = request.content_length
-        if size is None:
-            raise web.HTTPLengthRequired(text="Content-Length is required\n")
-        if size > BODY_LIMIT:
-            raise web.HTTPRequestEntityTooLarge(BODY_LIMIT, size, text="the review is too large\n")
-        # Read from the stream. `request.read()` would keep the body in memory while the connection stays idle.
-        try:
-            async with asyncio.timeout(CLIENT_TIMEOUT):
-                if size <= SMALL_BODY_BYTES:
-                    return await self._respond(path, handler, await request.content.readexactly(size))
-                # Until it is read, a waiting body stays in the client's buffers and takes little of our memory.
-                async with self._large_body_semaphore:
-                    return await self._respond(path, handler, await request.content.readexactly(size))
-        except TimeoutError as error:
-            raise web.HTTPRequestTimeout from error
-
-    async def _respond(self, path: str, handler: AdmissionHandler, body: bytes) -> web.Response:
         metrics = self._metrics
         started = self._clock.monotonic()
-        in_flight = metrics.webhook_in_flight.labels(path)
-        in_flight.inc()
         status = 500  # Recorded in the metrics if an exception is raised.
         try:
-            if _is_cheap_to_decode(body):
-                status, reply = await asyncio.to_thread(self._decide, path, handler, body)
-            else:  # Expensive reviews have their own thread, so that ordinary reviews do not wait for them.
-                future = self._expensive_worker.submit(self._decide_expensive, path, handler, body)
-                status, reply = await asyncio.wrap_future(future)
+            with metrics.webhook_in_flight.labels(path).track_inprogress():
+                status, body = await self._read_and_decide(path, handler, request.content)
         finally:
-            in_flight.dec()
             metrics.webhook_latency.labels(path).observe(max(0.0, self._clock.monotonic() - started))
             metrics.webhook_requests.labels(path, str(status)).inc()
-        content_type = "application/json" if reply.startswith(b"{") else "text/plain"
-        return web.Response(status=status, body=reply, content_type=content_type)
+        return web.Response(
+            status=status, body=body, content_type="application/json" if status == 200 else "text/plain"
+        )
 
-    def _decide_expensive(self, path: str, handler: AdmissionHandler, body: bytes) -> tuple[int, bytes]:
-        if _count_tokens(body) <= TOKEN_LIMIT:
-            return self._decide(path, handler, body)
-        # Deny instead of returning an error. With failurePolicy Ignore, an error admits the object, so a user could
-        # skip validation by making the object large.
-        message = f"the review has more than {TOKEN_LIMIT} JSON tokens: shorten the object's lists and maps"
-        _log.info("denied", webhook=path, message=message)
-        return 200, write_review(_leading_uid(body), deny(message))
+    async def _read_and_decide(self, path: str, handler: AdmissionHandler, content: StreamReader) -> _Reply:
+        try:
+            async with asyncio.timeout(CLIENT_TIMEOUT):
+                start = await _read_up_to(content, SMALL_BODY_BYTES + 1)
+        except TimeoutError:
+            return _Reply(408, b"the body did not arrive in time\n")
+        if len(start) <= SMALL_BODY_BYTES and _estimate_tokens(start) <= SMALL_TOKEN_COUNT:
+            # No timeout, because a denial would let a flood block ordinary requests, such as an owner's reclaim.
+            return await self._small_reviews.run(partial(self._decide, path, handler, start))
+        try:
+            # The rest of a waiting body stays in the client's buffers.
+            async with asyncio.timeout(REVIEW_TIMEOUT), self._large_body_lock:
+                body = start + await _read_up_to(content, BODY_LIMIT + 1 - len(start))
+                return await self._large_reviews.run(partial(self._decide_large, path, handler, body))
+        except TimeoutError:
+            return _deny_unread(path, start, "it is large and was not validated in time")
 
-    def _decide(self, path: str, handler: AdmissionHandler, body: bytes) -> tuple[int, bytes]:
-        """Decode the review and run the handler. Return the HTTP status and the response body."""
+    def _decide_large(self, path: str, handler: AdmissionHandler, body: bytes) -> _Reply:
+        if len(body) > BODY_LIMIT:
+            return _deny_unread(path, body, f"it has more than {BODY_LIMIT} bytes")
+        if _count_tokens(body) > TOKEN_LIMIT:
+            return _deny_unread(path, body, f"it has more than {TOKEN_LIMIT} JSON tokens")
+        return self._decide(path, handler, body)
+
+    def _decide(self, path: str, handler: AdmissionHandler, body: bytes) -> _Reply:
+        """Decode the review and run the handler."""
         try:
             request = read_review(body)
         except MalformedReviewError as error:
-            return 400, f"{error}\n".encode()
+            return _deny_unread(path, body, str(error))
         object_key = abbreviate(f"{request.namespace}/{request.name}", _MAX_LOGGED_LENGTH)
-        log = _log.bind(webhook=path, operation=abbreviate(str(request.operation)), object=object_key)
+        log = _log.bind(webhook=path, operation=abbreviate(request.operation), object=object_key)
         try:
-            decision = handler(request)
+            with time_limit(self._clock, _API_TIMEOUT):
+                decision = handler(request)
         except UnreadableObjectError as error:
             decision = deny(str(error), *error.causes)
         except NotReadyError as error:
             log.info("webhook handler is not ready", reason=str(error))
-            return 503, f"{error}\n".encode()
+            return _Reply(503, f"{error}\n".encode())
         except Exception:
             self._metrics.webhook_panics.inc()
             log.exception("webhook handler failed")
-            failed = Decision(
-                allowed=False, message="the webhook handler failed. See the operator's log for details", code=500
-            )
-            return 500, write_review(request.uid, failed)
+            message = "the object could not be validated. Try again, or see the operator's log for details"
+            decision = Decision(allowed=False, message=message, code=500)
         if not decision.allowed:
-            log.info(
-                "denied",
-                user=abbreviate(str(request.user), _MAX_LOGGED_LENGTH),
-                message=decision.text[:_MAX_LOGGED_LENGTH],
-            )
-        return 200, write_review(request.uid, decision)
+            user = abbreviate(request.user, _MAX_LOGGED_LENGTH)
+            log.info("denied", user=user, message=decision.text[:_MAX_LOGGED_LENGTH])
+        return _Reply(200, write_review(request.uid, decision))
 
 
-def _is_cheap_to_decode(body: bytes) -> bool:
-    """Return whether a review is cheap to decode. Counting brackets and commas estimates its tokens quickly."""
-    if len(body) > SMALL_BODY_BYTES:
-        return False
-    estimated_tokens = body.count(b"[") + body.count(b"{") + body.count(b",")
-    return estimated_tokens <= CHEAP_TOKEN_COUNT
+class _ReviewQueue:
+    """Runs reviews in threads.
+
+    Reviews wait on the event loop, because the queue of an executor keeps the bodies of clients that have disconnected.
+    """
+
+    def __init__(self, name: str, workers: int) -> None:
+        self.executor = ThreadPoolExecutor(workers, name)
+        self._free_workers = asyncio.Semaphore(workers)
+
+    async def run(self, decide: Callable[[], _Reply]) -> _Reply:
+        await self._free_workers.acquire()
+        future = asyncio.wrap_future(self.executor.submit(decide))
+        future.add_done_callback(lambda _: self._free_workers.release())
+        return await asyncio.shield(future)
+
+
+async def _read_up_to(content: StreamReader, size: int) -> bytes:
+    """Read `size` bytes, or fewer if the body ends."""
+    body = bytearray()
+    # `readexactly` would raise the size of the stream's buffer to `size`.
+    while len(body) < size and (chunk := await content.read(min(size - len(body), RECEIVE_BUFFER_BYTES))):
+        body += chunk
+    return bytes(body)
+
+
+def _deny_unread(path: str, body: bytes, reason: str) -> _Reply:
+    """Deny a review without decoding it. The API server always writes the uid first, so other bodies get status 400."""
+    message = f"the admission review cannot be read: {reason}"
+    uid_match = _UID.search(body, 0, _UID_SEARCH_BYTES)
+    if uid_match is None:
+        return _Reply(400, f"{message}\n".encode())
+    _log.info("denied", webhook=path, message=message)
+    return _Reply(200, write_review(uid_match[1].decode(), deny(f"{message}. {_SHRINK_HINT}")))
+
+
+def _estimate_tokens(body: bytes) -> int:
+    """Count brackets and commas, including those in strings. This is much faster than `_count_tokens`."""
+    return body.count(b"[") + body.count(b"{") + body.count(b",")
 
 
 def _count_tokens(body: bytes) -> int:
     """Count the strings, arrays, objects and commas in a JSON text. Stop at `TOKEN_LIMIT + 1`."""
     return sum(1 for _ in islice(_JSON_TOKEN.finditer(body), TOKEN_LIMIT + 1))
-
-
-def _leading_uid(body: bytes) -> str:
-    """Return the review's uid without decoding it, or "". The API server writes the uid before the objects."""
-    uid_match = _UID.search(body, 0, _UID_SEARCH_BYTES)
-    return uid_match[1].decode() if uid_match else ""

@@ -101,6 +101,7 @@ def _start(assets: Path, folder: Path, stack: contextlib.ExitStack) -> RealApiSe
         f"--token-auth-file={folder / 'tokens.csv'}",
         "--authorization-mode=Node,RBAC",
         "--enable-admission-plugins=NodeRestriction",
+        f"--admission-control-config-file={folder / 'admission.yaml'}",
         "--disable-admission-plugins=ServiceAccount",
         "--service-cluster-ip-range=10.0.0.0/24",
         "--service-account-issuer=https://kubernetes.default.svc",
@@ -120,13 +121,23 @@ def _start(assets: Path, folder: Path, stack: contextlib.ExitStack) -> RealApiSe
 
 
 def _write_secrets(folder: Path, token: str) -> KeyPair:
-    """Write the server's certificates, keys and token file, and return the CA. It is also the serving certificate."""
+    """Write the server's certificates, keys and token file, and return the CA.
+
+    The CA is also the serving certificate, and the client certificate for validating webhooks that ask for one.
+    """
     ca = self_signed(host="")
     key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
     service_account_key = key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption()
     )
+    client = {"client-certificate": str(folder / "tls.crt"), "client-key": str(folder / "tls.key")}
+    webhook_users = {"apiVersion": "v1", "kind": "Config", "users": [{"name": "*", "user": client}]}
+    version = {"apiVersion": "apiserver.config.k8s.io/v1"}
+    webhooks = {**version, "kind": "WebhookAdmissionConfiguration", "kubeConfigFile": str(folder / "webhooks.yaml")}
+    plugins = [{"name": "ValidatingAdmissionWebhook", "configuration": webhooks}]
     files = {
+        "admission.yaml": yaml.safe_dump({**version, "kind": "AdmissionConfiguration", "plugins": plugins}).encode(),
+        "webhooks.yaml": yaml.safe_dump(webhook_users).encode(),
         "ca.crt": ca.certificate,
         "tls.crt": ca.certificate,
         "tls.key": ca.key,

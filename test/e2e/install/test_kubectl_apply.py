@@ -19,6 +19,7 @@ COMPONENTS = [
     "components/cluster-api",
     "components/notifications",
     "components/web-ui",
+    "components/webhook-client-auth",
     "components/grafana",
     "prometheus",
 ]
@@ -65,7 +66,8 @@ def test_each_component_builds_on_default_install(component, tmp_path):
     (tmp_path / "kustomization.yaml").write_text(yaml.safe_dump(content))
     built = list(yaml.load_all(kubectl("kustomize", str(tmp_path)).stdout, yaml.CSafeLoader))
     plain = list(yaml.load_all(kubectl("kustomize", DEFAULT).stdout, yaml.CSafeLoader))
-    if component in {"components/guaranteed", "components/notifications"}:  # These only patch existing objects.
+    # These only patch existing objects.
+    if component in {"components/guaranteed", "components/notifications", "components/webhook-client-auth"}:
         assert len(built) == len(plain)
     else:
         assert len(built) > len(plain)

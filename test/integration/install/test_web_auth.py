@@ -39,6 +39,7 @@ def bearer(installed, account):
     return {"Authorization": f"Bearer {token}"}
 
 
+@pytest.mark.requirement("SEC-211")
 def test_web_ui_delegates_auth_to_api_server_and_caches_results(installed):
     clock = SteppedClock()
     streams = EventStreams()
@@ -86,6 +87,11 @@ def test_web_ui_delegates_auth_to_api_server_and_caches_results(installed):
             assert (
                 statuses("/dashboard", manager_port) == statuses("/api/v1/pool", manager_port) == [200, 403, 401, 401]
             )
+            for path in ("/dashboard/static/web-ui.js", "/api/v1/schema", "/api/v1/summary/../pool"):
+                assert statuses(path, manager_port)[1:] == [403, 401, 401], path
+            assert fetch_response(manager_port, "/dashboard/stream", tls=tls).status == 401
+            for method in ("POST", "PUT", "PATCH", "DELETE"):
+                assert fetch_response(manager_port, "/api/v1/pool", reader, method=method, tls=tls).status == 405
         assert documented_results[-1].stdout.strip() not in installed.log()
 
         assert statuses("/") == statuses("/api/v1/machines") == [200, 403, 401, 401]

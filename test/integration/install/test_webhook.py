@@ -41,8 +41,8 @@ def test_second_active_claim_is_rejected_with_documented_message(installed, pool
     error = api_error(lambda: create_claim(user_client, "second", slot))
     assert error.message == (
         f'admission webhook "nodeclaim-v2alpha1.kb.io" denied the request: spec.slotRef: Forbidden: slot "{slot}" '
-        f'already has the active NodeClaim "{first.name}" in phase "booting". A slot can have only one active claim, '
-        "so use that claim or delete it first"
+        "already has an active NodeClaim. A slot can have only one, so use that claim or delete it first. Run "
+        f"`homelab-autoscaler explain {slot}` to see it"
     )
     result = installed.kubectl(
         "create", "-f", "-", user="person", check=False, stdin=str(claim_body("second", slot)).replace("'", '"')
@@ -62,7 +62,7 @@ def test_webhook_does_not_block_deletes_status_or_finalizers(installed, pool, us
     # A second slot for the same node is rejected. The existing slot can still be deleted.
     error = api_error(lambda: pool.create_slot("twin", f"node-{slot}"))
     assert "node-v2alpha1.kb.io" in error.message
-    assert f"is already used by slot {POOLS_NAMESPACE}/{slot}. A node can have only one slot" in error.message
+    assert "is already used by another slot. A node can have only one slot" in error.message
     user_client.delete(NodeClaim, claim.name, POOLS_NAMESPACE)
     user_client.delete(Node, slot, POOLS_NAMESPACE)
     pool.until("gone", lambda: slot not in {found.name for found in installed.client.list(Node, POOLS_NAMESPACE).items})

@@ -7,6 +7,7 @@ import threading
 
 import grpc
 import pytest
+from http_helpers import HTTP2_PREFACE, http2_frame
 from memory_store import Fault
 from provider_harness import NAMESPACE, serve
 
@@ -14,8 +15,9 @@ from homelab_api.core import Secret
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_api.v2alpha1 import Group, NodeClaim
-from homelab_autoscaler.provider.server import MAX_CONNECTIONS, MAX_REQUEST_BYTES
-from homelab_autoscaler.provider.service import SERVICE_NAME
+from homelab_autoscaler.provider.gateway import MAX_CLIENTS, MAX_UNACKNOWLEDGED_BYTES
+from homelab_autoscaler.provider.limits import MAX_REQUEST_BYTES, WORKERS
+from homelab_autoscaler.provider.service import MAX_DELETED_NODES, SERVICE_NAME
 from homelab_autoscaler.runtime.testing import eventually
 
 pytestmark = pytest.mark.timeout(60)
@@ -40,21 +42,44 @@ def client_context(provider, tmp_path):
     return context
 
 
-def test_unfinished_handshakes_do_not_block_a_new_client(provider):
+@pytest.mark.requirement("SEC-209")
+def test_unfinished_handshakes_do_not_lock_out_the_autoscaler(provider, stub):
+    assert group_ids(stub) == ["lab"]
     with contextlib.ExitStack() as stack:
-        for _ in range(64):
-            stack.enter_context(connect(provider))
+        first, *_ = [stack.enter_context(connect(provider)) for _ in range(300)]
+        assert first.recv(1) == b""
+        assert group_ids(stub) == ["lab"]
         assert group_ids(stack.enter_context(provider.stub())) == ["lab"]
 
 
-def test_connections_over_the_limit_are_closed_and_open_ones_keep_working(provider, stub):
+@pytest.mark.requirement("SEC-209")
+def test_clients_over_the_limit_are_disconnected_and_open_ones_keep_working(provider, stub, client_context):
+    def is_served():
+        connection = stack.enter_context(client_context.wrap_socket(connect(provider), server_hostname="127.0.0.1"))
+        with contextlib.suppress(ConnectionError):
+            return connection.recv(1) != b""
+        return False
+
     assert group_ids(stub) == ["lab"]
     with contextlib.ExitStack() as stack:
-        connections = [stack.enter_context(connect(provider)) for _ in range(MAX_CONNECTIONS + 8)]
-        assert connections[-1].recv(1) == b""
+        assert [is_served() for _ in range(MAX_CLIENTS)] == [True] * (MAX_CLIENTS - 1) + [False]
         assert group_ids(stub) == ["lab"]
+    with contextlib.ExitStack() as stack:
+        eventually(is_served)
 
 
+@pytest.mark.requirement("SEC-209")
+def test_continuation_flood_before_the_settings_apply_ends_the_connection(provider, client_context):
+    headers = b"\0\1a\1b" * 3000
+    flood = http2_frame(1, 0, 1) + http2_frame(9, 0, 1, headers) * (MAX_UNACKNOWLEDGED_BYTES // len(headers) + 1)
+    connection = client_context.wrap_socket(connect(provider), server_hostname="127.0.0.1")
+    with connection, contextlib.suppress(ConnectionError, ssl.SSLError):
+        connection.sendall(HTTP2_PREFACE + flood)
+        while connection.recv(4096):  # Raises TimeoutError if the connection stays open.
+            pass
+
+
+@pytest.mark.requirement("SEC-209")
 def test_oversized_request_is_rejected(stub):
     with pytest.raises(grpc.RpcError) as caught:
         stub.NodeGroupTargetSize(pb.NodeGroupTargetSizeRequest(id="x" * (MAX_REQUEST_BYTES + 1024)), timeout=20)
@@ -69,11 +94,28 @@ def test_request_just_under_the_size_limit_reaches_the_service(stub):
     assert caught.value.code() is grpc.StatusCode.NOT_FOUND
 
 
-def test_size_limit_applies_after_decompression(stub):
-    request = pb.NodeGroupTargetSizeRequest(id="x" * (MAX_REQUEST_BYTES + 1024))
+@pytest.mark.requirement("SEC-209")
+def test_compressed_request_is_rejected(stub):
+    request = pb.NodeGroupTargetSizeRequest(id="x" * 10_000)
     with pytest.raises(grpc.RpcError) as caught:
         stub.NodeGroupTargetSize(request, timeout=20, compression=grpc.Compression.Gzip)
-    assert caught.value.code() is grpc.StatusCode.RESOURCE_EXHAUSTED
+    assert caught.value.code() is grpc.StatusCode.UNIMPLEMENTED
+
+
+@pytest.mark.requirement("SEC-209")
+def test_error_does_not_repeat_a_long_request(stub):
+    with pytest.raises(grpc.RpcError) as caught:
+        stub.NodeGroupTargetSize(pb.NodeGroupTargetSizeRequest(id="x" * 100_000), timeout=20)
+    assert caught.value.code() is grpc.StatusCode.NOT_FOUND
+    assert len(caught.value.details()) <= 2000
+
+
+@pytest.mark.requirement("SEC-209")
+def test_deleting_more_nodes_than_a_cluster_can_have_is_rejected(stub):
+    request = pb.NodeGroupDeleteNodesRequest(id="lab", nodes=[pb.ExternalGrpcNode()] * (MAX_DELETED_NODES + 1))
+    with pytest.raises(grpc.RpcError) as caught:
+        stub.NodeGroupDeleteNodes(request, timeout=20)
+    assert caught.value.code() is grpc.StatusCode.INVALID_ARGUMENT
 
 
 def test_reads_are_answered_while_other_calls_wait_for_the_api_server(provider, stub):
@@ -83,8 +125,8 @@ def test_reads_are_answered_while_other_calls_wait_for_the_api_server(provider, 
         blocked.release()
         resume.wait(20)
 
-    provider.store.faults.append(Fault(verb="list", kind=Group, before=block, times=16))
-    calls = [stub.Refresh.future(pb.RefreshRequest(), timeout=30) for _ in range(16)]
+    provider.store.faults.append(Fault(verb="list", kind=Group, before=block, times=WORKERS - 1))
+    calls = [stub.Refresh.future(pb.RefreshRequest(), timeout=30) for _ in range(WORKERS - 1)]
     try:
         assert all(blocked.acquire(timeout=10) for _ in calls)
         assert group_ids(stub) == ["lab"]

@@ -6,6 +6,9 @@ from datetime import UTC, datetime, timedelta
 import grpc
 import pytest
 import structlog
+from cryptography import x509
+from cryptography.hazmat.primitives.asymmetric import ed25519
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from grpc.experimental.session_cache import ssl_session_cache_lru
 from grpc_health.v1 import health_pb2
 from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
@@ -14,8 +17,9 @@ from provider_harness import NAMESPACE, serve
 from homelab_api.core import Secret
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
+from homelab_autoscaler.power.tls import unary_call
 from homelab_autoscaler.provider.server import ProviderError, ProviderOptions
-from homelab_autoscaler.provider.tls import HANDSHAKE_TIMEOUT
+from homelab_autoscaler.provider.service import SERVICE_NAME
 from homelab_autoscaler.runtime.certs import KeyPair, create_ca, issue_client_certificate, issue_server_certificate
 from homelab_autoscaler.runtime.testing import FakeClock, eventually
 
@@ -56,7 +60,7 @@ def test_client_certificate_from_another_ca_is_rejected(provider):
     assert rejection_of(provider.address, credentials).code() is grpc.StatusCode.UNAVAILABLE
 
 
-def test_only_connections_without_a_call_are_logged_as_failed(pool):
+def test_rejected_connections_are_logged_with_the_reason(pool):
     clock = FakeClock(datetime.now(UTC))
     with structlog.testing.capture_logs() as logs, serve(pool.store, clock=clock) as served:
         with served.channel() as channel:
@@ -64,26 +68,27 @@ def test_only_connections_without_a_call_are_logged_as_failed(pool):
             list_groups(channel)
         rejection_of(served.address, grpc.ssl_channel_credentials(ca_secret(served).decode_entry("tls.crt")))
 
-        def reported_counts():
-            clock.step(HANDSHAKE_TIMEOUT)
-            return [entry["connections"] for entry in logs if "TLS connections made no call" in entry["event"]]
+        def reports():
+            clock.step(10)
+            return [entry for entry in logs if "rejected gRPC connections" in entry["event"]]
 
-        eventually(reported_counts)
-        assert reported_counts() == [1]
+        eventually(reports)
+        (report,) = reports()
+        assert report["connections"] == 1
+        assert "did not return a certificate" in report["last_reason"]
 
 
-@pytest.mark.slow
-@pytest.mark.requirement("FAULT-125")
-def test_client_certificate_with_another_name_is_denied(provider):
+@pytest.mark.requirement("FAULT-125", "SEC-208")
+def test_client_certificate_with_another_name_is_rejected(provider):
     secret = ca_secret(provider)
     now = datetime.now(UTC)
     ca = KeyPair(secret.decode_entry("tls.crt"), secret.decode_entry("tls.key"))
     pair = issue_client_certificate(ca, "someone-else", now, timedelta(days=1))
     error = rejection_of(provider.address, grpc.ssl_channel_credentials(ca.certificate, pair.key, pair.certificate))
-    assert error.code() is grpc.StatusCode.PERMISSION_DENIED
-    assert "cluster-autoscaler" in error.details()
+    assert error.code() is grpc.StatusCode.UNAVAILABLE
 
 
+@pytest.mark.requirement("SEC-208")
 def test_server_certificate_is_rejected_as_a_client_certificate(provider):
     assert rejection_of(provider.address, provider.credentials(role="server")).code() is grpc.StatusCode.UNAVAILABLE
 
@@ -186,24 +191,47 @@ def test_plaintext_client_is_rejected_on_a_tls_port(provider):
         list_groups(channel)
 
 
-def test_certificates_can_be_loaded_from_files(pool, tmp_path):
-    now = datetime.now(UTC)
-    ca = create_ca("lab", now, timedelta(days=2))
-    server = issue_server_certificate(ca, ["127.0.0.1"], now, timedelta(days=1))
-    client = issue_client_certificate(ca, "any-name", now, timedelta(days=1))
-    for name, data in (("tls.crt", server.certificate), ("tls.key", server.key), ("ca.crt", ca.certificate)):
-        (tmp_path / name).write_bytes(data)
-    options = ProviderOptions(
-        address=LOCAL,
-        certificate=str(tmp_path / "tls.crt"),
-        key=str(tmp_path / "tls.key"),
-        client_ca=str(tmp_path / "ca.crt"),
-    )
-    with serve(pool.store, options=options) as served:
-        credentials = grpc.ssl_channel_credentials(ca.certificate, client.key, client.certificate)
-        with grpc.secure_channel(served.address, credentials) as channel:
+def file_options(folder, server, client_ca):
+    files = {"certificate": server.certificate, "key": server.key, "client_ca": client_ca}
+    for name, data in files.items():
+        (folder / name).write_bytes(data)
+    return ProviderOptions(address=LOCAL, **{name: str(folder / name) for name in files})
+
+
+@pytest.mark.requirement("SEC-208")
+def test_certificates_from_files_admit_only_cluster_autoscaler(pool, tmp_path):
+    now, day = datetime.now(UTC), timedelta(days=1)
+    ca = create_ca("lab", now, day)
+    server = issue_server_certificate(ca, ["127.0.0.1"], now, day)
+
+    def credentials(name):
+        client = issue_client_certificate(ca, name, now, day)
+        return grpc.ssl_channel_credentials(ca.certificate, client.key, client.certificate)
+
+    with serve(pool.store, options=file_options(tmp_path, server, ca.certificate)) as served:
+        with grpc.secure_channel(served.address, credentials("cluster-autoscaler")) as channel:
             assert list_groups(channel).nodeGroups
+        assert rejection_of(served.address, credentials("another-workload")).code() is grpc.StatusCode.UNAVAILABLE
         assert pool.store.all(Secret) == []
+
+
+def test_ed25519_client_certificate_is_accepted(pool, tmp_path):
+    key = ed25519.Ed25519PrivateKey.generate()
+    name, now = x509.Name.from_rfc4514_string("CN=cluster-autoscaler"), datetime.now(UTC)
+    day = timedelta(days=1)
+    certificate = x509.CertificateBuilder(name, name, key.public_key(), 1, now - day, now + day).sign(key, None)
+    pem = certificate.public_bytes(Encoding.PEM)
+    (tmp_path / "client.pem").write_bytes(pem + key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
+    ca = create_ca("lab", now, day)
+    context = ssl.create_default_context(cadata=ca.certificate.decode())
+    context.load_cert_chain(tmp_path / "client.pem")
+    context.set_alpn_protocols(["h2"])
+    options = file_options(tmp_path, issue_server_certificate(ca, ["127.0.0.1"], now, day), pem)
+    with serve(pool.store, options=options) as served:
+        raw = socket.create_connection(("127.0.0.1", served.server.port), 10)
+        with context.wrap_socket(raw, server_hostname="127.0.0.1") as connection:
+            response = unary_call(connection, f"/{SERVICE_NAME}/NodeGroups", b"", metadata=(), timeout=10)
+    assert pb.NodeGroupsResponse.FromString(response).nodeGroups
 
 
 def test_missing_certificate_file_is_named_in_the_error(pool, tmp_path):

@@ -29,15 +29,10 @@ class _InProcessChannel:
         """Serve the operator's current view of the cluster."""
         operator = self._cluster.operator
         state, scaler = self._cluster.provider()
-        self._service = CloudProviderService(
-            operator.client, state, scaler, Mock(), Mock(), clock=operator.clock, connections=Mock()
-        )
+        self._service = CloudProviderService(operator.client, state, scaler, Mock(), Mock(), clock=operator.clock)
 
     def unary_unary(self, path, **_):
         return lambda request, **_: getattr(self._service, path.rpartition("/")[2])(request, self)
-
-    def peer(self):
-        return "test"
 
     def time_remaining(self):
         return 5.0

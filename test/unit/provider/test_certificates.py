@@ -5,7 +5,7 @@ from memory_store import Fault
 
 from homelab_api.core import Secret
 from homelab_api.meta import ObjectMeta
-from homelab_autoscaler.provider.tls import CLIENT_NAME
+from homelab_autoscaler.provider.gateway import CLIENT_NAME
 from homelab_autoscaler.runtime.certs import CertificateError, KeyPair, MutualTlsFiles, MutualTlsSecrets
 from homelab_autoscaler.runtime.certs.mutual import SERVER_LIFETIME
 from homelab_autoscaler.runtime.errors import ForbiddenError, TransportError

@@ -203,6 +203,14 @@ def test_overlay_is_dropped_when_the_api_server_is_rolled_back(make_claim, make_
     assert [claim.phase for claim in index.claims_of(SLOT)] == ["pending"]
 
 
+def test_write_after_an_earlier_rollback_stays_visible(make_claim, make_slot):
+    index = PoolIndex()
+    index.set_watch_position_source(NodeClaim, lambda: WatchPosition("20", rewinds=1))
+    index.put(make_claim(make_slot("w1"), uid="u", phase="pending", version="21"), from_watch=False)
+    index.prune_overlay()
+    assert [claim.uid for claim in index.claims_of(SLOT)] == ["u"]
+
+
 def test_deleted_group_leaves_no_revision_behind(env):
     for number in range(50):
         group = env.group(f"g{number}")

@@ -1,6 +1,7 @@
 """Limits that keep unauthenticated clients from exhausting the manager's HTTP ports."""
 
 import contextlib
+import gzip
 import json
 import select
 import socket
@@ -8,18 +9,19 @@ import threading
 from http.client import HTTPConnection
 
 import pytest
-from http_helpers import TIMEOUT_SECONDS, fetch_response, run_in_thread
+from http_helpers import TIMEOUT_SECONDS, fetch_response, run_in_thread, text_route
 from prometheus_client import CollectorRegistry, Gauge
 
 from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import SystemClock
 from homelab_autoscaler.runtime.health import HealthChecks
 from homelab_autoscaler.runtime.http.endpoints import monitoring_server
-from homelab_autoscaler.runtime.http.server import MAX_CONNECTIONS, MAX_HEADERS
+from homelab_autoscaler.runtime.http.server import MAX_CONNECTIONS, MAX_HEAD_BYTES, MAX_HEADERS
 from homelab_autoscaler.runtime.metrics import Metrics
 from homelab_autoscaler.runtime.testing import eventually
 from homelab_autoscaler.runtime.webhook import WebhookServer, allow
 from homelab_autoscaler.runtime.webhook.server import BODY_LIMIT, SMALL_BODY_BYTES, TOKEN_LIMIT
+from homelab_autoscaler.web.server import WebServer
 
 STATUS_LINE_BYTES = 99
 """Enough of a response to include its status line."""
@@ -59,12 +61,27 @@ def count_waiting(connections):
     return len(connections) - len(poll.poll(0))
 
 
-def post_review(server, **metadata):
+def review_body(**metadata):
     request = {"uid": "r-1", "object": {"metadata": metadata}}
-    review = {"kind": "AdmissionReview", "apiVersion": "admission.k8s.io/v1", "request": request}
+    return json.dumps({"kind": "AdmissionReview", "apiVersion": "admission.k8s.io/v1", "request": request}).encode()
+
+
+def post(server, body):
     with contextlib.closing(HTTPConnection("127.0.0.1", server.port, timeout=TIMEOUT_SECONDS)) as connection:
-        connection.request("POST", "/", json.dumps(review))
+        connection.request("POST", "/", body)
         return json.load(connection.getresponse())["response"]
+
+
+def post_review(server, **metadata):
+    return post(server, review_body(**metadata))
+
+
+def read_until_closed(connection):
+    received = b""
+    with contextlib.suppress(ConnectionError):
+        while data := connection.recv(65536):
+            received += data
+    return received
 
 
 @pytest.mark.requirement("FIELD-13")
@@ -123,17 +140,46 @@ def post_head(size):
     return b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n" % size
 
 
-@pytest.mark.requirement("FIELD-13")
-def test_stalled_large_uploads_delay_only_other_large_reviews(admission, connect):
-    # The server reads two large bodies at a time. These two never finish, because their last byte is missing.
-    stalled = [connect(admission, post_head(BODY_LIMIT) + bytes(BODY_LIMIT - 1)) for _ in range(2)]
-    waiting = connect(admission, post_head(SMALL_BODY_BYTES + 1) + bytes(SMALL_BODY_BYTES + 1))
+@pytest.mark.requirement("FIELD-13", "SEC-202")
+def test_stalled_large_upload_makes_only_other_large_reviews_fail(admission, connect, monkeypatch):
+    timeout = "homelab_autoscaler.runtime.webhook.server.REVIEW_TIMEOUT"
+    # Brackets and commas inside a string do not count towards TOKEN_LIMIT.
+    large = {"text": '{"a",[\\' * SMALL_BODY_BYTES}
+    monkeypatch.setattr(timeout, TIMEOUT_SECONDS)
+    stalled = connect(admission, post_head(BODY_LIMIT) + bytes(BODY_LIMIT - 1))
+    monkeypatch.setattr(timeout, 0.05)
+    assert "was not validated in time" in post_review(admission, annotations=large)["status"]["message"]
     assert post_review(admission)["allowed"]
-    assert count_waiting([waiting]) == 1
-    stalled[0].close()
-    assert b" 400 " in waiting.recv(STATUS_LINE_BYTES)  # The body was read now, and is not valid JSON.
-    # A large review is accepted again. Brackets and commas inside a string do not count towards TOKEN_LIMIT.
-    assert post_review(admission, annotations={"text": '{"a",[\\' * 300_000})["allowed"]
+    stalled.close()
+    monkeypatch.setattr(timeout, TIMEOUT_SECONDS)
+    assert post_review(admission, annotations=large)["allowed"]
+
+
+@pytest.mark.requirement("SEC-201")
+@pytest.mark.parametrize(
+    "value",
+    [
+        pytest.param(b'{"a":' * 1100 + b"1" + b"}" * 1100, id="deep"),
+        pytest.param(b'"%s"' % (b"x" * 2 * BODY_LIMIT), id="large"),
+        pytest.param(b'"\\ud800"', id="lone surrogate"),
+        pytest.param(b'1}},"userInfo":"alice","a":{"a":{"a":1', id="wrong type"),
+    ],
+)
+def test_unreadable_review_is_denied_with_its_uid(admission, value):
+    response = post(admission, review_body(extra="VALUE").replace(b'"VALUE"', value))
+    assert (response["uid"], response["allowed"]) == ("r-1", False)
+
+
+@pytest.mark.requirement("SEC-201")
+def test_chunked_review_is_validated(admission):
+    assert post(admission, iter([review_body()]))["allowed"]
+
+
+@pytest.mark.requirement("SEC-202")
+def test_compressed_body_is_not_decompressed(admission, connect):
+    body = gzip.compress(review_body())
+    head = post_head(len(body)).replace(b"Host: a", b"Host: a\r\nContent-Encoding: gzip")
+    assert b" 400 " in connect(admission, head + body).recv(STATUS_LINE_BYTES)
 
 
 def test_incomplete_body_times_out(admission, connect, monkeypatch):
@@ -142,11 +188,64 @@ def test_incomplete_body_times_out(admission, connect, monkeypatch):
 
 
 @pytest.mark.requirement("FIELD-13")
-@pytest.mark.parametrize(
-    ("count", "message"), [(TOKEN_LIMIT, "shorten the object's"), (1000, "1000 unreadable fields")]
-)
+@pytest.mark.parametrize(("count", "message"), [(TOKEN_LIMIT, "JSON tokens"), (1000, "1000 unreadable fields")])
 def test_review_that_would_take_too_much_memory_to_decode_is_denied(admission, count, message):
     # Each `{}` is a JSON token and also an invalid finalizer.
     response = post_review(admission, finalizers=[{}] * count)
     assert (response["uid"], response["allowed"]) == ("r-1", False)
     assert message in response["status"]["message"]
+
+
+@pytest.fixture(scope="module", params=["webhook", "probes", "metrics", "web UI"])
+def listener(request):
+    """Yield each kind of server, and a request line that it accepts, followed by a Host header."""
+    if request.param == "webhook":
+        server, line = WebhookServer("127.0.0.1:0", None, SystemClock(), Metrics()), b"POST /"
+        server.register("/", lambda _: allow())
+    elif request.param == "probes":
+        server, line = monitoring_server("127.0.0.1:0", checks=HealthChecks()), b"GET /healthz"
+    elif request.param == "metrics":
+        server, line = monitoring_server("127.0.0.1:0", registry=CollectorRegistry()), b"GET /metrics"
+    else:
+        server, line = WebServer("127.0.0.1:0", [text_route("/", "page")]), b"GET /"
+    with run_in_thread(server.run):
+        yield server, line + b" HTTP/1.1\r\nHost: localhost\r\n"
+
+
+AMBIGUOUS_FRAMING = [
+    b"\r\n",  # A pipelined request.
+    b"Content-Length: LENGTH\r\n\r\n",
+    b"Content-Length : LENGTH\r\n\r\n",
+    b" Content-Length: LENGTH\r\n\r\n",
+    b"Content-Length: +LENGTH\r\n\r\n",
+    b"Content-Length: 0\r\nContent-Length: LENGTH\r\n\r\n",
+    b"Content-Length: 0, LENGTH\r\n\r\n",
+    b"no colon\r\nContent-Length: LENGTH\r\n\r\n",
+    b"A: b\nContent-Length: LENGTH\r\n\r\n",
+    b"A: b\rContent-Length: LENGTH\r\n\r\n",
+    b"Content-Length: LENGTH\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
+    b"Transfer-Encoding: xchunked\r\n\r\n0\r\n\r\n",
+    b"Transfer-Encoding:\r\n chunked\r\n\r\n0\r\n\r\n",
+    b"Transfer-Encoding: chunked\r\n\r\n0;a\nb\r\n\r\n",
+    b"Connection: upgrade\r\nUpgrade: h2c\r\nContent-Length: LENGTH\r\n\r\n",
+    b"Connection: upgrade\r\nUpgrade: websocket\r\n\r\n",
+    b"Expect: other\r\n\r\n",
+]
+
+
+@pytest.mark.requirement("SEC-204")
+def test_bytes_after_a_request_are_never_served_as_a_second_request(listener, connect):
+    server, head = listener
+    smuggled = head + b"Connection: close\r\n\r\n"
+    for framing in AMBIGUOUS_FRAMING:
+        sent = head + framing.replace(b"LENGTH", b"%d" % len(smuggled)) + smuggled
+        assert read_until_closed(connect(server, sent)).count(b"\r\nDate: ") == 1, framing
+
+
+@pytest.mark.requirement("SEC-202")
+@pytest.mark.parametrize("prefix", [b"", b"\r\n\r\n"], ids=["plain", "after empty lines"])
+def test_headers_that_are_too_large_together_end_the_connection(listener, connect, prefix):
+    server, head = listener
+    header = b"a: %s\r\n" % (b"b" * (MAX_HEAD_BYTES // 8))
+    assert read_until_closed(connect(server, prefix + head + header * 7 + b"\r\n")).startswith(b"HTTP/")
+    assert read_until_closed(connect(server, prefix + head + header * 8 + b"\r\n")) == b""

@@ -12,11 +12,12 @@ from http.client import HTTPSConnection
 import pytest
 import structlog
 from cryptography import x509
+from http_helpers import fetch_response
 from structlog.testing import LogCapture
 
 from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import StopSignal
-from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
+from homelab_autoscaler.runtime.certs import create_ca, issue_client_certificate, issue_server_certificate
 from homelab_autoscaler.runtime.certs.serving import ValidatingWebhookConfiguration
 from homelab_autoscaler.runtime.client.patch import JsonPatch, merge
 from homelab_autoscaler.runtime.clock import SystemClock
@@ -193,17 +194,17 @@ def test_invalid_object_is_denied_with_its_field_paths(server):
 
 
 @pytest.mark.requirement("RUNTIME-93")
-def test_handler_exception_returns_500_and_is_counted(server):
+def test_handler_exception_denies_the_request_and_is_counted(server):
     def broken(request):
         raise KeyError("bug")
 
     webhook = server(check=broken)
     with structlog.testing.capture_logs():
-        status, _ = post(webhook, "/check", review())
-    assert status == 500
+        status, reply_body = post(webhook, "/check", review())
+    assert (status, reply_body["response"]["uid"], reply_body["response"]["allowed"]) == (200, "r1", False)
     value = webhook.metrics.registry.get_sample_value
     assert value("controller_runtime_webhook_panics_total") == 1
-    assert value("controller_runtime_webhook_requests_total", {"webhook": "/check", "code": "500"}) == 1
+    assert value("controller_runtime_webhook_requests_total", {"webhook": "/check", "code": "200"}) == 1
     assert value("controller_runtime_webhook_requests_in_flight", {"webhook": "/check"}) == 0
 
 
@@ -224,17 +225,6 @@ def test_malformed_review_returns_400_with_the_reason(server, body, text):
 
 def test_unknown_path_returns_404(server):
     assert post(server(), "/nowhere", review())[0] == 404
-
-
-def test_oversized_review_returns_413_without_being_read(server):
-    webhook = server(check=lambda request: allow())
-    request = urllib.request.Request(
-        f"http://127.0.0.1:{webhook.port}/check", data=b"x", headers={"Content-Length": str(10**9)}, method="POST"
-    )
-    with pytest.raises(urllib.error.HTTPError) as caught:
-        urllib.request.urlopen(request, timeout=5)
-    with caught.value:
-        assert caught.value.code == 413
 
 
 def test_register_rejects_duplicate_and_relative_paths(server):
@@ -286,6 +276,37 @@ def served_certificate(port, authority, name="localhost"):
 def write_pair(directory, pair):
     (directory / "tls.key").write_bytes(pair.key)
     (directory / "tls.crt").write_bytes(pair.certificate)
+
+
+@pytest.mark.requirement("SEC-206")
+def test_client_ca_is_enforced_and_reloaded(server, tmp_path):
+    now = SystemClock().now()
+    first, second = (create_ca(name, now, timedelta(days=1)) for name in ("first", "second"))
+    serving = issue_server_certificate(first, ["localhost"], now, timedelta(days=1))
+    write_pair(tmp_path, serving)
+    certificates = MountedCertificates(tmp_path, SystemClock(), client_ca=str(tmp_path / "ca.crt"))
+    port = server(certificates, check=lambda request: allow()).port
+
+    def is_served(pair):
+        context = ssl.create_default_context(cadata=first.certificate.decode())
+        context.check_hostname = False
+        if pair:
+            (tmp_path / "client.pem").write_bytes(pair.certificate + pair.key)
+            context.load_cert_chain(tmp_path / "client.pem")
+        try:
+            return fetch_response(port, "/check", tls=context).status == 405
+        except OSError:
+            return False
+
+    clients = [issue_client_certificate(ca, "kube-apiserver", now, timedelta(days=1)) for ca in (first, second)]
+    for ca, expected in ((first, [True, False]), (second, [False, True])):
+        (tmp_path / "ca.crt").write_bytes(ca.certificate)
+        certificates.load()
+        assert [is_served(pair) for pair in (*clients, None, serving)] == [*expected, False, False]
+    (tmp_path / "ca.crt").write_bytes(b"")
+    with pytest.raises(CertificateError):
+        certificates.load()
+    assert not is_served(None)
 
 
 @pytest.mark.requirement("RUNTIME-91")

@@ -10,9 +10,10 @@ import pytest
 from aiohttp import web
 from http_helpers import TIMEOUT_SECONDS, fetch_response, open_response, run_in_thread, text_route
 
+from homelab_autoscaler.runtime.http.server import MAX_CONNECTIONS
 from homelab_autoscaler.runtime.testing import eventually
 from homelab_autoscaler.web.access import UnsafeAddressError
-from homelab_autoscaler.web.server import MAX_CONNECTIONS, SECURITY_HEADERS, WebServer
+from homelab_autoscaler.web.server import SECURITY_HEADERS, WebServer
 from homelab_autoscaler.web.streams import MAX_QUEUED_EVENTS, RELOAD, EventQueue, EventStreams, encode_event
 
 BODY = b"machine " * 500

@@ -36,12 +36,12 @@ def causes(decision):
 
 
 @pytest.mark.requirement("STATE-143")
-def test_second_active_claim_is_denied_with_slot_claim_and_phase(make):
+def test_second_active_claim_is_denied_with_the_command_that_shows_the_first(make):
     decision = claim_admission(make, make.claim("worker-01-7f4b9c", phase="booting"))(review(make.claim("second")))
     assert not decision.allowed
     assert causes(decision)["spec.slotRef"] == (
-        'Forbidden: slot "worker-01" already has the active NodeClaim "worker-01-7f4b9c" in phase "booting". A slot '
-        "can have only one active claim, so use that claim or delete it first"
+        'Forbidden: slot "worker-01" already has an active NodeClaim. A slot can have only one, so use that claim or '
+        "delete it first. Run `homelab-autoscaler explain worker-01` to see it"
     )
 
 
@@ -110,7 +110,8 @@ def test_second_slot_for_same_node_is_denied(make):
     other = make.slot("worker-02", spec={"kubernetesNodeName": "node-worker-01"})
     decision = slot_admission(make, slots=[other])(review(make.slot()))
     assert causes(decision)["spec.kubernetesNodeName"] == (
-        'Duplicate value: "node-worker-01" is already used by slot lab/worker-02. A node can have only one slot'
+        'Duplicate value: "node-worker-01" is already used by another slot. A node can have only one slot. Run '
+        "`kubectl get nodes.infra.homecluster.dev -A` to find it"
     )
 
 
@@ -234,7 +235,7 @@ def test_pool_cannot_add_readiness_taint_that_slot_applies(make):
     admission = GroupValidator(lambda ns, n: [slot])
     gated_pool = make.group(nodeReadinessTaints=[STARTING])
     result = causes(admission(review(gated_pool, "UPDATE", make.group())))["spec.nodeReadinessTaints"]
-    assert 'slot "worker-01" spec.nodeTaints[0]' in result
+    assert '"example.com/starting:NoSchedule" is also in spec.nodeTaints of a slot' in result
     assert admission(review(gated_pool, "UPDATE", gated_pool)).allowed
 
 
@@ -289,9 +290,9 @@ def test_claim_outside_schedule_window_is_denied_unless_annotated(make):
     decision = review_outside_window(make, closed)
     assert causes(decision) == {
         "spec.slotRef": (
-            'Forbidden: slot "worker-01" cannot be claimed: schedule "office" is outside its window; the next window '
-            "opens Thu 5 Mar 09:00 CET. To claim it anyway, annotate the claim with "
-            '5spot.finos.org/outside-window="true"'
+            'Forbidden: slot "worker-01" cannot be claimed: its schedule has no open window. To claim it anyway, '
+            'annotate the claim with 5spot.finos.org/outside-window="true". Run `homelab-autoscaler explain worker-01` '
+            "for details"
         )
     }
     assert review_outside_window(make, closed, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"}).allowed
@@ -303,5 +304,8 @@ def test_annotation_does_not_override_kill_switch(make):
     killed = ClosedSchedule('the kill switch of schedule "office" is on', None, kill_switch=True)
     decision = review_outside_window(make, killed, annotations={ANNOTATION_OUTSIDE_WINDOW: "true"})
     assert causes(decision) == {
-        "spec.slotRef": 'Forbidden: slot "worker-01" cannot be claimed: the kill switch of schedule "office" is on'
+        "spec.slotRef": (
+            'Forbidden: slot "worker-01" cannot be claimed: the kill switch of its schedule is on. Run '
+            "`homelab-autoscaler explain worker-01` for details"
+        )
     }

@@ -164,7 +164,7 @@ def test_second_schedule_for_slot_warns_that_older_one_applies(make):
     assert decision.allowed
     assert decision.warnings == (
         (
-            'spec.slotRef.name: slot "worker-01" already has the ScheduledMachine "first". Only the oldest one '
+            'spec.slotRef.name: slot "worker-01" already has another ScheduledMachine. Only the oldest one '
             "applies, so delete one of them"
         ),
     )

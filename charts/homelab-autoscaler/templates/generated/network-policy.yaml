@@ -16,24 +16,15 @@ spec:
     - ports:
         - port: webhook
           protocol: TCP
-    - from:
-        - namespaceSelector: {}
-          podSelector:
-            matchLabels:
-              app: cluster-autoscaler
-        - namespaceSelector: {}
-          podSelector:
-            matchLabels:
-              k8s-app: cluster-autoscaler
-        - namespaceSelector: {}
-          podSelector:
-            matchExpressions:
-              - key: app.kubernetes.io/name
-                operator: In
-                values:
-                  - cluster-autoscaler
-                  - clusterapi-cluster-autoscaler
-                  - externalgrpc-cluster-autoscaler
+      {{- with .Values.networkPolicy.webhookIngress }}
+      from:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    -
+      {{- with .Values.networkPolicy.grpcIngress }}
+      from:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
       ports:
         - port: grpc
           protocol: TCP
