@@ -164,7 +164,7 @@ def http2_floods():
 
 
 @pytest.mark.slow
-@pytest.mark.requirement("SEC-202", "SEC-209")
+@pytest.mark.requirement("SEC-202", "SEC-208")
 @pytest.mark.usefixtures("webhook_down")
 def test_floods_stay_within_the_memory_limit(cluster, tmp_path):
     def flood(port, data, context=None):

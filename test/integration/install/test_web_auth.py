@@ -39,7 +39,7 @@ def bearer(installed, account):
     return {"Authorization": f"Bearer {token}"}
 
 
-@pytest.mark.requirement("SEC-211")
+@pytest.mark.requirement("SEC-210")
 def test_web_ui_delegates_auth_to_api_server_and_caches_results(installed):
     clock = SteppedClock()
     streams = EventStreams()

@@ -78,7 +78,7 @@ def test_rejected_connections_are_logged_with_the_reason(pool):
         assert "did not return a certificate" in report["last_reason"]
 
 
-@pytest.mark.requirement("FAULT-125", "SEC-208")
+@pytest.mark.requirement("FAULT-125", "SEC-207")
 def test_client_certificate_with_another_name_is_rejected(provider):
     secret = ca_secret(provider)
     now = datetime.now(UTC)
@@ -88,7 +88,7 @@ def test_client_certificate_with_another_name_is_rejected(provider):
     assert error.code() is grpc.StatusCode.UNAVAILABLE
 
 
-@pytest.mark.requirement("SEC-208")
+@pytest.mark.requirement("SEC-207")
 def test_server_certificate_is_rejected_as_a_client_certificate(provider):
     assert rejection_of(provider.address, provider.credentials(role="server")).code() is grpc.StatusCode.UNAVAILABLE
 
@@ -198,7 +198,7 @@ def file_options(folder, server, client_ca):
     return ProviderOptions(address=LOCAL, **{name: str(folder / name) for name in files})
 
 
-@pytest.mark.requirement("SEC-208")
+@pytest.mark.requirement("SEC-207")
 def test_certificates_from_files_admit_only_cluster_autoscaler(pool, tmp_path):
     now, day = datetime.now(UTC), timedelta(days=1)
     ca = create_ca("lab", now, day)

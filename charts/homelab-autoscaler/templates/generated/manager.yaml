@@ -91,6 +91,9 @@ spec:
             {{- if .Values.webUI.enabled }}
             - '--web-address=:8443'
             {{- end }}
+            {{- if .Values.webhookClientAuth.enabled }}
+            - --webhook-client-ca=/etc/webhook-client-ca/ca.crt
+            {{- end }}
             {{- range .Values.nodes.allowed }}
             - '--allowed-node={{ . }}'
             {{- end }}
@@ -172,6 +175,11 @@ spec:
               name: notify
               readOnly: true
             {{- end }}
+            {{- if .Values.webhookClientAuth.enabled }}
+            - mountPath: /etc/webhook-client-ca
+              name: webhook-client-ca
+              readOnly: true
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -206,6 +214,11 @@ spec:
           secret:
             defaultMode: 288
             secretName: '{{ .Values.notifications.secretName }}'
+        {{- end }}
+        {{- if .Values.webhookClientAuth.enabled }}
+        - configMap:
+            name: homelab-autoscaler-webhook-client-ca
+          name: webhook-client-ca
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
