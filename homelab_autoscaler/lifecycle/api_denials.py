@@ -34,6 +34,7 @@ from homelab_autoscaler.runtime.errors import (
     InvalidError,
     KindNotServedError,
     NotFoundError,
+    TooLargeError,
 )
 
 if TYPE_CHECKING:
@@ -85,6 +86,11 @@ class _RequestKey(NamedTuple):
 
 _POD_DENIAL_CONTROLLER: Final = "slot"
 """Pod denials are attributed to the slot controller, because it decides whether a lifecycle Job is still needed."""
+_REASON_BY_ERROR: Final = {
+    KindNotServedError: "KindNotServed",
+    InvalidError: "Invalid",
+    TooLargeError: "ObjectTooLarge",
+}
 _CREATE_POD: Final = _RequestKey("create", Pod.resource.kind, subresource="", name="of a Job", dry_run=False)
 """Stands for the request with which Kubernetes creates the pod of a lifecycle Job. The name is only a placeholder."""
 _UNSUSPEND_JOB: Final = _RequestKey(
@@ -424,10 +430,9 @@ def denial_reason(error: ApiError) -> str:
         if "exceeded quota" in error.message or "failed quota" in error.message:
             return "QuotaExceeded"
         return "NamespaceTerminating" if error.namespace_terminating else "Forbidden"
-    if isinstance(error, KindNotServedError):
-        return "KindNotServed"
-    if isinstance(error, InvalidError):
-        return "Invalid"
+    for error_class, reason in _REASON_BY_ERROR.items():
+        if isinstance(error, error_class):
+            return reason
     # What remains are requests that the API server cannot process, for example with the status 400 Bad Request.
     return _WEBHOOK_UNREACHABLE if error.webhook_unreachable else "BadRequest"
 

@@ -11,11 +11,12 @@ classes: admission denials, which can have any code, failed JSON patch tests, an
 | 403: RBAC, a quota, an admission plugin or a terminating namespace | yes |
 | 404 for a kind that is not served | yes |
 | 422: validation failed | yes |
+| 500 from etcd: the object would exceed its size limit | yes |
 | A webhook or policy denies the request, with any code | yes |
 | 422 for a failed JSON patch test: the object has changed | no |
 | 401: the credentials are the problem, not the request | no |
 | 404 for an object, 409, 410 | no |
-| 429, 5xx (including an unreachable webhook), no response | no |
+| 429, any other 5xx (including an unreachable webhook), no response | no |
 """
 
 from __future__ import annotations
@@ -38,6 +39,7 @@ _ADMISSION_DENIAL: Final = re.compile(
     r'admission webhook "[^"]*" denied the request|'
     r"ValidatingAdmissionPolicy '[^']*' with binding '[^']*' denied request"
 )
+_TOO_LARGE: Final = re.compile("etcdserver: request is too large|message larger than max")
 _NOT_UNDERSTOOD_CODES: Final = frozenset({405, 406, 413, 414, 415, 431})
 _MAX_BODY_IN_MESSAGE: Final = 300
 _MAX_MESSAGE_LENGTH: Final = 8192
@@ -226,6 +228,17 @@ class InternalServerError(ApiError):
     default_reason = "InternalError"
 
 
+class TooLargeError(ApiError):
+    """500: the write would make the object larger than etcd allows. Nothing was written."""
+
+    default_reason = "ObjectTooLarge"
+
+    @property
+    def refused(self) -> bool:
+        """Always True."""
+        return True
+
+
 class UnavailableError(ApiError):
     """502 or 503: the API server is unavailable."""
 
@@ -321,6 +334,8 @@ def _error_class(status_code: int, reason: str, details: JsonObject, message: st
     """Return the exception class for a Status."""
     if _ADMISSION_DENIAL.search(message):
         return DeniedError
+    if status_code == 500 and _TOO_LARGE.search(message):
+        return TooLargeError
     fallback = InternalServerError if status_code >= 500 else ApiError
     error_class = _BY_REASON.get(reason) or _BY_CODE.get(status_code, fallback)
     # A 404 for a missing object has the object's name in its details, and a validation error has the object's kind.

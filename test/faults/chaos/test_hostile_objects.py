@@ -3,7 +3,7 @@
 import pytest
 
 from homelab_api.core import CoreNode, CSINode, PersistentVolume
-from homelab_api.v2alpha1 import NodeReclaim
+from homelab_api.v2alpha1 import NodeReclaim, ReclaimPhase
 from homelab_autoscaler.monitoring import energy
 from homelab_autoscaler.monitoring.fleet import FleetCollector, FleetSnapshot
 from homelab_autoscaler.provider.state import pool as provider_pool
@@ -55,6 +55,19 @@ def test_machine_with_an_unreadable_node_can_be_reclaimed(cluster):
     assert cluster.client.patch(CoreNode, "node-m", None, labels).unreadable_reason
     cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, "lab")
     cluster.until("the pod is gone", lambda: "work" not in [pod.name for pod in cluster.pods()], within=10)
+    assert cluster.commands() == ["on"]
+
+
+@pytest.mark.requirement("SEC-103")
+def test_claim_that_is_too_large_to_update_is_reported_and_does_not_block_a_reclaim(cluster):
+    cluster.add_machine(boot_seconds=3.0)
+    claim = cluster.claim_and_wait_until_ready()
+    too_large = 500, b'{"kind":"Status","status":"Failure","message":"etcdserver: request is too large","code":500}'
+    cluster.intercept_requests(lambda method, target: too_large if method == "PATCH" and claim.name in target else None)
+    cluster.client.create_json(NodeReclaim, {"metadata": {"name": "m"}, "spec": {"slotRef": {"name": "m"}}}, "lab")
+    cluster.until("reclaimed", lambda: cluster.get(NodeReclaim, "m").status.phase is ReclaimPhase.HELD, within=10)
+    cluster.until("reported", lambda: cluster.condition(cluster.slot(), "RequestDenied"), within=120)
+    assert cluster.condition(cluster.slot(), "RequestDenied").reason == "ObjectTooLarge"
     assert cluster.commands() == ["on"]
 
 
