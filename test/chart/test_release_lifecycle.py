@@ -192,13 +192,13 @@ def test_documented_migration_from_kustomize_keeps_existing_objects(world, tmp_p
     assert not world.kubectl("get", "crd", "-o", "name").stdout
 
 
-def slot_denial(world, **spec):
+def slot_denial(world, node="worker-1", **spec):
     """Return why the API server rejects a slot with this spec, or "" if it accepts the slot."""
     body = {
         "apiVersion": "infra.homecluster.dev/v2alpha1",
         "kind": "Node",
-        "metadata": {"name": "rack-1", "namespace": POOLS_NAMESPACE, "labels": {names.LABEL_GROUP: "pool"}},
-        "spec": {"kubernetesNodeName": "rack-1", **spec},
+        "metadata": {"name": node, "namespace": POOLS_NAMESPACE, "labels": {names.LABEL_GROUP: "pool"}},
+        "spec": {"kubernetesNodeName": node, **spec},
     }
     result = world.kubectl("create", "--dry-run=server", "-f", "-", stdin=json.dumps(body), check=False)
     return result.stderr if result.returncode else ""
@@ -236,10 +236,11 @@ def test_a_release_with_hardened_values_and_another_name_restricts_slots_and_pas
         after = statuses()
         script = {"image": "other.example/power", "command": ["true"]}
         assert slot_denial(world, power=ipmi("rack-1-ipmi")) == ""
+        assert "nodes.allowed" in slot_denial(world, "server", power=ipmi("rack-1-ipmi"))
         assert "--allowed-secret" in slot_denial(world, power=ipmi("database"))
         assert "--allowed-image" in slot_denial(world, startupPodSpec=script, shutdownPodSpec=script)
     assert "failed calling webhook" in slot_denial(world, power=ipmi("rack-1-ipmi"))
-    egress = world.kubectl("get", "networkpolicy", "-n", POOLS_NAMESPACE, "-o", "jsonpath={..cidr}").stdout
-    assert egress == "192.0.2.0/24"
+    networks = world.kubectl("get", "networkpolicy", "-A", "-o", "jsonpath={..cidr}").stdout
+    assert set(networks.split()) == {"192.0.2.0/24", "198.51.100.10/32"}
     assert "FAIL" not in after.values()
     assert (after["Operator"], after["Pools"], after["PowerControl"]) == ("PASS", "WARN", "SKIP")

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 import yaml
-from doc_snippets import DOCS
+from doc_snippets import DOCS, code_blocks
 from installed.cluster import OPERATOR_NAMESPACE, ROOT, kubectl
 from installed.helm import CHART
 
@@ -283,3 +283,18 @@ def test_autoscaler_version_defaults_to_cluster_version(version, tag):
 def test_invalid_values_are_rejected_with_specific_error(helm, render, values, expected_error):
     with pytest.raises(helm.HelmError, match=expected_error):
         render(values)
+
+
+@pytest.mark.requirement("SEC-1")
+def test_hardened_values_select_the_bundled_autoscaler(helm):
+    values = yaml.safe_load(code_blocks("security/hardening.md", "yaml")[0])
+    values["clusterAutoscaler"] |= {"enabled": True, "kubernetesMinor": 35}
+    with helm.Chart.load(CHART) as chart:
+        files = chart.render(values | {"crds": {"enabled": False}}, name="any", namespace=OPERATOR_NAMESPACE)
+    found = objects(*(text for name, text in files.items() if name.endswith(".yaml")))
+    pod = found["Deployment", OPERATOR_NAMESPACE, AUTOSCALER]["spec"]["template"]
+    rules = found["NetworkPolicy", OPERATOR_NAMESPACE, MANAGER]["spec"]["ingress"]
+    ((source,),) = [rule["from"] for rule in rules if rule["ports"][0]["port"] == "grpc"]
+    assert source["podSelector"]["matchLabels"].items() <= pod["metadata"]["labels"].items()
+    assert "namespaceSelector" not in source
+    assert pod["spec"]["nodeSelector"] == values["nodeSelector"]
