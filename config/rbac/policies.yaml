@@ -475,9 +475,8 @@ spec:
   - expression: 'request.operation == ''DELETE'' || (!variables.isProtected || has(variables.new.spec.providerID)
       == has(variables.old.spec.providerID) && (!has(variables.new.spec.providerID) || variables.new.spec.providerID
       == variables.old.spec.providerID) && variables.labels.all(key, !(key in variables.newLabels)) && variables.annotations.all(key,
-      !(key in variables.newAnnotations) && ((key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''5spot.finos.org/''))
-      || key == ''cluster-autoscaler.kubernetes.io/scale-down-disabled'' && ''infra.homecluster.dev/scale-down-disabled''
-      in variables.oldAnnotations)) && variables.addedTaints.size() == 0 && variables.removedTaints.all(key, (key.startsWith(''infra.homecluster.dev/'')
+      !(key in variables.newAnnotations) && (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''5spot.finos.org/'')))
+      && variables.addedTaints.size() == 0 && variables.removedTaints.all(key, (key.startsWith(''infra.homecluster.dev/'')
       || key.startsWith(''5spot.finos.org/'')) || key in [''ToBeDeletedByClusterAutoscaler'', ''DeletionCandidateOfClusterAutoscaler'']
       || ''5spot.finos.org/applied-taints'' in variables.oldAnnotations && variables.oldAnnotations[''5spot.finos.org/applied-taints''].contains(''"''
       + key + ''"'')) && ((has(variables.old.spec.unschedulable) ? variables.old.spec.unschedulable : false) ==

@@ -1,7 +1,7 @@
 """All ValidatingAdmissionPolicies. They enforce what RBAC cannot express, also while the operator is down.
 
 `default_policies` lists the policies of every installation. The generated manifests and `doctor` use that list.
-`agent.py` and `wake_on_lan.py` hold the policies of optional components. See docs/security/threat-model.md.
+The agent, Wake-on-LAN and Cluster API components add their own policies. See docs/security/threat-model.md.
 """
 
 from __future__ import annotations

@@ -128,9 +128,7 @@ def _update_rules() -> dict[str, str]:
         "the node is protected, so the operator can only remove its own changes. See the Helm values under nodes": (
             f"!variables.isProtected || {keeps_provider_id}"
             " && variables.labels.all(key, !(key in variables.newLabels))"
-            " && variables.annotations.all(key, !(key in variables.newAnnotations)"
-            f" && ({_OWN_KEY} || key == '{names.ANNOTATION_SCALE_DOWN_DISABLED}'"
-            f" && '{names.ANNOTATION_SCALE_DOWN_DISABLED_BY_OPERATOR}' in variables.oldAnnotations))"
+            f" && variables.annotations.all(key, !(key in variables.newAnnotations) && {_OWN_KEY})"
             f" && variables.addedTaints.size() == 0 && variables.removedTaints.all(key, {is_own_taint})"
             f" && ({cordoned['old']} == {cordoned['new']} || {cordoned['old']}"
             f" && ('{names.ANNOTATION_CORDONED_BY}' in variables.oldAnnotations"
