@@ -84,7 +84,7 @@ def job(container=None, **pod):
     slot = Builders.slot(spec={"startupPodSpec": None, "shutdownPodSpec": None, "power": power})
     command = build_power_command(slot, Action.ON, "operator")
     body = copy.deepcopy(build_job("stolen", names.JOB_TYPE_STARTUP, slot, None, command, JobOptions()))
-    del body["metadata"]["namespace"]
+    del body["metadata"]["namespace"], body["metadata"]["ownerReferences"]
     spec = body["spec"]["template"]["spec"]
     spec["volumes"] += pod.pop("volumes", [])
     spec["containers"][0] |= container or {}
