@@ -137,7 +137,7 @@ lock: $(INSTALLED)-installer ## Update requirements/*.lock from pyproject.toml (
 	lock runtime pyproject.toml --extra=drivers; \
 	lock demo simulation/pyproject.toml --group=build \
 		--no-emit-package=homelab-autoscaler --no-emit-package=kube-sandbox; \
-	for group in test docs lint browser chart kubectl workflows installer; do lock $$group --group=$$group; done; \
+	for group in test docs lint browser chart kubectl workflows fuzz installer; do lock $$group --group=$$group; done; \
 	lock build --group=image
 
 .PHONY: help
@@ -266,6 +266,10 @@ lint-workflows: $(INSTALLED)-workflows ## Check the GitHub workflows with action
 .PHONY: test-kubernetes
 test-kubernetes: chosen-server ## Run the control plane tests on a real API server (KUBERNETES=1.33.4; needs micromamba)
 	@$(ON_CHOSEN) -n 2 --dist worksteal -k any_control_plane
+
+.PHONY: fuzz
+fuzz: $(TEST_ENV) $(INSTALLED)-fuzz ## Fuzz the parsers briefly (ARGS="--seconds=60 duration" for longer; needs Linux on x86-64)
+	@PYTHONPATH=test/support PYTHONHASHSEED=0 $(BIN)/python test/fuzz/run.py $(ARGS)
 
 .PHONY: faults
 faults: $(TEST_ENV) ## Inject each fault at each write of each scenario (ARGS="--fault KILL_AFTER")

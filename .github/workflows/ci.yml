@@ -25,6 +25,7 @@ jobs:
         with:
           python-version: "3.11"
       - run: make test
+      - run: make fuzz
 
   lint:
     name: Lint

@@ -84,6 +84,27 @@ jobs:
           python-version: ${{ matrix.python }}
       - run: make test PYTHON=python
 
+  fuzz:
+    name: Fuzzing
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
+        with:
+          python-version: "3.11"
+      - run: make fuzz ARGS="--seconds=$SECONDS_PER_TARGET"
+        env:
+          SECONDS_PER_TARGET: ${{ vars.FUZZ_SECONDS || 300 }}
+      - name: Upload the failing inputs and the logs
+        if: failure()
+        uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        with:
+          name: fuzz-failures
+          path: build/fuzz
+
   faults:
     name: Fault campaign (${{ matrix.fault }})
     runs-on: ubuntu-24.04

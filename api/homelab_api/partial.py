@@ -54,6 +54,8 @@ class TolerantObject(KubeObject):
             pydantic.ValidationError: A required field, such as the node or slot name, is missing or invalid. Also
             raised for any invalid field of an object that was never stored.
         """
+        if not all(isinstance(body.get(section) or {}, dict) for section in ("metadata", "spec", "status")):
+            return super().from_json(body)  # Raises the error.
         metadata = body.get("metadata") or {}
         field = metadata.get("unreadableField")
         if field is None:

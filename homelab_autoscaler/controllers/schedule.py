@@ -66,6 +66,7 @@ _GRACE_POLL_INTERVAL: Final = timedelta(seconds=5)
 """How often to check whether the node is empty, which ends the grace period. Pods are not watched."""
 _WARNING_DEDUPE_SECONDS: Final = 86400.0
 """The same warning event is published at most once a day."""
+_WARNING_REASONS: Final = frozenset({MachineReason.DRAIN_TIMED_OUT, MachineReason.TAINT_OWNERSHIP_CONFLICT})
 _WARNING_PHASES: Final = frozenset({MachinePhase.ERROR, MachinePhase.TERMINATED})
 
 
@@ -188,7 +189,7 @@ class ScheduledMachineReconciler:
             )
         reported = {entry.reason for entry in scheduled_machine.status.conditions}
         for entry in outcome.conditions:
-            if entry.reason == MachineReason.DRAIN_TIMED_OUT and entry.reason not in reported:
+            if entry.reason in _WARNING_REASONS and entry.reason not in reported:
                 self._deps.recorder.event(scheduled_machine, "Warning", entry.reason, entry.message)
         if snapshot.rule.action is ScheduleAction.MAINTAIN:
             self._announce_window_closing(snapshot)

@@ -111,5 +111,5 @@ class PowerRequest:
             data: JsonObject = json.loads(text)
             steps = tuple(DriverStep(step["driver"], step["settings"], int(step["thenWait"])) for step in data["steps"])
             return cls(Action(data["way"]), steps, int(data["timeout"]))
-        except (KeyError, TypeError, AttributeError, OverflowError, RecursionError) as error:
-            raise ValueError(f"invalid power request: {error!r} in {text[:200]!r}") from error
+        except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError) as error:
+            raise ValueError(f"invalid power request: {error!r:.100} in {text[:200]!r}") from error

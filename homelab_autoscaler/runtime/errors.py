@@ -22,12 +22,12 @@ classes: admission denials, which can have any code, failed JSON patch tests, an
 from __future__ import annotations
 
 import re
-from email.utils import parsedate_to_datetime
 from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple
 
 import orjson
 
 from homelab_api.meta import abbreviate
+from homelab_autoscaler.runtime.server_clock import parse_http_date
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -44,6 +44,7 @@ _NOT_UNDERSTOOD_CODES: Final = frozenset({405, 406, 413, 414, 415, 431})
 _MAX_BODY_IN_MESSAGE: Final = 300
 _MAX_MESSAGE_LENGTH: Final = 8192
 """A validation error can quote a whole field of the object."""
+_MAX_RETRY_AFTER_SECONDS: Final = 3600.0
 _NO_DRY_RUN: Final = "does not support dry run"
 
 
@@ -109,10 +110,10 @@ class ApiError(Exception):
 
     def causes(self) -> list[StatusCause]:
         """Return the causes in the details."""
-        causes = self.details.get("causes") or []
+        causes = self.details.get("causes")
         return [
             StatusCause(cause.get("reason", ""), cause.get("field", ""), cause.get("message", ""))
-            for cause in causes
+            for cause in (causes if isinstance(causes, list) else ())
             if isinstance(cause, dict)
         ]
 
@@ -322,8 +323,10 @@ def from_status(status: JsonObject, code: int | None = None, retry_after: float 
     reason = str(status.get("reason") or "")
     details = status.get("details")
     details = details if isinstance(details, dict) else {}
-    if retry_after is None and details.get("retryAfterSeconds"):
-        retry_after = float(details["retryAfterSeconds"])
+    if retry_after is None and isinstance(seconds := details.get("retryAfterSeconds"), int | float) and seconds > 0:
+        retry_after = float(seconds)
+    if retry_after is not None:
+        retry_after = min(retry_after, _MAX_RETRY_AFTER_SECONDS)
     message = str(status.get("message") or "") or f"the server returned HTTP {status_code}"
     error_class = _error_class(status_code, reason, details, message)
     message = abbreviate(message, _MAX_MESSAGE_LENGTH)
@@ -367,13 +370,10 @@ def parse_retry_after(text: str | None, now: datetime) -> float | None:
     """Return the delay in seconds from a Retry-After header (a number or a date), or None if it is invalid."""
     if not text:
         return None
-    if text.strip().isdigit():
+    if text.strip().isdecimal():
         return float(text)
-    try:
-        retry_at = parsedate_to_datetime(text)
-    except ValueError:
-        return None
-    return max(0.0, (retry_at - now).total_seconds())
+    retry_at = parse_http_date(text)
+    return None if retry_at is None else max(0.0, (retry_at - now).total_seconds())
 
 
 def is_too_large_resource_version(error: ApiError) -> bool:

@@ -12,6 +12,7 @@ from datetime import datetime, timedelta
 from email.utils import parsedate_to_datetime
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from homelab_api.meta import MAX_SCALAR_LENGTH
 from homelab_autoscaler.runtime.clock import Clock, SystemClock
 
 if TYPE_CHECKING:
@@ -21,6 +22,17 @@ if TYPE_CHECKING:
 
 TOLERANCE: Final = 2.0
 """The skew in seconds that is left uncorrected. The Date header has whole seconds and is delayed by the network."""
+_MIN_YEAR: Final = 1900
+_MAX_YEAR: Final = 2999
+
+
+def parse_http_date(text: str) -> datetime | None:
+    """Parse the date in an HTTP header. Return None if it is invalid, has no time zone or has an implausible year."""
+    try:
+        parsed = parsedate_to_datetime(text[:MAX_SCALAR_LENGTH])
+    except (ValueError, OverflowError):
+        return None
+    return parsed if parsed.tzinfo is not None and _MIN_YEAR <= parsed.year <= _MAX_YEAR else None
 
 
 class _Anchor(NamedTuple):
@@ -84,13 +96,12 @@ class ServerClock(Clock):
         if not date or date == self._last_date:  # Responses within the same second have the same header.
             return
         self._last_date = date
-        try:
-            header_time = parsedate_to_datetime(date)
-        except ValueError:
+        header_time = parse_http_date(date)
+        if header_time is None:
             return
         with self._lock:
             received_at = self._base.monotonic()
-            if header_time.tzinfo is None or received_at - sent_at > TOLERANCE:
+            if received_at - sent_at > TOLERANCE:
                 return
             # The header is rounded down to whole seconds, so it is half a second behind on average.
             server_time = header_time + timedelta(seconds=0.5)

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api import reserved_keys
 from homelab_api.conditions import sanitize_message
+from homelab_api.meta import abbreviate
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -195,15 +196,16 @@ def _validate_embedded_object(
 
 def _validate_metadata(field: str, entries: Mapping[str, str], *, are_labels: bool) -> Iterator[FieldError]:
     for key, value in entries.items():
+        path = f"{field}[{abbreviate(key, _MAX_QUOTED_LENGTH)}]"
         if key.startswith(RESERVED_METADATA_PREFIXES):
-            yield _reserved_key_error(f"{field}[{key}]", key, RESERVED_METADATA_PREFIXES)
+            yield _reserved_key_error(path, key, RESERVED_METADATA_PREFIXES)
         elif are_labels and reserved_keys.LABELS.is_reserved(key, value):  # Cluster API copies some labels to the node.
-            yield FieldError(f"{field}[{key}]", key, reserved_keys.LABELS.hint, Blocks.CREATION, "is reserved")
+            yield FieldError(path, key, reserved_keys.LABELS.hint, Blocks.CREATION, "is reserved")
         elif not is_label_key(key if are_labels else key.lower()):
             # Kubernetes lowercases an annotation key before validating it.
-            yield FieldError(f"{field}[{key}]", key, _KEY_HINT, Blocks.CREATION, "is not a valid key")
+            yield FieldError(path, key, _KEY_HINT, Blocks.CREATION, "is not a valid key")
         if are_labels and not is_label_value(value):
-            yield FieldError(f"{field}[{key}]", value, _VALUE_HINT, Blocks.CREATION, "is not a valid label value")
+            yield FieldError(path, value, _VALUE_HINT, Blocks.CREATION, "is not a valid label value")
 
 
 def validate_taints(taints: Sequence[NodeTaint]) -> Iterator[FieldError]:

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 _MAX_MESSAGE_LENGTH: Final = 256
 """The maximum number of characters quoted from a kubelet's message."""
-_NUMBERS_WITH_UNITS: Final = re.compile(r"(\d[\d.,:]*\s?(ns|us|µs|ms|s|m|h|d|%|[KMGT]i?B?)?)+")
+_NUMBERS_WITH_UNITS: Final = re.compile(r"(\d[\d.,:]*+\s?(ns|us|µs|ms|s|m|h|d|%|[KMGT]i?B?)?)++")
 """Numbers with an optional unit of time, percent or size, such as `3m5s`, `85%` or `1.5GiB`."""
 _MAX_REASON_LENGTH: Final = 128
 

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 _MIN_POLL_INTERVAL_MS: Final = 20
 """Minimum poll interval in milliseconds. Faster polling would take too much CPU from the machine's owner."""
 _MAX_POLL_INTERVAL_MS: Final = 60_000
+_MAX_QUOTED_LENGTH: Final = 200
 _LONG_DOTTED_KEY: Final = re.compile(r"^[^=#\n.]*(?:\.[^=\n.]*){100}", re.MULTILINE)
 """The TOML parser needs quadratic memory for a key such as `a.a.a`. A long one would exceed the pod's limit."""
 
@@ -79,7 +80,7 @@ def parse_config(text: str) -> AgentConfig:
     except RecursionError as error:
         raise AgentConfigError("values are nested too deeply") from error
     except ValueError as error:  # Invalid TOML, or an integer with too many digits.
-        raise AgentConfigError(str(error)) from error
+        raise AgentConfigError(str(error)[-_MAX_QUOTED_LENGTH:]) from error
     commands = _pop_patterns(values, "match_commands")
     arguments = _pop_patterns(values, "match_argv_substrings")
     interval = values.pop("poll_interval_ms", POLL_INTERVAL_MS)
@@ -87,7 +88,7 @@ def parse_config(text: str) -> AgentConfig:
         # The value is left out, because formatting a huge or deeply nested one can fail too.
         raise AgentConfigError(f"poll_interval_ms must be an integer from 1 to {_MAX_POLL_INTERVAL_MS}")
     if values:
-        raise AgentConfigError(f"unknown key {', '.join(sorted(values))}")
+        raise AgentConfigError(f"unknown key {', '.join(sorted(values))[:_MAX_QUOTED_LENGTH]}")
     return AgentConfig(commands, arguments, max(interval, _MIN_POLL_INTERVAL_MS) / 1000)
 
 

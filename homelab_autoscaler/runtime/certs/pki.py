@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from homelab_api.meta import format_time
+from homelab_api.meta import abbreviate, format_time
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -23,10 +23,27 @@ _BACKDATE: Final = timedelta(hours=1)
 """Certificates are valid from this long before their creation, because the peer's clock may be behind."""
 _MAX_COMMON_NAME: Final = 64
 """The maximum length of a common name (`ub-common-name` in RFC 5280)."""
+_MAX_KEY_BYTES: Final = 8 * 1024
+"""Enough for RSA with 8192 bits. The time to check an RSA key grows with the cube of its size."""
+_MAX_ERROR_LENGTH: Final = 400
+_MALFORMED: Final = (
+    ValueError,
+    TypeError,
+    KeyError,
+    UnsupportedAlgorithm,
+    x509.InvalidVersion,
+    x509.DuplicateExtension,
+    x509.UnsupportedGeneralNameType,
+)
+"""What `cryptography` raises for a malformed certificate or key."""
 
 
 class CertificateError(ValueError):
     """A certificate or key is missing or unusable."""
+
+
+def _certificate_error(problem: str, cause: Exception) -> CertificateError:
+    return CertificateError(f"{problem}: {abbreviate(str(cause), _MAX_ERROR_LENGTH)}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,14 +58,22 @@ class KeyPair:
 
     def parse(self) -> x509.Certificate:
         """Return the first certificate."""
-        return parse_certificates(self.certificate)[0]
+        certificate = parse_certificates(self.certificate)[0]
+        try:  # These fields are parsed on first use.
+            _ = certificate.public_key(), certificate.subject, certificate.issuer, certificate.extensions
+            _ = certificate.not_valid_before_utc, certificate.not_valid_after_utc
+        except _MALFORMED as error:
+            raise _certificate_error("the certificate is malformed", error) from error
+        return certificate
 
     def validate(self) -> None:
         """Raise CertificateError unless the key can be parsed and belongs to the certificate."""
+        if len(self.key) > _MAX_KEY_BYTES:
+            raise CertificateError(f"the private key has more than {_MAX_KEY_BYTES} bytes. Use a smaller key")
         try:
             key = serialization.load_pem_private_key(self.key, password=None)
-        except (ValueError, TypeError, UnsupportedAlgorithm) as error:
-            raise CertificateError(f"not an unencrypted PEM private key: {error}") from error
+        except _MALFORMED as error:
+            raise _certificate_error("not an unencrypted PEM private key", error) from error
         if self.parse().public_key() != key.public_key():
             raise CertificateError("the private key does not belong to the certificate")
 
@@ -90,7 +115,7 @@ class KeyPair:
         certificate, issuer = self.parse(), ca.parse()
         try:
             certificate.verify_directly_issued_by(issuer)
-        except (InvalidSignature, ValueError, TypeError):
+        except (InvalidSignature, *_MALFORMED):
             return False
         return True
 
@@ -99,8 +124,8 @@ def parse_certificates(pem: bytes) -> list[x509.Certificate]:
     """Return the certificates in a PEM bundle. Raises CertificateError if there are none or one is malformed."""
     try:
         return x509.load_pem_x509_certificates(pem)
-    except ValueError as error:
-        raise CertificateError(f"not a PEM certificate: {error}") from error
+    except _MALFORMED as error:
+        raise _certificate_error("not a PEM certificate", error) from error
 
 
 def create_ca(name: str, now: datetime, lifetime: timedelta) -> KeyPair:

@@ -86,7 +86,7 @@ def to_model(kind: type[T], body: JsonObject, observers: Iterable[UnreadableObse
         obj = reported = from_stored_json(kind, body)
     except ValidationError as error:
         obj = None
-        metadata = body.get("metadata") or {}
+        metadata = body["metadata"] if isinstance(body.get("metadata"), dict) else {}
         identity = {key: str(metadata.get(key) or "") for key in ("name", "namespace", "uid")}
         problem = error.errors(include_input=False)[0]
         field = ".".join(map(str, problem["loc"])), problem["msg"]

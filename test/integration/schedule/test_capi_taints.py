@@ -31,6 +31,14 @@ def tainted_world(world):
     return world
 
 
+@pytest.mark.requirement("SEC-303")
+def test_invalid_record_of_applied_taints_is_reported(tainted_world):
+    record = json.dumps([{"key": "k" * 2000, "effect": "Other"}])
+    tainted_world.patch(resources.NODES, "web", {"metadata": {"annotations": {ANNOTATION_APPLIED_TAINTS: record}}})
+    tainted_world.until("reported", lambda: ANNOTATION_APPLIED_TAINTS in tainted_world.reported("NodeTainted")[1])
+    assert taints(tainted_world) == ["example.com/night=yes"]
+
+
 def test_taints_follow_the_spec(tainted_world):
     assert taints(tainted_world) == ["example.com/night=yes"]
     assert [entry.key for entry in tainted_world.read().status.applied_node_taints] == [NIGHT["key"]]

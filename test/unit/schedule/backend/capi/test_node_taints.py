@@ -71,7 +71,8 @@ def test_patch_is_empty_when_taint_with_empty_value_is_already_applied():
 
 
 def test_malformed_annotation_means_no_taints_are_owned():
-    for text in ("", "{}", "null", "[1]", '[{"key": "a"}]', "["):
+    rejected_by_crd = ([{"key": "a", "effect": "Other"}], [taint("a" * 2000)], [taint(f"a{n}") for n in range(257)])
+    for text in ("", "{}", "null", "[1]", '[{"key": "a"}]', "[", *map(json.dumps, rejected_by_crd)):
         found = CoreNode.from_json({"metadata": {"name": "n", "annotations": {ANNOTATION_APPLIED_TAINTS: text}}})
         assert applied_taints(found) == ()
 

@@ -1,0 +1,65 @@
+"""Fuzz functions for the replies of power devices. `fuzz_table.py` lists them."""
+
+import socket
+from contextlib import ExitStack, closing, suppress
+from itertools import cycle
+from types import SimpleNamespace
+from unittest.mock import patch
+
+from fuzz_target import assert_short
+
+from homelab_autoscaler.power.driver import DriverContext, PowerError
+from homelab_autoscaler.power.drivers.mqtt import MqttDriver
+from homelab_autoscaler.power.meter import MeterReading
+from homelab_autoscaler.power.request import PowerRequest
+
+_MAX_REQUESTS = 100
+
+
+class _Context(DriverContext):
+    def __init__(self):
+        super().__init__((), SimpleNamespace(monotonic=lambda: 0.0, wait=lambda _: None))
+
+    def optional_secret(self, name, key):
+        return "secret"
+
+
+def http_device(driver_class, **settings):
+    """Return a function that runs a driver against a device whose replies are the input, separated by `|`.
+
+    A reply is either a whole HTTP response or only the body. The real HTTP client reads it from a socket.
+    """
+    model = driver_class.model.model_validate({"address": "http://device", "secretName": "login", **settings})
+
+    def run(data):
+        replies, requests = cycle(data.split(b"|")), iter(range(_MAX_REQUESTS))
+
+        def connect(*_, **__):
+            assert next(requests, None) is not None, "the device can make the driver send too many requests"
+            reply = next(replies)
+            ours, device = socket.socketpair()
+            with device:  # urllib3 reads the reply even if the device closes the connection before the request.
+                device.setblocking(False)
+                device.send(reply if reply.startswith(b"HTTP/") else b"HTTP/1.0 200 OK\r\n\r\n" + reply)
+            return stack.enter_context(ours)
+
+        with ExitStack() as stack:
+            stack.enter_context(patch("urllib3.util.connection.create_connection", connect))
+            driver = stack.enter_context(closing(driver_class(model, _Context())))
+            driver.read()
+            assert_short(MeterReading(driver.watts(), driver.watt_hours()).message_suffix())
+            with suppress(PowerError):
+                driver.power_on()
+            driver.read()
+
+    return run
+
+
+def mqtt_message(data):
+    settings = {"broker": "mqtt://broker", "commandTopic": "set", "stateTopic": "state", "powerField": "ENERGY.Power"}
+    driver = MqttDriver(MqttDriver.model.model_validate(settings), _Context())
+    driver._on_message(None, None, SimpleNamespace(retain=False, payload=data))
+
+
+def power_request(data):
+    PowerRequest.from_json(data.decode(errors="replace")).to_json()

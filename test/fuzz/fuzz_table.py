@@ -1,0 +1,197 @@
+"""The table of fuzz targets. To fuzz another parser, add a row to `TARGETS`. See docs/contributing/testing.md."""
+
+import json
+import ssl
+
+import fuzz_devices as devices
+import fuzz_operator as operator
+from fuzz_operator import make
+from fuzz_target import Target
+from google.protobuf import json_format
+from google.protobuf.message import DecodeError
+from pydantic import ValidationError
+
+from homelab_api.externalgrpc import externalgrpc_pb2 as pb
+from homelab_autoscaler.notifications.receiver import DeliveryError
+from homelab_autoscaler.power.driver import PowerError
+from homelab_autoscaler.power.drivers.plug import PlugDriver
+from homelab_autoscaler.power.drivers.proxmox import ProxmoxDriver
+from homelab_autoscaler.power.drivers.redfish import RedfishDriver
+from homelab_autoscaler.reclaim.agent.config import AgentConfigError
+from homelab_autoscaler.runtime.certs import CertificateError
+from homelab_autoscaler.runtime.errors import TransportError
+from homelab_autoscaler.runtime.webhook.admission import MalformedReviewError
+
+COMMON_WORDS = (
+    *("«1»", "«0»", "«a»", "« »", "«[»", "«1,»", '«{"a":»', "«a.»", "«a-»", "«a»~", "«1»~", "«", "»", "»~"),
+    *("NaN", "inf", "-1", "1e999999999", "9223372036854775808", "²", "\\ud800", "\0", "null", "[]", "{}"),
+    *("9999-12-31T23:59:59-23:59", "0001-01-01T00:00:00+23:59", "0000-01-01T00:00:00Z", "9999999h"),
+)
+"""The dictionary that all targets share. `fuzz_target.expand` explains the quotation marks."""
+
+TIME = "2026-03-04T12:00:00Z"
+TAINT = {"key": "example.com/gpu", "value": "a", "effect": "NoSchedule"}
+SLOT_SCHEDULE = {
+    "slotRef": {"name": "worker-01"},
+    "nodeDrainTimeout": "90s",
+    "killIfCommands": ["comm:steam"],
+    "schedule": {
+        "daysOfWeek": ["mon-fri,sun"],
+        "hoursOfDay": ["22-6"],
+        "timezone": "Europe/Berlin",
+        "windows": [{"days": ["sat"], "from": "09:30", "to": "24:00"}],
+        "exceptions": [{"from": "2026-03-04", "to": "9999-12-31"}],
+    },
+}
+CLUSTER_API_SCHEDULE = {
+    "schedule": {"windows": [{"from": "02:30", "to": "02:00"}]},
+    "clusterName": "lab",
+    "bootstrapSpec": {"apiVersion": "k0smotron.io/v1", "kind": "A", "spec": {"a": [1]}},
+    "infrastructureSpec": {"apiVersion": "k0smotron.io/v1", "kind": "B", "spec": {}},
+    "machineTemplate": {"labels": {"a": "b"}, "annotations": {"a": "b"}},
+    "nodeTaints": [TAINT],
+}
+RECORDS = [
+    {"releases": [TIME], "jobName": "m-shutdown-1", "asker": "u", "said": "e", "attempts": 1, "drainLimit": "5m"},
+    {"state": "OnByUser", "since": TIME, "paidAt": TIME, "claim": "u", "boot": "b", "quickReturns": 1},
+    {"until": TIME, "remaining": "5m", "nodeWaitSince": TIME, "reason": "PinnedVolume", "detail": "d"},
+    {"until": TIME, "found": "Manual", "by": "me", "at": TIME, "asked": "1", "answer": "on: yes", "against": 1},
+    {"nodeUid": "u", "requestedAt": TIME, "systemUUID": "12345678-1234-1234-1234-123456789abc", "machineID": "ab"},
+    {"name": "n", "uid": "u", "labels": {"a": "b"}, "taints": [TAINT], "allocatable": {"cpu": "4"}},
+    [TAINT],
+]
+METADATA = {"name": "m", "namespace": "lab", "resourceVersion": "1", "creationTimestamp": TIME}
+POWER = {"redfish": {"address": "https://bmc", "secretName": "bmc-1"}}
+OWN_OBJECTS = [
+    make.slot(spec={"nodeTaints": [TAINT], "killIfCommands": ["steam"]}).to_json(),
+    {"kind": "Node", "metadata": METADATA, "spec": {"kubernetesNodeName": "n", "power": POWER}},
+    {"kind": "Group", "metadata": METADATA, "spec": {"maxSize": 2, "drain": {"timeout": "5m"}}},
+    make.claim(phase="ready", call="Manual", spec={"drainTimeout": "5m", "expiresAt": TIME}).to_json(),
+    make.reclaim().to_json(),
+    {"kind": "ScheduledMachine", "metadata": METADATA, "spec": SLOT_SCHEDULE},
+]
+BUILT_IN_OBJECTS = [
+    make.node(taints=[TAINT]).to_json() | {"kind": "CoreNode"},
+    make.job(end="Complete").to_json(),
+    {"kind": "Lease", "metadata": METADATA, "spec": {"renewTime": TIME, "leaseDurationSeconds": 40}},
+    {"kind": "Pod", "metadata": METADATA | {"managedFields": [{"fieldsV1": {}}]}, "spec": {"volumes": [{"name": "v"}]}},
+    {"kind": "Secret", "metadata": METADATA, "data": {"tls.crt": "YQ=="}},
+]
+STATUS = {"kind": "Status", "reason": "Invalid", "message": "m", "details": {"retryAfterSeconds": 1, "causes": [{}]}}
+GRPC_NODE = {"name": "node-worker-01", "providerID": "homelab://lab/worker-01/u", "labels": {"a": "b"}}
+GRPC_FIELDS = {"delta": 1, "node": GRPC_NODE, "nodes": [GRPC_NODE], "startTimestamp": TIME, "endTimestamp": TIME}
+GRPC_FIELDS |= {"id": "lab/pool", "defaults": {"scaleDownUnreadyDuration": "60s", "scaleDownUtilizationThreshold": 1}}
+DIGEST = 'HTTP/1.1 401 No\r\nWWW-Authenticate: Digest realm="r", nonce="n", qop="auth", algorithm=SHA-256\r\n\r\n'
+REDIRECT = "HTTP/1.1 307 Moved\r\nLocation: /a\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\n\r\n"
+HTTP_WORDS = ("|", DIGEST, REDIRECT, "HTTP/1.1 500 E\r\n\r\n", "Content-Encoding: gzip\r\n", "Content-Length: 9\r\n")
+SHELLY = {"gen": 2, "output": True, "apower": 1.5, "aenergy": {"total": 2}}
+SHELLY_GEN1 = {"relays": [{"ison": True}], "meters": [{"power": 1, "total": 2}]}
+TASMOTA = {"StatusSTS": {"POWER": "ON"}, "StatusSNS": {"ENERGY": {"Power": [1], "Total": 2}}, "Command": "a"}
+HOME_ASSISTANT = {"state": "1.5", "attributes": {"unit_of_measurement": "kWh"}}
+SENSORS = {"entity": "switch.a", "powerEntity": "sensor.a", "energyEntity": "sensor.b"}
+RESET = {"target": "/reset", "ResetType@Redfish.AllowableValues": ["On"], "@Redfish.ActionInfo": "/info"}
+REDFISH = {"Members": [{"@odata.id": "/1"}], "PowerState": "Off", "Actions": {"#ComputerSystem.Reset": RESET}}
+PROXMOX = '{"data":{"status":"stopped"}}|{"data":"UPID:a"}|{"data":{"status":"stopped","exitstatus":"OK"}}'
+
+
+def as_json(*values):
+    return [json.dumps(value, ensure_ascii=False) for value in values]
+
+
+def review(obj, operation):
+    request = {"uid": "1", "operation": operation, "namespace": "lab", "name": "m", "kind": {"kind": obj["kind"]}}
+    request |= {"userInfo": {"username": "u"}, "object": obj, "oldObject": obj if operation == "UPDATE" else None}
+    return {"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "request": request}
+
+
+def grpc_requests():
+    for number, method in enumerate(operator.RPCS):
+        request = json_format.ParseDict(GRPC_FIELDS, getattr(pb, method.input_type.name)(), ignore_unknown_fields=True)
+        yield bytes([number]) + request.SerializeToString()
+
+
+def http_target(name, driver, seeds, **settings):
+    return Target(name, devices.http_device(driver, **settings), (PowerError,), seeds, HTTP_WORDS)
+
+
+# Columns: name, function, allowed exceptions, seeds, dictionary.
+TARGETS = (
+    Target("duration", operator.duration, (ValueError,), ["12m10s", "1.5h"], ["ns", "µs", "«1s»"]),
+    Target("quantity", operator.quantity, (ValueError,), ["3900m", "1.5Gi", "1e3"], ["Ei", "e99"]),
+    Target("timestamp", operator.timestamp, (ValidationError,), [TIME, "2026-03-04T12:00:00.5+01:00"]),
+    Target(
+        "schedule",
+        operator.schedule,
+        (operator.WrongTypeError,),
+        as_json(SLOT_SCHEDULE, CLUSTER_API_SCHEDULE),
+        ["Australia/Lord_Howe", "Pacific/Apia", "berlin", "0001-01-01", "9999-12-31", "00:00", "«mon,»"],
+    ),
+    Target("annotations", operator.annotations, (), [*as_json(*RECORDS), TIME, f"{TIME}/on", "300", "192.0.2.1"]),
+    Target(
+        "api_response",
+        operator.api_response,
+        (TransportError,),
+        as_json(*OWN_OBJECTS, *BUILT_IN_OBJECTS),
+    ),
+    Target(
+        "api_error",
+        operator.api_error,
+        (),
+        [f"{header}\n{json.dumps(STATUS)}" for header in ("Wed, 04 Mar 2026 12:00:00 GMT", "5", "")],
+        ["31 Dec 9999 23:59:59", "-0000", '«admission webhook "»', "«ValidatingAdmissionPolicy '»"],
+    ),
+    Target(
+        "admission_review",
+        operator.admission_review,
+        (MalformedReviewError,),
+        as_json(*(review(obj, operation) for obj in OWN_OBJECTS for operation in ("CREATE", "UPDATE"))),
+        ["DELETE", "status"],
+    ),
+    Target("grpc_request", operator.grpc_request, (DecodeError, operator.CallRejectedError), list(grpc_requests())),
+    Target(
+        "termination_message",
+        operator.termination_message,
+        (),
+        ["on: ready in 3m5s [meter 12.3 W 4567.890 Wh]", 'exec: "tool -P secret": not found'],
+        ['«exec: "»', "«\\»", "executable file `", "« [meter»"],
+    ),
+    Target(
+        "identifier",
+        operator.identifier,
+        (DeliveryError,),
+        ["https://u:p@[::1]:80/a", "homelab://lab/m/u"],
+        ["«abc1»"],
+    ),
+    Target(
+        "regular_expressions", operator.regular_expressions, (), ["Bearer a", "gzip;q=0.5", "localhost:80", "a.b/c"]
+    ),
+    Target(
+        "certificate",
+        operator.certificate,
+        (CertificateError,),
+        [ssl.PEM_cert_to_DER_cert(operator.CERTIFICATE.certificate.decode()), operator.CA.certificate, operator.CA.key],
+    ),
+    Target(
+        "agent_config",
+        operator.agent_config,
+        (AgentConfigError,),
+        ['match_commands = ["steam"]\nmatch_argv_substrings = ["a b"]\npoll_interval_ms = 250\n'],
+        ["[a]", "[[a]]", "{a=", '"""', '«"a".»', '«"=".»', "«[[a]]\n»", "=1\n"],
+    ),
+    Target(
+        "process", operator.process, (), ["steam\0-a\0", "containerd-shim\0k8s.io", "a) Z (b"], ["kubepods", "«/pod»"]
+    ),
+    Target(
+        "power_request",
+        devices.power_request,
+        (ValueError,),
+        as_json({"way": "on", "timeout": 60, "steps": [{"driver": "redfish", "settings": {}, "thenWait": 0}]}),
+    ),
+    http_target("shelly", PlugDriver, [*as_json(SHELLY), f"{DIGEST}|{json.dumps(SHELLY)}"], kind="shelly"),
+    http_target("shelly_gen1", PlugDriver, as_json(SHELLY_GEN1), kind="shelly-gen1"),
+    http_target("tasmota", PlugDriver, as_json(TASMOTA), kind="tasmota"),
+    http_target("home_assistant", PlugDriver, as_json(HOME_ASSISTANT), kind="homeassistant", **SENSORS),
+    http_target("redfish", RedfishDriver, [*as_json(REDFISH), f"{REDIRECT}|{json.dumps(REDFISH)}"]),
+    http_target("proxmox", ProxmoxDriver, [PROXMOX], node="pve", vmid=100),
+    Target("mqtt", devices.mqtt_message, (), as_json({"state": "ON", "ENERGY": {"Power": 1.5}})),
+)
