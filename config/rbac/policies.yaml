@@ -1216,21 +1216,27 @@ spec:
   matchConditions:
   - name: not-the-manager
     expression: '!(request.userInfo.username == ''system:serviceaccount:homelab-autoscaler-system:homelab-autoscaler'')'
-  - name: has-a-slot
-    expression: 'has((object != null ? object : oldObject).spec.slotRef)'
   variables:
-  - name: mayReclaim
+  - name: before
+    expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
+  - name: after
+    expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
+  - name: changed
+    expression: '(variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before)
+      || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).filter(key,
+      (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''homelab-autoscaler.dev/'') || key.startsWith(''5spot.finos.org/''))
+      && !(!(key in [''5spot.finos.org/reclaim-disabled'', ''5spot.finos.org/return-now''])))'
+  - name: ownsSlot
     expression: 'authorizer.group(''infra.homecluster.dev'').resource(''nodereclaims'').namespace(request.namespace).name((object
       != null ? object : oldObject).spec.slotRef.name).check(''reclaim'').allowed() || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object
       != null ? object : oldObject).spec.slotRef.name).check(''delete'').allowed()'
-  - name: ends
-    expression: '(''5spot.finos.org/reclaim-disabled'' in (object != null && has(object.metadata.annotations) ?
-      object.metadata.annotations : {}) && object.spec.schedule.enabled ? (object != null && has(object.metadata.annotations)
-      ? object.metadata.annotations : {})[''5spot.finos.org/reclaim-disabled''] : '''')'
-  - name: endedBefore
-    expression: '(''5spot.finos.org/reclaim-disabled'' in (oldObject != null && has(oldObject.metadata.annotations)
-      ? oldObject.metadata.annotations : {}) && oldObject.spec.schedule.enabled ? (oldObject != null && has(oldObject.metadata.annotations)
-      ? oldObject.metadata.annotations : {})[''5spot.finos.org/reclaim-disabled''] : '''')'
+  - name: ownsCapiMachine
+    expression: authorizer.group('cluster.x-k8s.io').resource('machines').namespace(request.namespace).check('create').allowed()
+      || authorizer.group('cluster.x-k8s.io').resource('machines').namespace(request.namespace).check('delete').allowed()
+  - name: mayReclaim
+    expression: 'has((object != null ? object : oldObject).spec.slotRef) ? variables.ownsSlot : variables.ownsCapiMachine
+      || authorizer.group(''infra.homecluster.dev'').resource(''nodereclaims'').namespace(request.namespace).name((object
+      != null ? object : oldObject).metadata.name).check(''reclaim'').allowed()'
   validations:
   - expression: '(object != null && has(object.spec.killIfCommands) ? object.spec.killIfCommands : []) == (oldObject
       != null && has(oldObject.spec.killIfCommands) ? oldObject.spec.killIfCommands : []) || variables.mayReclaim'
@@ -1244,10 +1250,17 @@ spec:
     message: you are not allowed to change the owners of a schedule that has spec.killIfCommands. Grant the RBAC
       verb "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner
     reason: Forbidden
-  - expression: variables.ends == '' || variables.ends == variables.endedBefore || variables.mayReclaim
+  - expression: object == null || !('5spot.finos.org/reclaim-disabled' in variables.before) || oldObject.spec.schedule.enabled
+      || !object.spec.schedule.enabled || variables.mayReclaim
     message: you are not allowed to enable this schedule, which returns the reclaimed machine. Grant the RBAC verb
       "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner
     reason: Forbidden
+  - expression: object == null || variables.mayReclaim || size(variables.changed) == 0
+    message: you are not allowed to write the annotations of the operator. Grant the RBAC verb "reclaim" on "nodereclaims",
+      for example with the ClusterRole homelab-autoscaler-owner
+    reason: Forbidden
+    messageExpression: '''you are not allowed to write the annotation '' + variables.changed[0] + ''. Grant the
+      RBAC verb "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner'''
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

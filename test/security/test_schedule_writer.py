@@ -5,7 +5,7 @@ from capi.backend_harness import scheduled_machine_body
 from harness.schedule import ALWAYS_CLOSED, ALWAYS_OPEN
 
 from homelab_api import names
-from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, GROUP, ScheduledMachine
+from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, ANNOTATION_RETURN_NOW, GROUP, ScheduledMachine
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 
@@ -80,20 +80,27 @@ def test_process_patterns_need_the_reclaim_verb(writer, owner, admin):
 
 @pytest.mark.requirement("SEC-522")
 @pytest.mark.usefixtures("webhook_down")
-def test_returning_a_machine_through_its_schedule_needs_the_reclaim_verb(writer, owner):
-    disabled_by_reclaim = {ANNOTATION_RECLAIM_DISABLED: "request"}
-    with pytest.raises(ForbiddenError, match="returns the reclaimed machine"):
-        create(writer, "reclaimed", annotations=disabled_by_reclaim)
-    create(writer, "reclaimed", {**ALWAYS_CLOSED, "enabled": False}, disabled_by_reclaim)
-    for enabled in (True, None):
-        with pytest.raises(ForbiddenError, match="returns the reclaimed machine"):
-            change(writer, "reclaimed", schedule={"enabled": enabled})
-    change(owner, "reclaimed", schedule={"enabled": True})
-    change(writer, "reclaimed", nodeDrainTimeout="1m")
-    with pytest.raises(ForbiddenError, match="returns the reclaimed machine"):
-        patch = MergePatch({"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED: "next-request"}}})
-        writer.client.patch(ScheduledMachine, "reclaimed", POOLS_NAMESPACE, patch)
-    writer.client.delete(ScheduledMachine, "reclaimed", POOLS_NAMESPACE)
+@pytest.mark.parametrize("backend", ["slot", "cluster-api"])
+def test_returning_a_machine_through_its_schedule_needs_the_reclaim_verb(cluster, writer, owner, backend):
+    name, disabled = f"reclaimed-{backend}", {**ALWAYS_CLOSED, "enabled": False}
+    capi_spec = scheduled_machine_body(name, "v1beta2")["spec"]
+    spec = {**({"slotRef": {"name": name}} if backend == "slot" else capi_spec), "schedule": disabled}
+    metadata = {"name": name, "annotations": {ANNOTATION_RECLAIM_DISABLED: "request"}}
+    cluster.client.create_json(ScheduledMachine, {"metadata": metadata, "spec": spec}, POOLS_NAMESPACE)
+    for patch in (
+        {"spec": {"schedule": {"enabled": True}}},
+        {"spec": {"schedule": {"enabled": None}}},
+        {"spec": {"killIfCommands": ["systemd"]}},
+        {"metadata": {"annotations": {ANNOTATION_RECLAIM_DISABLED: None}}},
+        {"metadata": {"annotations": {ANNOTATION_RETURN_NOW: "true"}}},
+    ):
+        with pytest.raises(ForbiddenError, match='verb "reclaim"'):
+            writer.client.patch(ScheduledMachine, name, POOLS_NAMESPACE, MergePatch(patch))
+    change(owner, name, schedule={"enabled": True})
+    change(writer, name, nodeDrainTimeout="1m")
+    writer.client.delete(ScheduledMachine, name, POOLS_NAMESPACE)
+    with pytest.raises(ForbiddenError, match=ANNOTATION_RECLAIM_DISABLED):
+        create(writer, name, annotations=metadata["annotations"])
 
 
 @pytest.mark.requirement("SEC-523")

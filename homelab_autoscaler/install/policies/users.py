@@ -123,7 +123,7 @@ def _reclaims_policy(conditions: dict[str, str]) -> Policy:
 def _schedules_policy(conditions: dict[str, str]) -> Policy:
     templates = ("clusterName", "bootstrapSpec", "infrastructureSpec", "machineTemplate", "nodeTaints")
     created_kinds = {
-        "Cluster API Machines": _is_allowed("create", "'cluster.x-k8s.io'", "'machines'"),
+        "Cluster API Machines": _may_on_machines("create"),
         **{f"the kind in spec.{field}": _may_create(field) for field in ("bootstrapSpec", "infrastructureSpec")},
     }
     return Policy(
@@ -150,25 +150,26 @@ def _schedules_policy(conditions: dict[str, str]) -> Policy:
 
 
 def _schedule_reclaims_policy(conditions: dict[str, str]) -> Policy:
-    """Return the policy for the parts of a slot's schedule that reclaim or return the machine."""
+    """Return the policy for the parts of a schedule that reclaim or return its machine."""
     reclaims, slot_name = NodeReclaim.resource, f"{_EITHER}.spec.slotRef.name"
     hint = _grant_hint(_RECLAIM, reclaims, "owner")
+    disabled_by = fivespot.ANNOTATION_RECLAIM_DISABLED
 
     def patterns(obj: str) -> str:
         return f"({obj} != null && has({obj}.spec.killIfCommands) ? {obj}.spec.killIfCommands : [])"
 
-    def reclaim_to_end(obj: str) -> str:
-        annotations, key = metadata_map(obj, "annotations"), f"'{fivespot.ANNOTATION_RECLAIM_DISABLED}'"
-        return f"({key} in {annotations} && {obj}.spec.schedule.enabled ? {annotations}[{key}] : '')"
-
     return Policy(
         name=f"{MANAGER}-schedule-reclaims",
         rules=[resource_rule(_SCHEDULES.group, _SCHEDULES.plural, operations=_ALL_WRITES)],
-        conditions={**conditions, "has-a-slot": f"has({_EITHER}.spec.slotRef)"},
+        conditions=conditions,
         variables={
-            "mayReclaim": f"{_may(_RECLAIM, reclaims, slot_name)} || {_may_delete_slot(slot_name)}",
-            "ends": reclaim_to_end("object"),
-            "endedBefore": reclaim_to_end("oldObject"),
+            **_changed_annotations(exempt=f"!(key in {[disabled_by, fivespot.ANNOTATION_RETURN_NOW]})"),
+            "ownsSlot": f"{_may(_RECLAIM, reclaims, slot_name)} || {_may_delete_slot(slot_name)}",
+            "ownsCapiMachine": f"{_may_on_machines('create')} || {_may_on_machines('delete')}",
+            "mayReclaim": (
+                f"has({_EITHER}.spec.slotRef) ? variables.ownsSlot "
+                f": variables.ownsCapiMachine || {_may(_RECLAIM, reclaims, _NAME)}"
+            ),
         },
         validations=[
             require(
@@ -182,9 +183,11 @@ def _schedule_reclaims_policy(conditions: dict[str, str]) -> Policy:
                 f"you are not allowed to change the owners of a schedule that has spec.killIfCommands. {hint}",
             ),
             require(
-                "variables.ends == '' || variables.ends == variables.endedBefore || variables.mayReclaim",
+                f"object == null || !('{disabled_by}' in variables.before) || oldObject.spec.schedule.enabled || "
+                "!object.spec.schedule.enabled || variables.mayReclaim",
                 f"you are not allowed to enable this schedule, which returns the reclaimed machine. {hint}",
             ),
+            _require_same_annotations(hint, unless="object == null || variables.mayReclaim"),
         ],
     )
 
@@ -253,6 +256,10 @@ def _may_delete_slot(name: str) -> str:
     These include the garbage collector and the namespace controller, whatever their usernames are.
     """
     return _may("delete", Node.resource, name)
+
+
+def _may_on_machines(verb: str) -> str:
+    return _is_allowed(verb, "'cluster.x-k8s.io'", "'machines'")
 
 
 def _may_create(field: str) -> str:

@@ -1351,8 +1351,6 @@ spec:
   matchConditions:
     - expression: '!(request.userInfo.username == ''system:serviceaccount:{{ .Release.Namespace }}:{{ include "homelab-autoscaler.serviceAccountName" . }}'')'
       name: not-the-manager
-    - expression: 'has((object != null ? object : oldObject).spec.slotRef)'
-      name: has-a-slot
   matchConstraints:
     matchPolicy: Equivalent
     namespaceSelector: {}
@@ -1376,16 +1374,26 @@ spec:
     - expression: 'object == null || size((object != null && has(object.spec.killIfCommands) ? object.spec.killIfCommands : [])) == 0 || (oldObject == null ? !has(object.metadata.ownerReferences) : has(object.metadata.ownerReferences) == has(oldObject.metadata.ownerReferences) && (!has(object.metadata.ownerReferences) || object.metadata.ownerReferences == oldObject.metadata.ownerReferences)) || variables.mayReclaim'
       message: 'you are not allowed to change the owners of a schedule that has spec.killIfCommands. Grant the RBAC verb "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner'
       reason: Forbidden
-    - expression: 'variables.ends == '''' || variables.ends == variables.endedBefore || variables.mayReclaim'
+    - expression: 'object == null || !(''5spot.finos.org/reclaim-disabled'' in variables.before) || oldObject.spec.schedule.enabled || !object.spec.schedule.enabled || variables.mayReclaim'
       message: 'you are not allowed to enable this schedule, which returns the reclaimed machine. Grant the RBAC verb "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner'
       reason: Forbidden
+    - expression: 'object == null || variables.mayReclaim || size(variables.changed) == 0'
+      message: 'you are not allowed to write the annotations of the operator. Grant the RBAC verb "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner'
+      messageExpression: '''you are not allowed to write the annotation '' + variables.changed[0] + ''. Grant the RBAC verb "reclaim" on "nodereclaims", for example with the ClusterRole homelab-autoscaler-owner'''
+      reason: Forbidden
   variables:
+    - expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
+      name: before
+    - expression: '(object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})'
+      name: after
+    - expression: '(variables.before == variables.after ? [] : variables.after.filter(key, !(key in variables.before) || variables.before[key] != variables.after[key]) + variables.before.filter(key, !(key in variables.after))).filter(key, (key.startsWith(''infra.homecluster.dev/'') || key.startsWith(''homelab-autoscaler.dev/'') || key.startsWith(''5spot.finos.org/'')) && !(!(key in [''5spot.finos.org/reclaim-disabled'', ''5spot.finos.org/return-now''])))'
+      name: changed
     - expression: 'authorizer.group(''infra.homecluster.dev'').resource(''nodereclaims'').namespace(request.namespace).name((object != null ? object : oldObject).spec.slotRef.name).check(''reclaim'').allowed() || authorizer.group(''infra.homecluster.dev'').resource(''nodes'').namespace(request.namespace).name((object != null ? object : oldObject).spec.slotRef.name).check(''delete'').allowed()'
+      name: ownsSlot
+    - expression: 'authorizer.group(''cluster.x-k8s.io'').resource(''machines'').namespace(request.namespace).check(''create'').allowed() || authorizer.group(''cluster.x-k8s.io'').resource(''machines'').namespace(request.namespace).check(''delete'').allowed()'
+      name: ownsCapiMachine
+    - expression: 'has((object != null ? object : oldObject).spec.slotRef) ? variables.ownsSlot : variables.ownsCapiMachine || authorizer.group(''infra.homecluster.dev'').resource(''nodereclaims'').namespace(request.namespace).name((object != null ? object : oldObject).metadata.name).check(''reclaim'').allowed()'
       name: mayReclaim
-    - expression: '(''5spot.finos.org/reclaim-disabled'' in (object != null && has(object.metadata.annotations) ? object.metadata.annotations : {}) && object.spec.schedule.enabled ? (object != null && has(object.metadata.annotations) ? object.metadata.annotations : {})[''5spot.finos.org/reclaim-disabled''] : '''')'
-      name: ends
-    - expression: '(''5spot.finos.org/reclaim-disabled'' in (oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {}) && oldObject.spec.schedule.enabled ? (oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})[''5spot.finos.org/reclaim-disabled''] : '''')'
-      name: endedBefore
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
