@@ -116,7 +116,7 @@ class _Connection(web.RequestHandler):
         super().__init__(
             server,
             loop=asyncio.get_running_loop(),
-            access_log=None,
+            access_log=None,  # type: ignore[arg-type]  # Documented to disable the log.
             logger=_protocol_log,
             auto_decompress=False,
             max_headers=MAX_HEADERS,
