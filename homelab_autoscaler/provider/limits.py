@@ -15,6 +15,8 @@ if TYPE_CHECKING:
 
 MAX_REQUEST_BYTES: Final = 2 * 1024 * 1024
 """More than etcd stores in one object, because a request can contain a whole pod or the metadata of a node."""
+MAX_DELETE_REQUEST_BYTES: Final = 768 * 1024
+"""Lower, because each entry in the list of nodes can take two bytes in the request and over 100 once decoded."""
 _SMALL_REQUEST_BYTES: Final = 64 * 1024
 WORKERS: Final = 8
 _MAX_STREAMS: Final = 16
@@ -48,7 +50,7 @@ def limited_server(executor: ThreadPoolExecutor) -> grpc.Server:
 
 
 class _LargeRequestLock(grpc.ServerInterceptor):
-    """Decodes and handles large requests one at a time, because a decoded message can take 40 times its size."""
+    """Decodes and handles large requests one at a time, because a decoded message can take many times its size."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -62,8 +64,14 @@ class _LargeRequestLock(grpc.ServerInterceptor):
         if handler is None or handler.unary_unary is None or handler.request_deserializer is None:
             return handler
         decode, respond = handler.request_deserializer, handler.unary_unary
+        is_delete = handler_call_details.method.endswith("/NodeGroupDeleteNodes")
 
         def handle(message: bytes, context: grpc.ServicerContext) -> Any:
+            if is_delete and len(message) > MAX_DELETE_REQUEST_BYTES:
+                return context.abort(
+                    grpc.StatusCode.RESOURCE_EXHAUSTED,
+                    f"the request has more than {MAX_DELETE_REQUEST_BYTES} bytes. Delete fewer nodes at once",
+                )
             with self._lock if len(message) > _SMALL_REQUEST_BYTES else nullcontext():
                 try:
                     return respond(decode(message), context)

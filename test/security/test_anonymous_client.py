@@ -18,7 +18,7 @@ from installed.cluster import OPERATOR_NAMESPACE
 
 from homelab_api.core import Secret
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
-from homelab_autoscaler.provider.limits import MAX_REQUEST_BYTES
+from homelab_autoscaler.provider.limits import MAX_DELETE_REQUEST_BYTES
 from homelab_autoscaler.provider.service import SERVICE_NAME
 from homelab_autoscaler.runtime.webhook.server import BODY_LIMIT, TOKEN_LIMIT
 
@@ -202,7 +202,7 @@ def test_floods_stay_within_the_memory_limit(cluster, tmp_path):
             for client in running:
                 client.result()
         delete = channel.unary_unary(f"/{SERVICE_NAME}/NodeGroupDeleteNodes")
-        empty_nodes = b"\x0a\0" * (MAX_REQUEST_BYTES // 2)
+        empty_nodes = b"\x0a\0" * (MAX_DELETE_REQUEST_BYTES // 2)
         calls = [delete.future(empty_nodes, timeout=TIMEOUT_SECONDS) for _ in range(16)]
         assert {call.code().name for call in calls} == {"INVALID_ARGUMENT"}
         peak = re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{process.pid}/status").read_text())[1]

@@ -16,7 +16,7 @@ from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_api.externalgrpc import externalgrpc_pb2_grpc as pb_grpc
 from homelab_api.v2alpha1 import Group, NodeClaim
 from homelab_autoscaler.provider.gateway import MAX_CLIENTS, MAX_UNACKNOWLEDGED_BYTES
-from homelab_autoscaler.provider.limits import MAX_REQUEST_BYTES, WORKERS
+from homelab_autoscaler.provider.limits import MAX_DELETE_REQUEST_BYTES, MAX_REQUEST_BYTES, WORKERS
 from homelab_autoscaler.provider.service import MAX_DELETED_NODES, SERVICE_NAME
 from homelab_autoscaler.runtime.testing import eventually
 
@@ -88,9 +88,8 @@ def test_oversized_request_is_rejected(stub):
 
 
 def test_request_just_under_the_size_limit_reaches_the_service(stub):
-    nodes = [pb.ExternalGrpcNode(name="x" * (MAX_REQUEST_BYTES - 1024), providerID="y")]
     with pytest.raises(grpc.RpcError) as caught:
-        stub.NodeGroupDeleteNodes(pb.NodeGroupDeleteNodesRequest(id="none", nodes=nodes), timeout=20)
+        stub.NodeGroupTargetSize(pb.NodeGroupTargetSizeRequest(id="x" * (MAX_REQUEST_BYTES - 1024)), timeout=20)
     assert caught.value.code() is grpc.StatusCode.NOT_FOUND
 
 
@@ -111,11 +110,17 @@ def test_error_does_not_repeat_a_long_request(stub):
 
 
 @pytest.mark.requirement("SEC-208")
-def test_deleting_more_nodes_than_a_cluster_can_have_is_rejected(stub):
-    request = pb.NodeGroupDeleteNodesRequest(id="lab", nodes=[pb.ExternalGrpcNode()] * (MAX_DELETED_NODES + 1))
-    with pytest.raises(grpc.RpcError) as caught:
-        stub.NodeGroupDeleteNodes(request, timeout=20)
-    assert caught.value.code() is grpc.StatusCode.INVALID_ARGUMENT
+@pytest.mark.parametrize(
+    ("count", "code"),
+    [
+        (MAX_DELETED_NODES + 1, grpc.StatusCode.INVALID_ARGUMENT),
+        (MAX_DELETE_REQUEST_BYTES // 2 + 1, grpc.StatusCode.RESOURCE_EXHAUSTED),
+    ],
+)
+def test_deleting_more_nodes_than_a_cluster_can_have_is_rejected(provider, count, code):
+    with provider.channel() as channel, pytest.raises(grpc.RpcError) as caught:
+        channel.unary_unary(f"/{SERVICE_NAME}/NodeGroupDeleteNodes")(b"\x0a\0" * count, timeout=20)
+    assert caught.value.code() is code
 
 
 def test_reads_are_answered_while_other_calls_wait_for_the_api_server(provider, stub):
