@@ -11,6 +11,9 @@ import threading
 from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Any, Final
 
+from hyperframe.exceptions import HyperframeError
+from hyperframe.frame import Frame, SettingsFrame
+
 from homelab_autoscaler.runtime.http.accept import RECEIVE_BUFFER_BYTES, Acceptor, open_transport
 
 if TYPE_CHECKING:
@@ -29,7 +32,6 @@ MAX_UNACKNOWLEDGED_BYTES: Final = 64 * 1024
 # https://www.rfc-editor.org/rfc/rfc9113#section-3.4 and #section-4.1
 _PREFACE_BYTES: Final = 24
 _FRAME_HEADER_BYTES: Final = 9
-_SETTINGS_ACK: Final = b"\0\0\0\x04\x01\0\0\0\0"
 
 
 class Gateway:
@@ -103,7 +105,7 @@ class Gateway:
 
 async def _copy(source: AsyncIterator[bytes], target: asyncio.StreamWriter) -> None:
     """Copy until either connection ends, and then close `target`."""
-    with closing(target), suppress(OSError, asyncio.IncompleteReadError):
+    with closing(target), suppress(OSError, asyncio.IncompleteReadError, HyperframeError):
         async for data in source:
             target.write(data)
             await target.drain()
@@ -120,14 +122,15 @@ async def _client_data(reader: asyncio.StreamReader) -> AsyncIterator[bytes]:
     grpcio applies its header limit only after the acknowledgement. Until then, one request can take over 100 MiB.
     """
     yield await reader.readexactly(_PREFACE_BYTES)
-    total = 0
-    while (header := await reader.readexactly(_FRAME_HEADER_BYTES)) != _SETTINGS_ACK:
-        length = int.from_bytes(header[:3])
+    total, is_acknowledged = 0, False
+    while not is_acknowledged:
+        header = await reader.readexactly(_FRAME_HEADER_BYTES)
+        frame, length = Frame.parse_frame_header(memoryview(header))
         total += _FRAME_HEADER_BYTES + length
         if total > MAX_UNACKNOWLEDGED_BYTES:
             return
         yield header + await reader.readexactly(length)
-    yield header
+        is_acknowledged = isinstance(frame, SettingsFrame) and "ACK" in frame.flags
     async for data in _data(reader):
         yield data
 
