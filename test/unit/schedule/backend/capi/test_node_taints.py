@@ -97,7 +97,7 @@ def test_conflicts_name_the_taints_and_the_patch_records_only_added_ones():
 
 
 @pytest.mark.parametrize(
-    ("labels", "remaining"), [({}, ["b"]), ({names.LABEL_NODE: "m"}, ["b", names.TAINT_RECLAIMED])]
+    ("labels", "remaining"), [({}, ["b"]), ({names.LABEL_NAMESPACE: "pool"}, ["b", names.TAINT_RECLAIMED])]
 )
 def test_scheduled_machine_removes_its_taints_only_from_a_node_that_has_its_uid(labels, remaining):
     machine = ScheduledMachine.from_json({"metadata": {"name": "web", "uid": "sm"}, "spec": {"schedule": {}}})
