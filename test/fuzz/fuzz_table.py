@@ -175,7 +175,10 @@ TARGETS = (
         "agent_config",
         operator.agent_config,
         (AgentConfigError,),
-        ['match_commands = ["steam"]\nmatch_argv_substrings = ["a b"]\npoll_interval_ms = 250\n'],
+        [
+            'match_commands = ["steam"]\nmatch_argv_substrings = ["a b"]\npoll_interval_ms = 250\n',
+            'a."b".c = {d.e = 1}',
+        ],
         ["[a]", "[[a]]", "{a=", '"""', '«"a".»', '«"=".»', "«[[a]]\n»", "=1\n"],
     ),
     Target(

@@ -26,8 +26,12 @@ _MIN_POLL_INTERVAL_MS: Final = 20
 """Minimum poll interval in milliseconds. Faster polling would take too much CPU from the machine's owner."""
 _MAX_POLL_INTERVAL_MS: Final = 60_000
 _MAX_QUOTED_LENGTH: Final = 200
-_LONG_DOTTED_KEY: Final = re.compile(r"^[^=#\n.]*(?:\.[^=\n.]*){100}", re.MULTILINE)
-"""The TOML parser needs quadratic memory for a key such as `a.a.a`. A long one would exceed the pod's limit."""
+_KEY_PART: Final = r"""(?:"(?:[^"\\\n]|\\.)*+"|'[^'\n]*+'|[\w-]++)"""
+_LONG_DOTTED_KEY: Final = re.compile(rf"(?:^|[{{,])[ \t\[]*+(?:{_KEY_PART}[ \t]*+\.[ \t]*+){{130}}", re.MULTILINE)
+"""The TOML parser needs quadratic memory for a key such as `a.a.a`. A long one would exceed the pod's limit.
+
+A pattern of 256 bytes has too few dots to be mistaken for such a key.
+"""
 
 
 class AgentConfigError(ValueError):
