@@ -200,12 +200,12 @@ class _Reader:
                 problem = f"more than {MAX_DEPTH} levels of nesting" if error.depth > MAX_DEPTH else self._too_large
             else:
                 problem = self._too_large
-            share = _share_of(key or entry)
-            if self._entry_size <= room[share]:
-                room[share] -= self._entry_size
+            budget = _budget_for(key or entry)
+            if self._entry_size <= room[budget]:
+                room[budget] -= self._entry_size
                 kept.append((key, entry))
             else:
-                self._record_loss(path, problem, is_essential=share == "own")
+                self._record_loss(path, problem, is_essential=budget == "own")
         return dict(kept) if start == "start_map" else [entry for _, entry in kept]
 
     def _read_value(self, event: str, value: Any, fields: Fields | None, depth: int) -> Any:
@@ -253,11 +253,11 @@ class _Reader:
             self._loss = path, problem
 
 
-def _share_of(entry: object) -> str:
-    """Return the share of a list or map that a key or entry counts against.
+def _budget_for(entry: object) -> str:
+    """Return the size budget that a key or entry of a list or map counts against: "own", "role" or "other".
 
-    The operator's own labels, annotations, finalizers and taints, the controlling owner and the node roles have shares
-    of their own, so that other entries cannot displace them.
+    The operator's own labels, annotations, finalizers and taints, the controlling owner and the node roles have
+    separate budgets, so that other entries cannot displace them.
     """
     if isinstance(entry, dict):
         if entry.get("controller"):

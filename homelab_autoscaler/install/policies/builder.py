@@ -143,7 +143,7 @@ def changes_only(before: str, after: str, keys: Sequence[str]) -> str:
 def changes_only_metadata(*fields: str) -> str:
     """Return a CEL expression that is true if an update changes at most these fields of the metadata.
 
-    The others matter too. For example, an owner reference to a missing object makes Kubernetes delete the object.
+    Other fields can do harm. For example, an owner reference to a missing object makes Kubernetes delete the object.
     """
     set_by_server = ("generation", "managedFields", "resourceVersion")
     return changes_only("dyn(oldObject.metadata)", "dyn(object.metadata)", [*fields, *set_by_server])

@@ -65,7 +65,7 @@ def _claims_policy(conditions: dict[str, str]) -> Policy:
         f"key == '{names.ANNOTATION_END_REASON}' && key in variables.after && "
         f"variables.after[key] == '{Reason.DELETED_BY_HAND}'"
     )
-    needs_force = {
+    allowed_without_force = {
         f"oldObject != null || object.spec.call == '{Call.MANUAL}'": f'a spec.call other than "{Call.MANUAL}"',
         _keeps("spec.drainTimeout"): "spec.drainTimeout",
         _keeps_finalizer(names.FINALIZER_MACHINE): f"the finalizer {names.FINALIZER_MACHINE}",
@@ -87,7 +87,7 @@ def _claims_policy(conditions: dict[str, str]) -> Policy:
             ),
             *(
                 require(f"{is_harmless} || variables.mayForce", f"you are not allowed to write {subject}. {hint}")
-                for is_harmless, subject in needs_force.items()
+                for is_harmless, subject in allowed_without_force.items()
             ),
             _require_same_annotations(hint, unless="variables.mayForce"),
         ],

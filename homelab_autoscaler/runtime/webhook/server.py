@@ -1,7 +1,8 @@
 """The HTTPS server for admission webhooks.
 
 With failurePolicy Ignore, the API server admits an object after any error or timeout. So that an object's content
-cannot turn validation off, a review that cannot be read or validated is denied with a regular response.
+cannot turn validation off, a review that cannot be read or validated is denied with a regular response. Only a
+request that is incomplete, has no UID or arrives before the handlers are ready gets an HTTP error.
 
 JSON tokens are limited as well as bytes, because a two-byte value can take a hundred bytes once it is decoded. A review
 is *large* if it has many of either. Large reviews are read and validated one at a time.
@@ -45,7 +46,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.stop import StopSignal
 
 BODY_LIMIT: Final = 2 * 1024 * 1024
-"""Bytes. More than etcd stores in one object, so that a user can replace any stored object with a small one."""
+"""Bytes. A review of an update includes the stored object, so this must exceed etcd's limit for one object."""
 TOKEN_LIMIT: Final = 30_000
 """A review with more JSON tokens is denied without being decoded."""
 SMALL_BODY_BYTES: Final = 64 * 1024
