@@ -7,6 +7,7 @@ import socket
 from collections import Counter
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
+from weakref import WeakValueDictionary
 
 from homelab_autoscaler.runtime.http.listen import listen, parse_address
 
@@ -42,6 +43,7 @@ class Acceptor:
     def __init__(self, address: str, max_connections: int) -> None:
         self._max_connections = max_connections
         self._client_ips: dict[socket.socket, str] = {}
+        self._transports: WeakValueDictionary[socket.socket, asyncio.Transport] = WeakValueDictionary()
         self._tasks: set[asyncio.Task[None]] = set()
         self._listeners = listen(*parse_address(address), backlog=_BACKLOG)
         for listener in self._listeners:
@@ -69,13 +71,19 @@ class Acceptor:
                 loop.remove_reader(listener)
                 listener.close()
             for connection in self._client_ips:
-                _disconnect(connection)
+                self._disconnect(connection)
             if self._tasks:
                 await asyncio.wait(self._tasks, timeout=SHUTDOWN_TIMEOUT)
 
     def exempt(self, connection: socket.socket) -> None:
         """Stop counting a connection, so that no other client can displace it. The caller must end it."""
         self._client_ips.pop(connection, None)
+
+    def attach(self, connection: socket.socket, transport: asyncio.Transport) -> None:
+        """Register the transport of a connection that stays counted, so that the limit can abort it."""
+        self._transports[connection] = transport
+        if connection not in self._client_ips:  # It was displaced while the transport was being opened.
+            self._disconnect(connection)
 
     def _accept(self, listener: socket.socket, handle: Callable[[socket.socket], Coroutine[None, None, None]]) -> None:
         try:
@@ -104,7 +112,16 @@ class Acceptor:
             # The dict is ordered oldest first, and `max` returns the first of several equal entries.
             oldest = max(self._client_ips, key=lambda connection: counts[self._client_ips[connection]])
             del self._client_ips[oldest]
-            _disconnect(oldest)
+            self._disconnect(oldest)
+
+    def _disconnect(self, connection: socket.socket) -> None:
+        """End a connection in any state."""
+        with suppress(OSError):
+            connection.shutdown(socket.SHUT_RDWR)
+        # A transport with full buffers has stopped reading. It would miss the end of input and keep its memory.
+        transport = self._transports.get(connection)
+        if transport is not None and not transport.is_closing():
+            transport.abort()
 
 
 async def open_transport(
@@ -127,9 +144,3 @@ async def open_transport(
         # The traceback is part of a reference cycle, which would keep the connection's 256 KiB buffer in memory.
         raise error.with_traceback(None) from None
     return transport
-
-
-def _disconnect(connection: socket.socket) -> None:
-    """End a connection in any state. The transport that owns the socket sees the end of input and closes it."""
-    with suppress(OSError):
-        connection.shutdown(socket.SHUT_RDWR)

@@ -106,7 +106,7 @@ class HttpServer:
             connection.close()
             return
         with suppress(OSError):
-            await open_transport(connection, _Connection(server), context)
+            self._acceptor.attach(connection, await open_transport(connection, _Connection(server), context))
 
 
 class _Connection(web.RequestHandler):

@@ -1,5 +1,6 @@
 """Limits that keep unauthenticated clients from exhausting the manager's HTTP ports."""
 
+import asyncio
 import contextlib
 import gzip
 import json
@@ -9,6 +10,7 @@ import threading
 from http.client import HTTPConnection
 
 import pytest
+from aiohttp import web
 from http_helpers import TIMEOUT_SECONDS, fetch_response, run_in_thread, text_route
 from prometheus_client import CollectorRegistry, Gauge
 
@@ -16,7 +18,7 @@ from homelab_api.core import CoreNode
 from homelab_autoscaler.runtime import SystemClock
 from homelab_autoscaler.runtime.health import HealthChecks
 from homelab_autoscaler.runtime.http.endpoints import monitoring_server
-from homelab_autoscaler.runtime.http.server import MAX_CONNECTIONS, MAX_HEAD_BYTES, MAX_HEADERS
+from homelab_autoscaler.runtime.http.server import MAX_CONNECTIONS, MAX_HEAD_BYTES, MAX_HEADERS, HttpServer
 from homelab_autoscaler.runtime.metrics import Metrics
 from homelab_autoscaler.runtime.testing import eventually
 from homelab_autoscaler.runtime.webhook import WebhookServer, allow
@@ -99,6 +101,34 @@ def test_connection_flood_does_not_block_a_probe(connect, monkeypatch):
         assert b"200 OK" in connect(server, b"GET /healthz HTTP/1.0\r\n\r\n").recv(STATUS_LINE_BYTES), (
             "even from the flood's own address"
         )
+
+
+@pytest.mark.requirement("SEC-202")
+def test_connection_limit_also_ends_a_request_whose_body_is_not_being_read(connect):
+    waiting = []
+
+    async def wait_forever(request):
+        waiting.append(request.transport)
+        try:
+            await asyncio.Event().wait()
+        finally:
+            waiting.clear()
+
+    app = web.Application()
+    app.router.add_post("/", wait_forever)
+    server = HttpServer("test", "127.0.0.1:0", app, max_connections=1)
+    with run_in_thread(server.run):
+        upload = connect(server, post_head(BODY_LIMIT))
+
+        def fill_buffer():
+            with contextlib.suppress(BlockingIOError):
+                upload.send(bytes(SMALL_BODY_BYTES))
+            return waiting and not waiting[0].is_reading()
+
+        upload.setblocking(False)
+        eventually(fill_buffer, TIMEOUT_SECONDS)
+        connect(server)
+        eventually(lambda: not waiting, TIMEOUT_SECONDS, what="the handler is cancelled")
 
 
 def test_probe_does_not_wait_for_a_slow_scrape(connect):
