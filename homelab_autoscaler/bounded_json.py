@@ -120,12 +120,14 @@ def _parse(pieces: Iterable[bytes]) -> Iterator[list[_Event]]:
     """Yield the events of each piece."""
     events = ijson.sendable_list()
     parser = ijson.basic_parse_coro(events)
+    lenient = decimal.Context(traps=[])  # A huge exponent then gives NaN, not an exception.
     for piece in pieces:
-        with decimal.localcontext(decimal.Context(traps=[])):  # A huge exponent then gives NaN, not an exception.
+        with decimal.localcontext(lenient):
             parser.send(piece)
         yield events
         events.clear()
-    parser.close()
+    with decimal.localcontext(lenient):
+        parser.close()
     yield events
 
 
