@@ -15,6 +15,7 @@ from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.help import did_you_mean
 from homelab_autoscaler.cli.program import program_name
+from homelab_autoscaler.install.lookup import find_operator_namespace
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ForbiddenError, KindNotServedError, NotFoundError
 
@@ -105,7 +106,7 @@ class Cluster:
     def _operator_pools_namespace(self) -> str | None:
         """Return the `--namespace` flag of the operator's Deployment, or None if it is not found."""
         with suppress(KindNotServedError, ForbiddenError):
-            for deployment in self.client.list(Deployment).items:
+            for deployment in self.client.list(Deployment, find_operator_namespace(self.client)).items:
                 template = deployment.spec.template
                 labels = template.metadata.labels
                 if labels.get("app.kubernetes.io/name") == MANAGER or names.LABEL_MANAGER in labels:

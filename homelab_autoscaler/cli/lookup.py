@@ -11,6 +11,7 @@ from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
 from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.install.lookup import find_operator_namespace
 from homelab_autoscaler.lifecycle.snapshot_readers import slot_of_scheduled_machine
 from homelab_autoscaler.runtime import ApiError, KindNotServedError
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
@@ -26,7 +27,8 @@ if TYPE_CHECKING:
 
 def find_operator_nodes(client: Client) -> set[str]:
     """Return the names of the nodes on which a leading operator pod runs."""
-    return {pod.spec.node_name for pod in client.list(Pod, label_selector=f"{names.LABEL_LEADER}=true").items}
+    leaders = client.list(Pod, find_operator_namespace(client), label_selector=f"{names.LABEL_LEADER}=true").items
+    return {pod.spec.node_name for pod in leaders}
 
 
 def list_slot_schedules(client: Client, slot: Node) -> list[ScheduledMachine]:

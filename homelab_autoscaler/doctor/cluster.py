@@ -8,6 +8,7 @@ from datetime import datetime, timedelta
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
+from homelab_api.conditions import sanitize_message
 from homelab_api.crd import definitions
 from homelab_autoscaler.doctor.finding import DoctorCheck, Finding
 from homelab_autoscaler.doctor.state import INVALID_TEST_FIELD
@@ -94,7 +95,7 @@ def check_operator(state: DoctorState) -> Iterator[Finding]:
     if state.leader_leases is None:
         yield check.skipped("You do not have permission to list Leases. Try --operator-namespace.")
     elif leader := next((lease for lease in state.leader_leases if is_lease_held(lease, state.at)), None):
-        yield check.passed(f"The operator is running (leader: {leader.spec.holder_identity}).")
+        yield check.passed(sanitize_message(f"The operator is running (leader: {leader.spec.holder_identity})."))
     elif state.leader_leases:
         yield check.failed("The operator is not running. Its leader Lease has expired.", fix=_CHECK_PODS_FIX)
     elif len(unreconciled) < len(state.slots):  # An operator without leader election has no Lease.

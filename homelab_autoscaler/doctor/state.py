@@ -5,7 +5,7 @@ Optional data that the user has no permission to read is None, and the checks re
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
 
@@ -13,15 +13,16 @@ from pydantic import Field
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Lease, Pod
+from homelab_api.core.admission import ValidatingWebhookConfiguration
 from homelab_api.core.apps import Deployment
 from homelab_api.meta import JsonObject, KubeModel, KubeObject, ResourceInfo
 from homelab_api.names import OPERATOR_ONLY_ANNOTATIONS
 from homelab_api.v2alpha1 import Group, Node, NodeClaim
+from homelab_autoscaler.install.lookup import find_operator_namespace
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.roles import AUTOSCALER
 from homelab_autoscaler.reclaim.agent_health import list_agent_pods
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, KindNotServedError, NotFoundError
-from homelab_autoscaler.runtime.certs.serving import ValidatingWebhookConfiguration
 from homelab_autoscaler.webhook.handlers import WEBHOOK_CONFIGURATION_NAME
 
 if TYPE_CHECKING:
@@ -157,6 +158,7 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
     nodes = tuple(client.list(CoreNode).items)
     now = clock.now()  # The clock follows the API server's time only after the first response.
     local_clock_skew = (datetime.now(UTC) - now).total_seconds()
+    target = replace(target, operator_namespace=target.operator_namespace or find_operator_namespace(client))
     crds = _read_if_permitted(lambda: client.list(CrdWithSchemas).items)
     leases = _read_if_permitted(lambda: client.list(Lease, _NODE_LEASE_NAMESPACE).items)
     return DoctorState(

@@ -22,7 +22,7 @@ classes: admission denials, which can have any code, failed JSON patch tests, an
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
 
 import orjson
 
@@ -30,7 +30,7 @@ from homelab_api.meta import abbreviate
 from homelab_autoscaler.runtime.server_clock import parse_http_date
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
     from datetime import datetime
 
     from homelab_api.meta import JsonObject
@@ -280,6 +280,16 @@ class UnreadableError(ApiError):
     """The object exists, but a field that is needed cannot be read."""
 
     default_reason = "Unreadable"
+
+
+class IncompleteListError(ApiError):
+    """The objects are too large or too many to list at once. `items` are those that were read."""
+
+    default_reason = "IncompleteList"
+
+    def __init__(self, message: str, items: Sequence[Any]) -> None:
+        super().__init__(message)
+        self.items = items
 
 
 _BY_REASON: Mapping[str, type[ApiError]] = {

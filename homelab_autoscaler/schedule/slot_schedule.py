@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
+from homelab_api.conditions import sanitize_message
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_MACHINE_UID, ANNOTATION_OUTSIDE_WINDOW, Mode
 from homelab_api.v2alpha1 import Reason
 from homelab_autoscaler.claim.create import ClaimRequest
@@ -236,6 +237,6 @@ def _closed_message(schedule: ScheduledMachine, state: ScheduleState) -> str:
         else "no upcoming window"
     )
     if state.exception is not None:  # An entry of `spec.schedule.exceptions`, such as a holiday.
-        reason = f" ({state.exception.reason})" if state.exception.reason else ""
+        reason = f" ({sanitize_message(state.exception.reason)})" if state.exception.reason else ""
         return f"{name} has an exception for today{reason}; {outlook}"
     return f"{name} is outside its window; {outlook}"

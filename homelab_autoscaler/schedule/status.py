@@ -12,7 +12,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.conditions import merge_conditions, new_condition
+from homelab_api.conditions import merge_conditions, new_condition, sanitize_message
 from homelab_api.fivespot.v1alpha1 import (
     ANNOTATION_RECLAIM_DISABLED,
     MachineCondition,
@@ -193,7 +193,7 @@ def _scheduled_outside_window(schedule: ScheduleState, zone: ZoneInfo) -> Condit
     text = f"opens {format_window_time(schedule.opens_at, zone)}" if schedule.opens_at else "no upcoming window"
     if schedule.exception is None:
         return _scheduled(False, MachineReason.OUTSIDE_WINDOW, text)
-    detail = f" ({schedule.exception.reason})" if schedule.exception.reason else ""
+    detail = f" ({sanitize_message(schedule.exception.reason)})" if schedule.exception.reason else ""
     return _scheduled(False, MachineReason.EXCEPTION_DAY, f"{text}, after an exception{detail}")
 
 

@@ -109,6 +109,23 @@ def test_reclaim_ejects_hostile_pods(cluster, pool):
 
 
 @pytest.mark.slow
+@pytest.mark.requirement("SEC-102")
+@pytest.mark.usefixtures("operator")
+def test_reclaim_ejects_pods_from_a_node_that_its_kubelet_made_unreadable(cluster, pool):
+    slot, node, _ = boot(cluster, pool, "bloated")
+    tenant = cluster.tenant("bloated")
+    pod = cluster.run_pod(tenant, node, "work", tolerations=[{"operator": "Exists"}])
+    junk = {f"{'a' * 240}.example/{number}": "b" * 63 for number in range(1500)}
+    cluster.kubelet(node).api.patch(f"/api/v1/nodes/{node}", {"metadata": {"labels": junk}})
+    pool.until("the node is reported", lambda: unreadable_events(cluster, "default", node))
+    pool.reclaim(slot)
+    pool.until("the pod is gone", lambda: tenant.api.request("GET", pod).status == 404)
+    pool.until("the node is cordoned", lambda: pool.node(node).spec.unschedulable)
+    assert cluster.commands(slot) == ["on"]
+    cluster.kubelet(node).api.patch(f"/api/v1/nodes/{node}", {"metadata": {"labels": dict.fromkeys(junk)}})
+
+
+@pytest.mark.slow
 @pytest.mark.requirement("SEC-103", "SEC-104")
 @pytest.mark.usefixtures("operator")
 def test_unreadable_claim_is_reported_once_and_can_be_deleted(cluster, pool):

@@ -4,9 +4,15 @@ import pytest
 from installed.claims import create_claim
 
 from homelab_api import names
-from homelab_api.core import Lease, VolumeAttachment
+from homelab_api.core import Lease, Pod, VolumeAttachment
+from homelab_api.core.apps import Deployment
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, NodeReclaim
-from homelab_autoscaler.runtime import ForbiddenError, MergePatch
+from homelab_autoscaler.cli.cluster import Cluster
+from homelab_autoscaler.cli.init.installation import Installation
+from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
+from homelab_autoscaler.install.permissions import LEADER_LEASE
+from homelab_autoscaler.install.roles import AUTOSCALER
+from homelab_autoscaler.runtime import ForbiddenError, MergePatch, SystemClock
 from homelab_autoscaler.schedule.five_spot import FIVE_SPOT_LEASE
 
 pytestmark = [pytest.mark.security, pytest.mark.timeout(300)]
@@ -96,3 +102,23 @@ def test_only_a_controller_of_all_schedules_can_pause_them_with_a_lease(cluster)
         tenant.client.create_json(Lease, lease, tenant.name)
     tenant.client.create_json(Lease, {"metadata": {"name": "other"}}, tenant.name)
     cluster.client.create_json(Lease, lease, tenant.name, dry_run=True)
+
+
+@pytest.mark.usefixtures("operator")
+def test_init_and_doctor_ignore_a_tenant_who_imitates_the_operator(cluster, pool):
+    tenant = cluster.tenant("a-tenant")
+    held = {"holderIdentity": "tenant", "leaseDurationSeconds": 15, "renewTime": "2999-01-01T00:00:00.000000Z"}
+    tenant.client.create_json(Lease, {"metadata": {"name": LEADER_LEASE}, "spec": held}, tenant.name)
+    labels, spec = {names.LABEL_LEADER: "true"}, {"nodeName": "chosen", "containers": [{"name": "c", "image": "c"}]}
+    template = {"metadata": {"name": "leader", "labels": labels}, "spec": spec}
+    tenant.client.create_json(Pod, template, tenant.name)
+    deployment = {"replicas": 0, "selector": {"matchLabels": labels}, "template": template}
+    tenant.client.create_json(Deployment, {"metadata": {"name": AUTOSCALER}, "spec": deployment}, tenant.name)
+
+    installation = Installation(Cluster(cluster.client, SystemClock(), pool.namespace), timeout=1)
+    state = read_doctor_state(cluster.client, SystemClock(), DoctorTarget((pool.namespace,)))
+
+    assert installation.operator_namespace == names.DEFAULT_NAMESPACE
+    assert "chosen" not in installation.operator_nodes
+    assert [lease.namespace for lease in state.leader_leases] == [names.DEFAULT_NAMESPACE]
+    assert state.autoscaler is None

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from homelab_api import names
-from homelab_api.core import CoreNode, Pod
+from homelab_api.core import CoreNode
 from homelab_api.fivespot.v1alpha1 import ANNOTATION_RECLAIM_DISABLED, ScheduledMachine
 from homelab_api.meta import ObjectMeta
 from homelab_api.v2alpha1 import (
@@ -37,7 +37,7 @@ from homelab_autoscaler.cli.lookup import (
     unreconciled_slots_warning,
 )
 from homelab_autoscaler.cli.wait import Goal, TimeoutOption, apply_to_each, machine_goal, wait_seconds
-from homelab_autoscaler.lifecycle.shutdown.eviction import needs_ejection
+from homelab_autoscaler.lifecycle.shutdown.eviction import list_unfinished_pods, needs_ejection
 from homelab_autoscaler.lifecycle.snapshot import recorded_node_name
 from homelab_autoscaler.runtime import AlreadyExistsError, ForbiddenError, MergePatch, NotFoundError
 
@@ -122,13 +122,15 @@ def _describe_pods_to_delete(client: Client, target: Node | ScheduledMachine) ->
         node_name = target.status.node_ref.name if target.status.node_ref else ""
     try:
         # An empty name would select the pods that are not scheduled yet.
-        pods = client.list(Pod, field_selector=f"spec.nodeName={node_name}").items if node_name else []
+        pods, incomplete = list_unfinished_pods(client, node_name) if node_name else ((), None)
     except ForbiddenError:
         return (
             f"Reclaiming {target.name} deletes its pods immediately, ignoring PodDisruptionBudgets. You do not have "
             "permission to list them."
         )
     lines = sorted(f"  {pod.namespace}/{pod.name}" for pod in pods if needs_ejection(pod))
+    if incomplete is not None:
+        lines.append(f"  and any other pods, because {incomplete.message}")
     if not lines:
         return f"{target.name} has no pods to delete."
     return "\n".join(

@@ -11,6 +11,7 @@ from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.help import did_you_mean
 from homelab_autoscaler.cli.lookup import find_operator_nodes
 from homelab_autoscaler.doctor.cluster import is_lease_held
+from homelab_autoscaler.install.lookup import find_operator_namespace
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.pool import exclusion_reason
 from homelab_autoscaler.runtime import ApiError, InvalidError, KindNotServedError, NotFoundError
@@ -48,7 +49,9 @@ class Installation:
                 "the operator is not installed in this cluster. Check `kubectl config current-context`. To install it, "
                 "run `make publish REGISTRY=<your registry>` in the repository, then the `helm install` that it prints."
             ) from None
-        leases = client.list(Lease, field_selector=f"metadata.name={LEADER_LEASE}").items
+        leases = client.list(
+            Lease, find_operator_namespace(client), field_selector=f"metadata.name={LEADER_LEASE}"
+        ).items
         held = [lease for lease in leases if is_lease_held(lease, clock.now())]
         self.operator_namespace = next((lease.namespace for lease in held or leases), names.DEFAULT_NAMESPACE)
         if not held:

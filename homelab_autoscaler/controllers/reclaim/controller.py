@@ -54,8 +54,8 @@ T = TypeVar("T")
 
 _POLL_INTERVAL: Final = 0.5
 """Seconds between reconciles during an ejection."""
-_LEFTOVER_POLL_INTERVAL: Final = 60.0
-"""Seconds between reconciles while pods or volumes remain after the ejection. They are not watched."""
+_HELD_POLL_INTERVAL: Final = 30.0
+"""Seconds between reconciles after the ejection. Pods are not watched, and a new one can tolerate all taints."""
 _MIN_REQUEUE_DELAY: Final = 0.01
 """Seconds to wait if the requeue time has already passed."""
 _REMINDER_INTERVAL: Final = timedelta(days=1)
@@ -227,7 +227,9 @@ class ReclaimReconciler:
                 dedupe_window=_REMINDER_INTERVAL.total_seconds(),
             )
         has_leftovers = any(condition.reason == "GivenUp" for condition in conditions)
-        interval = _LEFTOVER_POLL_INTERVAL if has_leftovers else _REMINDER_INTERVAL.total_seconds()
+        interval = (
+            _HELD_POLL_INTERVAL if has_leftovers or snapshot.node is not None else _REMINDER_INTERVAL.total_seconds()
+        )
         return Result(requeue_after=min(interval, _seconds_until(leave.requeue_at, snapshot.now) or interval))
 
     def _return_machine(self, snapshot: SlotSnapshot, reclaim: NodeReclaim, steps: StepRunner) -> Result:

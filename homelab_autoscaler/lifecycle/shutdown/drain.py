@@ -123,7 +123,7 @@ class ShutdownDrainer:
         cordon_error, is_denied = "", False
         if snapshot.node is not None and snapshot.needs_drain:
             cordon_error, is_denied = self._cordon(snapshot, snapshot.node, started_at)
-        pods, list_error = self._list_pods(snapshot)
+        pods, list_error = self._list_pods(snapshot, resume=True)
         errors = [error for error in (cordon_error, list_error) if error]
         forced_at = snapshot.shutdown_record.forced_at
         if forced_at is not None:
@@ -139,28 +139,30 @@ class ShutdownDrainer:
                 # Only overdue terminating pods can be left, so `force` just describes them.
                 self._warn_incomplete(snapshot, [*errors, *self._evictor.force(snapshot.node_name, pods)], started_at)
             return None
-        if errors:
+        if cordon_error or not awaited:
             # Evict nothing from a schedulable Node. Replacement pods could be scheduled back onto it.
             reason = events.CORDON_DENIED if cordon_error else _PODS_NOT_EVICTED
             return self._wait(snapshot, reason, errors, is_lasting=is_denied or timed_out or bool(list_error))
         progress = self._evictor.step(snapshot.node_name, awaited, started_at)
         # A denial usually lasts until a user acts, and so does an obstacle that has outlasted the timeout.
         is_lasting = progress.all_denied or (timed_out and bool(progress.blocking_pods))
-        problems = list(progress.blocking_pods)
+        problems = [*errors, *progress.blocking_pods]
         if timed_out and snapshot.needs_drain and not problems:
             problems = [f"{pod.namespace}/{pod.name}: still terminating" for pod in awaited]
         return self._wait(snapshot, _PODS_NOT_EVICTED, problems, is_lasting=is_lasting)
 
-    def _list_pods(self, snapshot: SlotSnapshot) -> tuple[list[Pod], str]:
-        """Return the pods that the drain has to remove, and a message if the API server denies listing them."""
+    def _list_pods(self, snapshot: SlotSnapshot, *, resume: bool = False) -> tuple[list[Pod], str]:
+        """Return the pods that the drain has to remove, and a message if not all of them can be listed."""
+        failure = f"cannot list the pods on node {snapshot.node_name}"
         try:
-            return self._evictor.remaining_pods(snapshot.node_name), ""
+            pods, incomplete = self._evictor.remaining_pods(snapshot.node_name, resume=resume)
         except ApiError as error:
             if not error.refused:
                 raise
             if snapshot.node is None:
                 return [], ""  # Kubernetes deletes the pods of a missing Node within a minute.
-            return [], f"cannot list the pods on node {snapshot.node_name}: {error.message}"
+            return [], f"{failure}: {error.message}"
+        return pods, "" if incomplete is None else f"{failure}: {incomplete.message}"
 
     def _wait(self, snapshot: SlotSnapshot, reason: str, problems: list[str], *, is_lasting: bool) -> DrainWait:
         """Return the wait until the next step, with a `DrainBlocked` condition if there are problems."""

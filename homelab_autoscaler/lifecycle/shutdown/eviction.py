@@ -10,6 +10,7 @@ A denied request affects only its own pod. The other pods are still tried.
 
 from __future__ import annotations
 
+import re
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
 from dataclasses import dataclass
@@ -19,7 +20,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from homelab_api import names
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
-from homelab_autoscaler.runtime import ApiError, ConflictError, NotFoundError, TooManyRequestsError
+from homelab_autoscaler.runtime import ApiError, ConflictError, IncompleteListError, NotFoundError, TooManyRequestsError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -38,6 +39,8 @@ _MAX_CONCURRENT_DELETES: Final = 48
 
 A second batch would queue behind the cluster activity that the first one causes.
 """
+OBJECT_NAME: Final = re.compile(r"[a-z0-9][-.a-z0-9]{0,252}")
+"""A pod can refer to an owner or a PVC by any text, even one that cannot be part of a URL."""
 _PROTECTED: Final = "the node is protected, so no pod is evicted"
 _STUCK_AFTER: Final = timedelta(seconds=10)
 """How long a pod must outlive its grace period before it is reported as stuck."""
@@ -76,11 +79,27 @@ def needs_eviction(pod: Pod) -> bool:
 def needs_ejection(pod: Pod) -> bool:
     """Return whether a reclaim has to remove this pod. Unlike a drain, it spares only built-in DaemonSets.
 
-    A pod's author can name any owner, and the garbage collector verifies only owners of a kind that it knows.
+    A pod's author can name any owner. The garbage collector verifies only owners that it can look up, and it deletes
+    the pod of a missing owner with the grace period that the author chose.
     """
     owner = pod.metadata.controller_owner()
-    has_unverified_owner = owner is not None and owner.kind == "DaemonSet" and owner.api_version != "apps/v1"
-    return needs_eviction(pod) or (has_unverified_owner and not pod.ended)
+    if owner is None or owner.kind != "DaemonSet" or pod.ended:
+        return needs_eviction(pod)
+    return pod.deleting or owner.api_version != "apps/v1" or not OBJECT_NAME.fullmatch(owner.name)
+
+
+def list_unfinished_pods(
+    client: Client, node_name: str, *, resume: bool = False
+) -> tuple[Sequence[Pod], IncompleteListError | None]:
+    """Return the Node's unfinished pods, uncached. If they are only a part, also return the error that reports it.
+
+    Only a caller that removes the pods may set `resume`, because the next such call skips them.
+    """
+    selector = f"spec.nodeName={node_name},status.phase!=Succeeded,status.phase!=Failed"
+    try:
+        return client.list_bounded(Pod, selector, resume=resume).items, None
+    except IncompleteListError as error:
+        return error.items, error
 
 
 def is_overdue(pod: Pod, now: datetime) -> bool:
@@ -110,15 +129,17 @@ class PodEvictor:
         self._clock = clock
         self._step_seconds = step_seconds
 
-    def remaining_pods(self, node_name: str, must_go: Callable[[Pod], bool] = needs_eviction) -> list[Pod]:
-        """List the pods that still have to be removed, by default in a drain. The list is uncached."""
-        pods = self._client.list(Pod, field_selector=f"spec.nodeName={node_name}").items
-        return sorted(filter(must_go, pods), key=lambda pod: (pod.namespace, pod.name))
+    def remaining_pods(
+        self, node_name: str, must_go: Callable[[Pod], bool] = needs_eviction, *, resume: bool = False
+    ) -> tuple[list[Pod], IncompleteListError | None]:
+        """List the pods that still have to be removed, by default in a drain. See `list_unfinished_pods`."""
+        pods, incomplete = list_unfinished_pods(self._client, node_name, resume=resume)
+        return sorted(filter(must_go, pods), key=lambda pod: (pod.namespace, pod.name)), incomplete
 
     def is_empty(self, node_name: str) -> bool:
         """Return whether a drain has no pod to remove. False if the pods cannot be listed."""
         try:
-            return not self.remaining_pods(node_name)
+            return self.remaining_pods(node_name) == ([], None)
         except ApiError:
             return False
 
@@ -164,8 +185,13 @@ class PodEvictor:
 
         Returns:
             The `namespace/name` of every pod that still existed, including terminating ones.
+
+        Raises:
+            IncompleteListError: Only a part of the pods was handled. Call this again for the next part.
         """
-        remaining = [pod for pod in self.remaining_pods(node.name, needs_ejection) if not keep(pod)]
+        remaining, incomplete = self.remaining_pods(
+            node.name, lambda pod: needs_ejection(pod) and not keep(pod), resume=True
+        )
         ready = node.condition("Ready")
         may_force = ready is not None and ready.status == "True"
         now = self._clock.now()
@@ -179,6 +205,8 @@ class PodEvictor:
                 deletions.append((pod, 0))
         if deletions and not self._is_protected(node.name):
             self._delete_concurrently(deletions)
+        if incomplete is not None:
+            raise incomplete
         return [f"{pod.namespace}/{pod.name}" for pod in remaining]
 
     def _delete_concurrently(self, deletions: list[tuple[Pod, int]]) -> None:

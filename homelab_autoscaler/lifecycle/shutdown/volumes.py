@@ -7,14 +7,13 @@ stopped. The Node is kept that long, because the VolumeAttachments refer to it.
 
 from __future__ import annotations
 
-import re
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 import structlog
 
 from homelab_api.core import PersistentVolumeClaim, Pod, VolumeAttachment
-from homelab_autoscaler.lifecycle.shutdown.eviction import needs_eviction
+from homelab_autoscaler.lifecycle.shutdown.eviction import OBJECT_NAME, list_unfinished_pods, needs_eviction
 from homelab_autoscaler.runtime import ApiError, NotFoundError
 
 if TYPE_CHECKING:
@@ -25,8 +24,6 @@ if TYPE_CHECKING:
 
 log = structlog.get_logger(__name__)
 
-_PVC_NAME: Final = re.compile(r"[a-z0-9][-.a-z0-9]{0,252}")
-"""The API server accepts any text as a pod's `claimName`, even one that cannot be part of a URL."""
 _MAX_PVC_READS: Final = 100
 """A pod can name thousands of PVCs. The volumes of those that are not read are awaited until the wait times out."""
 
@@ -57,15 +54,15 @@ class VolumeReader:
         attached = self.attached(node)
         if not attached:
             return []
-        pods = self._client.list(Pod, field_selector=f"spec.nodeName={node.name}").items
+        pods, _ = list_unfinished_pods(self._client, node.name)  # The volumes of unread pods are awaited.
         # A pod is leaving only if the drain has to remove it and it is already terminating.
         staying_pods = [pod for pod in pods if not (pod.deleting and needs_eviction(pod))]
-        in_use = set(self._volumes_of(pod for pod in staying_pods if pod.status.phase not in {"Succeeded", "Failed"}))
+        in_use = set(self._volumes_of(staying_pods))
         return [volume for volume in attached if volume not in in_use]
 
     def _volumes_of(self, pods: Iterable[Pod]) -> Iterable[str]:
         """Yield the names of the pods' PersistentVolumes. Skip a PVC that is missing or may not be read."""
-        claims = ((pod.namespace, name) for pod in pods for name in pod.pvc_names if _PVC_NAME.fullmatch(name))
+        claims = ((pod.namespace, name) for pod in pods for name in pod.pvc_names if OBJECT_NAME.fullmatch(name))
         for namespace, name in islice(claims, _MAX_PVC_READS):
             try:
                 yield self._client.get(PersistentVolumeClaim, name, namespace).spec.volume_name

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple
 import structlog
 from pydantic import Field
 
+from homelab_api.core.admission import ValidatingWebhookConfiguration
 from homelab_api.meta import JsonObject, KubeObject, ResourceInfo
 from homelab_autoscaler.runtime.certs.mutual import read_ca_file
 from homelab_autoscaler.runtime.certs.pki import (
@@ -39,20 +40,6 @@ if TYPE_CHECKING:
 log = structlog.get_logger(__name__)
 
 _WRITE_ATTEMPTS: Final = 5
-
-
-class ValidatingWebhookConfiguration(KubeObject):
-    """Which requests the API server sends to validating webhooks."""
-
-    resource: ClassVar[ResourceInfo] = ResourceInfo(
-        "admissionregistration.k8s.io",
-        "v1",
-        "ValidatingWebhookConfiguration",
-        "validatingwebhookconfigurations",
-        namespaced=False,
-    )
-
-    webhooks: list[JsonObject] = Field(default_factory=list)
 
 
 class MutatingWebhookConfiguration(KubeObject):

@@ -27,6 +27,7 @@ from homelab_autoscaler.runtime.client.transport import DEFAULT_TIMEOUT, RetryPo
 from homelab_autoscaler.runtime.errors import (
     ApiError,
     GoneError,
+    IncompleteListError,
     InvalidError,
     PatchTestError,
     TransportError,
@@ -36,7 +37,7 @@ from homelab_autoscaler.runtime.errors import (
 from homelab_autoscaler.runtime.stop import StopSignal
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterable, Iterator
 
     from homelab_api.core import Pod
     from homelab_autoscaler.bounded_json import Envelope
@@ -47,6 +48,10 @@ if TYPE_CHECKING:
 T = TypeVar("T", bound=KubeObject)
 Propagation = Literal["Background", "Foreground", "Orphan"]
 PAGE_SIZE = 100
+_SMALL_PAGE_SIZE = 4
+"""The page size of `list_bounded` after a page that was too large to buffer."""
+_MAX_BOUNDED_LIST_BYTES = 8 * 1024 * 1024
+"""`list_bounded` requests no further page after this many bytes. Parsing them takes up to two seconds."""
 _MAX_DELETE_RESPONSE = 64 * 1024
 """A longer response to a delete is discarded. It contains the whole object, and a reclaim deletes many pods at once."""
 
@@ -107,6 +112,7 @@ class Client:
         self._response_observers: list[ResponseObserver] = []
         self._request_checks: list[RequestCheck] = []
         self._unreadable_observers: list[UnreadableObserver] = []
+        self._continue_tokens: dict[tuple[type[KubeObject], str], str] = {}  # Of `list_bounded`.
 
     def get(self, kind: type[T], name: str, namespace: str | None = None) -> T:
         """Get one object.
@@ -161,6 +167,60 @@ class Client:
         except GoneError:  # The continue token has expired.
             page = self._request_json(request_info, "GET", with_query(path, selectors))
             return ObjectList(list(decode(page)), page["metadata"].get("resourceVersion", ""))
+
+    def list_bounded(self, kind: type[T], field_selector: str, *, resume: bool = False) -> ObjectList[T]:
+        """List objects in all namespaces, but read only a limited number of bytes. Use this if tenants create them.
+
+        Args:
+            kind: The kind to list.
+            field_selector: A field selector.
+            resume: Continue where the last call with `resume` stopped, so that repeated calls reach every object.
+                After the last part, the list starts again.
+
+        Raises:
+            IncompleteListError: Only a part of the list was read.
+        """
+        key, tokens = (kind, field_selector), self._continue_tokens if resume else {}
+        start = tokens.get(key)
+        try:
+            part, token = self._list_part(kind, field_selector, start)
+        except GoneError:  # The continue token has expired.
+            start = None
+            part, token = self._list_part(kind, field_selector, start)
+        tokens.pop(key, None)
+        if token is not None:
+            tokens[key] = token
+        elif start is None:
+            return part
+        raise IncompleteListError(f"the {kind.resource.plural} are too large or too many to read at once", part.items)
+
+    def _list_part(self, kind: type[T], field_selector: str, token: str | None) -> tuple[ObjectList[T], str | None]:
+        """Read pages up to `_MAX_BOUNDED_LIST_BYTES`. Return their objects, and the continue token if more remain."""
+        request_info, path = RequestInfo("list", kind, ""), collection_path(kind.resource, None)
+        limit, size = PAGE_SIZE, 0
+        items: list[T] = []
+
+        def measure(chunks: Iterable[bytes]) -> Iterator[bytes]:
+            nonlocal size
+            for chunk in chunks:
+                size += len(chunk)
+                yield chunk
+
+        while True:
+            target = with_query(path, {"fieldSelector": field_selector, "limit": limit, "continue": token})
+            with closing(self._request(request_info, "GET", target)) as reply:
+                size += len(reply.body)
+                if reply.rest is not None and limit > _SMALL_PAGE_SIZE:
+                    limit = _SMALL_PAGE_SIZE
+                    continue
+                if len(reply.body) < MAX_BUFFERED_BYTES // 2:
+                    limit = min(2 * limit, PAGE_SIZE)
+                page = parse_document(kind, reply.body, None if reply.rest is None else measure(reply.rest), "items")
+            decoded = (to_model(kind, item, self._unreadable_observers) for item in page.get("items") or [])
+            items.extend(obj for obj in decoded if obj is not None)
+            token = page["metadata"].get("continue") or None
+            if token is None or size >= _MAX_BOUNDED_LIST_BYTES:
+                return ObjectList(items, page["metadata"].get("resourceVersion", "")), token
 
     def _pages(self, request_info: RequestInfo, path: str, selectors: dict[str, str | None]) -> Iterator[JsonObject]:
         token: str | None = None
@@ -380,7 +440,25 @@ class Client:
         content_type: str = "application/json",
         repeatable: bool = True,
     ) -> JsonObject:
-        """Send a request, run the registered callbacks and return the decoded response.
+        """Send a request with `_request`, and return the decoded response."""
+        reply = self._request(request_info, method, target, body=body, content_type=content_type, repeatable=repeatable)
+        with closing(reply):
+            if method == "DELETE" and reply.rest is not None:
+                return {}
+            envelope: Envelope | None = "items" if request_info.verb == "list" else None
+            return parse_document(request_info.kind, reply.body, reply.rest, envelope)
+
+    def _request(
+        self,
+        request_info: RequestInfo,
+        method: str,
+        target: str,
+        *,
+        body: object = None,
+        content_type: str = "application/json",
+        repeatable: bool = True,
+    ) -> Reply:
+        """Send a request and run the registered callbacks. The caller must close the reply.
 
         `target` is the path with its query. `repeatable` means idempotent: the request may be sent again even if the
         server may have processed it.
@@ -397,11 +475,7 @@ class Client:
             raise
         for observer in self._response_observers:
             observer(request_info, None)
-        with closing(reply):
-            if method == "DELETE" and reply.rest is not None:
-                return {}
-            envelope: Envelope | None = "items" if request_info.verb == "list" else None
-            return parse_document(request_info.kind, reply.body, reply.rest, envelope)
+        return reply
 
     def _send(
         self, method: str, target: str, data: bytes | None, content_type: str, max_body: int, *, repeatable: bool

@@ -6,10 +6,10 @@ import pytest
 from installed.claims import claim_body, create_claim
 from installed.cluster import MANAGER_USER
 
+from homelab_api.core.admission import ValidatingWebhookConfiguration
 from homelab_api.v2alpha1 import Call, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
 from homelab_autoscaler.runtime import ApiError, ForbiddenError, MergePatch
-from homelab_autoscaler.runtime.certs.serving import ValidatingWebhookConfiguration
 
 pytestmark = [pytest.mark.any_control_plane, pytest.mark.timeout(300), pytest.mark.slow]
 

@@ -6,6 +6,7 @@ import threading
 import pytest
 
 from homelab_api.core import CoreNode, Job, Lease, Pod
+from homelab_api.core.admission import ValidatingWebhookConfiguration
 from homelab_api.meta import ObjectMeta
 from homelab_autoscaler.runtime import (
     AlreadyExistsError,
@@ -25,7 +26,6 @@ from homelab_autoscaler.runtime import (
     SystemClock,
 )
 from homelab_autoscaler.runtime.cache import Cache, ReflectorOptions
-from homelab_autoscaler.runtime.certs.serving import ValidatingWebhookConfiguration
 from homelab_autoscaler.runtime.client import Transport
 from homelab_autoscaler.runtime.metrics import Metrics
 from homelab_autoscaler.runtime.recorder import CoreEvent

@@ -245,6 +245,9 @@ class ModelClient:
             raise NotFoundError(name, status=404)
         return _LEASE
 
+    def list_bounded(self, kind, field_selector, **_):
+        return self.list(kind, field_selector=field_selector)
+
     def list(self, kind, namespace=None, *, label_selector=None, field_selector=None):
         stored_kind = WORKLOAD if (field_selector or "").startswith("spec.nodeName=") else _kind(kind)
 

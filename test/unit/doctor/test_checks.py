@@ -8,6 +8,7 @@ import pytest
 
 from homelab_api import names
 from homelab_api.core import CoreNode, Lease, Pod
+from homelab_api.core.admission import ValidatingWebhookConfiguration
 from homelab_api.core.apps import Deployment
 from homelab_api.crd import definitions
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotPower
@@ -23,7 +24,6 @@ from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
 from homelab_autoscaler.lifecycle.power_status.probes import ProbeResult
 from homelab_autoscaler.runtime import ApiError, ForbiddenError
 from homelab_autoscaler.runtime.certs import create_ca
-from homelab_autoscaler.runtime.certs.serving import ValidatingWebhookConfiguration
 
 ALL_POLICIES = [*default_policies(InstallNamespaces()), *wake_on_lan_policies(InstallNamespaces()), *agent_policies()]
 NOW = datetime(2027, 3, 1, 12, tzinfo=UTC)

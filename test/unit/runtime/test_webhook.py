@@ -16,9 +16,9 @@ from http_helpers import fetch_response
 from structlog.testing import LogCapture
 
 from homelab_api.core import CoreNode
+from homelab_api.core.admission import ValidatingWebhookConfiguration
 from homelab_autoscaler.runtime import StopSignal
 from homelab_autoscaler.runtime.certs import create_ca, issue_client_certificate, issue_server_certificate
-from homelab_autoscaler.runtime.certs.serving import ValidatingWebhookConfiguration
 from homelab_autoscaler.runtime.client.patch import JsonPatch, merge
 from homelab_autoscaler.runtime.clock import SystemClock
 from homelab_autoscaler.runtime.errors import AlreadyExistsError, ConflictError, NotFoundError

@@ -60,6 +60,10 @@ def test_slot_is_available_only_while_window_is_open(slot_schedule):
             'schedule "office" has an exception for today (stocktaking); the next window opens Thu 5 Mar 09:00 UTC',
         ),
         (
+            {"schedule": {"exceptions": [{"from": "2026-03-04", "reason": "a\x1b[2J\nb"}]}},
+            'schedule "office" has an exception for today (a [2J b); the next window opens Thu 5 Mar 09:00 UTC',
+        ),
+        (
             {"schedule": {"exceptions": [{"from": "2026-03-04", "to": "2999-01-01"}]}},
             'schedule "office" has an exception for today; no upcoming window',
         ),

@@ -92,7 +92,10 @@ class CapiNodeDrainer:
         if is_forced:
             return None
         timed_out = now >= deadline
-        pods = [pod for pod in self._evictor.remaining_pods(node.name) if not (timed_out and is_overdue(pod, now))]
+        remaining, incomplete = self._evictor.remaining_pods(node.name, resume=True)
+        pods = [pod for pod in remaining if not (timed_out and is_overdue(pod, now))]
+        if not pods and incomplete is not None:
+            raise incomplete
         if not pods and (timed_out or is_unschedulable(node)):
             return None
         if is_unschedulable(node):

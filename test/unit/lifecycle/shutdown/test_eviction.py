@@ -4,7 +4,7 @@ import pytest
 
 from homelab_api.core import Pod
 from homelab_api.meta import format_time
-from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor
+from homelab_autoscaler.lifecycle.shutdown.eviction import PodEvictor, needs_ejection
 from homelab_autoscaler.runtime import NotFoundError, TooManyRequestsError
 from homelab_autoscaler.runtime.errors import ForbiddenError, InternalServerError
 from homelab_autoscaler.runtime.testing import FakeClock
@@ -25,7 +25,7 @@ class FakeEvictionClient:
         self.seconds = seconds
         self.eviction_attempts = []
 
-    def list(self, kind, **_):
+    def list_bounded(self, kind, field_selector, **_):
         return PodList(list(self.pods.values()))
 
     def evict(self, pod):
@@ -48,7 +48,7 @@ def clock():
 def run_drain(cluster, clock, *, steps=1):
     evictor, started_at, progress = PodEvictor(cluster, clock, 1.0, lambda _: False), clock.now(), None
     for _ in range(steps):
-        progress = evictor.step("node", evictor.remaining_pods("node"), started_at)
+        progress = evictor.step("node", evictor.remaining_pods("node")[0], started_at)
         clock.step(1.0)
     return progress
 
@@ -103,3 +103,13 @@ def test_drain_is_blocked_only_if_all_remaining_evictions_are_forbidden(clock, e
         cluster.pods[name] = Pod.from_json({"metadata": metadata})
     progress = run_drain(cluster, clock)
     assert progress.all_denied is all_denied
+
+
+@pytest.mark.parametrize(
+    ("owner_name", "deleted_at", "is_ejected"),
+    [("csi", None, False), ("../csi", None, True), ("missing", "2300-01-01T00:00:00Z", True)],
+)
+def test_reclaim_spares_only_daemon_set_pods_that_kubernetes_can_verify(owner_name, deleted_at, is_ejected):
+    owner = {"apiVersion": "apps/v1", "kind": "DaemonSet", "name": owner_name, "uid": "u", "controller": True}
+    pod = Pod.from_json({"metadata": {"name": "p", "ownerReferences": [owner], "deletionTimestamp": deleted_at}})
+    assert needs_ejection(pod) is is_ejected

@@ -1,0 +1,24 @@
+"""Finds the installed operator from objects that only administrators can write."""
+
+from __future__ import annotations
+
+from homelab_api import names
+from homelab_api.core.admission import ValidatingWebhookConfiguration
+from homelab_autoscaler.install.permissions import WEBHOOK_CONFIGURATION
+from homelab_autoscaler.runtime import Client, ForbiddenError, NotFoundError
+
+
+def find_operator_namespace(client: Client) -> str | None:
+    """Return the namespace of the webhook's Service, or the default namespace if the user may not read it.
+
+    Any tenant can imitate the operator's Lease, pod or Deployment in another namespace. The result is None, which means
+    all namespaces, only if there is no webhook configuration, as for an operator that runs outside the cluster.
+    """
+    try:
+        webhooks = client.get(ValidatingWebhookConfiguration, WEBHOOK_CONFIGURATION).webhooks
+    except NotFoundError:
+        return None
+    except ForbiddenError:
+        return names.DEFAULT_NAMESPACE
+    services = (webhook["clientConfig"].get("service") for webhook in webhooks)
+    return next((service["namespace"] for service in services if service), names.DEFAULT_NAMESPACE)
