@@ -313,7 +313,8 @@ spec:
   - expression: '!(has(variables.spec.hostNetwork) ? variables.spec.hostNetwork : false) || ''infra.homecluster.dev/wake-on-lan''
       in (namespaceObject != null && has(namespaceObject.metadata.labels) ? namespaceObject.metadata.labels : {})'
     message: the operator's Jobs can use hostNetwork only in a namespace with the label infra.homecluster.dev/wake-on-lan.
-      Apply the output of `homelab-autoscaler manifests wake-on-lan --namespace=NAME`
+      With the Helm value wakeOnLan.enabled=true, run `kubectl label --overwrite namespace NAME infra.homecluster.dev/wake-on-lan=true
+      pod-security.kubernetes.io/enforce=privileged`
     reason: Forbidden
   - expression: '!has(variables.spec.nodeName) && !has(variables.spec.resourceClaims) && !(has(object.spec.manualSelector)
       ? object.spec.manualSelector : false)'
@@ -482,9 +483,11 @@ spec:
       + key + ''"'')) && ((has(variables.old.spec.unschedulable) ? variables.old.spec.unschedulable : false) ==
       (has(variables.new.spec.unschedulable) ? variables.new.spec.unschedulable : false) || (has(variables.old.spec.unschedulable)
       ? variables.old.spec.unschedulable : false) && (''infra.homecluster.dev/cordoned-by'' in variables.oldAnnotations
-      || variables.oldTaints.exists(t, t.key == ''ToBeDeletedByClusterAutoscaler''))) && (has(variables.new.status.conditions)
-      ? variables.new.status.conditions : []).all(c, c.type != ''Suspended'' || c.status == ''False'' || c in (has(variables.old.status.conditions)
-      ? variables.old.status.conditions : [])))'
+      || variables.oldTaints.exists(t, t.key == ''ToBeDeletedByClusterAutoscaler''))) && ((has(variables.new.status.conditions)
+      ? variables.new.status.conditions : []) == (has(variables.old.status.conditions) ? variables.old.status.conditions
+      : []) || (has(variables.old.status.conditions) ? variables.old.status.conditions : []).exists(c, c.type ==
+      ''Suspended'' && c.status != ''False'') && !(has(variables.new.status.conditions) ? variables.new.status.conditions
+      : []).exists(c, c.type == ''Suspended'' && c.status != ''False'')))'
     message: the node is protected, so the operator can only remove its own changes. See the Helm values under nodes
     reason: Forbidden
   - expression: '!(request.userInfo.username == ''system:serviceaccount:homelab-autoscaler-system:homelab-cluster-autoscaler'')
@@ -869,6 +872,21 @@ spec:
   - name: is-kubelet
     expression: request.userInfo.username.startsWith('system:node:')
   variables:
+  - name: exceedsLimit
+    expression: 'size(object != null && has(dyn(object).metadata) && has(dyn(object).metadata.labels) ? dyn(object).metadata.labels
+      : dyn([])) > 2000 && size(object != null && has(dyn(object).metadata) && has(dyn(object).metadata.labels)
+      ? dyn(object).metadata.labels : dyn([])) > size(oldObject != null && has(dyn(oldObject).metadata) && has(dyn(oldObject).metadata.labels)
+      ? dyn(oldObject).metadata.labels : dyn([])) || size(object != null && has(dyn(object).metadata) && has(dyn(object).metadata.annotations)
+      ? dyn(object).metadata.annotations : dyn([])) > 2000 && size(object != null && has(dyn(object).metadata) &&
+      has(dyn(object).metadata.annotations) ? dyn(object).metadata.annotations : dyn([])) > size(oldObject != null
+      && has(dyn(oldObject).metadata) && has(dyn(oldObject).metadata.annotations) ? dyn(oldObject).metadata.annotations
+      : dyn([])) || size(object != null && has(dyn(object).spec) && has(dyn(object).spec.taints) ? dyn(object).spec.taints
+      : dyn([])) > 500 && size(object != null && has(dyn(object).spec) && has(dyn(object).spec.taints) ? dyn(object).spec.taints
+      : dyn([])) > size(oldObject != null && has(dyn(oldObject).spec) && has(dyn(oldObject).spec.taints) ? dyn(oldObject).spec.taints
+      : dyn([])) || size(object != null && has(dyn(object).status) && has(dyn(object).status.conditions) ? dyn(object).status.conditions
+      : dyn([])) > 500 && size(object != null && has(dyn(object).status) && has(dyn(object).status.conditions) ?
+      dyn(object).status.conditions : dyn([])) > size(oldObject != null && has(dyn(oldObject).status) && has(dyn(oldObject).status.conditions)
+      ? dyn(oldObject).status.conditions : dyn([]))'
   - name: labels
     expression: '(object != null && has(object.metadata.labels) ? object.metadata.labels : {})'
   - name: labelsBefore
@@ -878,15 +896,20 @@ spec:
   - name: annotationsBefore
     expression: '(oldObject != null && has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {})'
   - name: changedLabels
-    expression: '(variables.labelsBefore == variables.labels ? [] : variables.labels.filter(key, !(key in variables.labelsBefore)
-      || variables.labelsBefore[key] != variables.labels[key]) + variables.labelsBefore.filter(key, !(key in variables.labels)))'
+    expression: 'variables.exceedsLimit ? [] : (variables.labelsBefore == variables.labels ? [] : variables.labels.filter(key,
+      !(key in variables.labelsBefore) || variables.labelsBefore[key] != variables.labels[key]) + variables.labelsBefore.filter(key,
+      !(key in variables.labels)))'
   - name: changedAnnotations
-    expression: '(variables.annotationsBefore == variables.annotations ? [] : variables.annotations.filter(key,
+    expression: 'variables.exceedsLimit ? [] : (variables.annotationsBefore == variables.annotations ? [] : variables.annotations.filter(key,
       !(key in variables.annotationsBefore) || variables.annotationsBefore[key] != variables.annotations[key]) +
       variables.annotationsBefore.filter(key, !(key in variables.annotations)))'
   - name: isInPool
     expression: '''node-restriction.kubernetes.io/homelab-namespace'' in variables.labelsBefore'
   validations:
+  - expression: '!variables.exceedsLimit'
+    message: a kubelet can give its node at most 2000 labels, 2000 annotations, 500 taints, 500 conditions. Use
+      kubectl
+    reason: Forbidden
   - expression: '!variables.changedAnnotations.exists(key, key in [''infra.homecluster.dev/agent-enabled-by'', ''infra.homecluster.dev/cordoned-by'',
       ''infra.homecluster.dev/metadata-restored'', ''infra.homecluster.dev/scale-down-disabled'', ''5spot.finos.org/applied-taints'',
       ''5spot.finos.org/scheduled-machine-uid''])'

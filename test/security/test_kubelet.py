@@ -74,6 +74,44 @@ def test_kubelet_can_register_with_a_marker_but_not_with_the_operators_records(c
             register(annotations={key: "true"})
 
 
+def node_with_entries(field, count):
+    keys = [f"key-{number}" for number in range(count)]
+    if field == "taints":
+        return {"spec": {"taints": [{"key": key, "effect": "NoSchedule"} for key in keys]}}
+    if field == "conditions":
+        return {"status": {"conditions": [{"type": key, "status": "True"} for key in keys]}}
+    return {"metadata": {field: dict.fromkeys(keys, "")}}
+
+
+@pytest.mark.parametrize(
+    ("field", "limit"), [("labels", 2000), ("annotations", 2000), ("taints", 500), ("conditions", 500)]
+)
+def test_kubelet_cannot_register_a_node_with_too_many_entries(cluster, field, limit):
+    def register(count):
+        node = node_with_entries(field, count)
+        node.setdefault("metadata", {})["name"] = "newcomer"
+        cluster.kubelet("newcomer").client.create_json(CoreNode, node, None, dry_run=True)
+
+    register(limit)
+    with pytest.raises(DeniedError, match=f"{limit} {field}"):
+        register(limit + 1)
+
+
+def test_kubelet_can_update_but_not_grow_a_node_that_is_above_the_limit(cluster):
+    cluster.client.create_json(
+        CoreNode, {"metadata": {"name": "crowded"}, **node_with_entries("conditions", 501)}, None
+    )
+    client = cluster.kubelet("crowded").client
+    try:
+        client.patch(CoreNode, "crowded", None, MergePatch({"metadata": {"labels": {"disk": "ssd"}}}))
+        with pytest.raises(DeniedError):
+            client.patch(
+                CoreNode, "crowded", None, MergePatch(node_with_entries("conditions", 600)), subresource="status"
+            )
+    finally:
+        cluster.client.delete(CoreNode, "crowded")
+
+
 @pytest.mark.requirement("SEC-409")
 def test_kubelet_cannot_join_the_operators_services_with_a_mirror_pod(cluster, kubelet):
     owner = {"apiVersion": "v1", "kind": "Node", "name": NODE, "uid": cluster.client.get(CoreNode, NODE).uid}

@@ -265,8 +265,8 @@ def test_token_cannot_change_pools_or_the_events_of_others(thief, admin):
     assert outcome(thief, "PATCH", f"{events}/token", {"reportingComponent": MANAGER}) == FIELDS_POLICY
 
 
-def condition(kind):
-    return {"status": {"conditions": [{"type": kind, "status": "True"}]}}
+def condition(kind, status="True"):
+    return {"status": {"conditions": [{"type": kind, "status": status}]}}
 
 
 WORKER_CHANGES = [
@@ -315,10 +315,23 @@ def test_token_only_removes_its_own_changes_from_a_control_plane_node(thief):
     removals = [remove("/spec/taints/0"), remove("/spec/taints/1")]
     attacks = [*WORKER_CHANGES, *removals, {"metadata": {"labels": {ROLE: None}}}]
     assert_all(NODES_POLICY, thief, "PATCH", CONTROL_PLANE, attacks)
-    assert outcome(thief, "PATCH", f"{CONTROL_PLANE}/status", condition("Suspended")) == NODES_POLICY
+    suspensions = [condition("Suspended"), condition("Suspended", "False")]
+    assert_all(NODES_POLICY, thief, "PATCH", f"{CONTROL_PLANE}/status", suspensions)
     assert outcome(thief, "DELETE", CONTROL_PLANE) == NODES_POLICY
     uncordon = [*remove("/metadata/annotations"), *remove("/spec/unschedulable"), *remove("/spec/taints/1")]
     assert outcome(thief, "PATCH", DRAINED, uncordon) == ACCEPTED
+
+
+@pytest.mark.requirement("SEC-605")
+def test_token_clears_its_condition_on_a_node_that_has_become_protected(thief, admin):
+    path = "/api/v1/nodes/token-promoted"
+    admin.create("/api/v1/nodes", {"metadata": {"name": "token-promoted", "labels": {ROLE: ""}}})
+    try:
+        conditions = admin.patch(f"{path}/status", condition("Suspended"))["status"]["conditions"]
+        cleared = [{**entry, "status": "False"} for entry in conditions]
+        assert outcome(thief, "PATCH", f"{path}/status", {"status": {"conditions": cleared}}) == ACCEPTED
+    finally:
+        admin.delete(path)
 
 
 @pytest.mark.requirement("SEC-605")

@@ -1,6 +1,6 @@
 # Allows Wake-on-LAN, whose Jobs need hostNetwork. The pools' namespace gets the Pod Security level privileged, and
-# admission policies enforce the restricted level for everything except these Jobs. For pools in other namespaces, use
-# `homelab-autoscaler manifests wake-on-lan`.
+# admission policies enforce the restricted level for everything except these Jobs. For pools in other namespaces, see
+# docs/guides/power/pod-networks.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

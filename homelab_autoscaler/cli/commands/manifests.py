@@ -121,7 +121,8 @@ def wake_on_lan(
 ) -> None:
     """Print the policies that allow `hostNetwork` only for Wake-on-LAN Jobs. Requires Kubernetes 1.30+.
 
-    The operator also needs the --wake-on-lan flag.
+    The operator also needs the --wake-on-lan flag. With Helm, set wakeOnLan.enabled=true instead, because this output
+    would overwrite the chart's policies.
 
     Examples:
         # Allow Wake-on-LAN for pools in two namespaces

@@ -21,6 +21,14 @@ _OPERATOR_RECORDS: Final = (
     ANNOTATION_APPLIED_TAINTS,
     ANNOTATION_MACHINE_UID,
 )
+_MAX_ENTRIES: Final = {
+    "metadata.labels": 2000,
+    "metadata.annotations": 2000,
+    "spec.taints": 500,
+    "status.conditions": 500,
+}
+"""The API server's time to evaluate a policy grows with the square of these counts. Without a limit, a kubelet could
+make every write of the operator to its Node time out."""
 
 
 def reserved_keys_policy() -> Policy:
@@ -68,13 +76,24 @@ def kubelet_nodes_policy() -> Policy:
 
     A real kubelet never writes the records, and sets its control plane markers only when it registers.
     """
+    sizes = (
+        (limit, *(f"size({_field(obj, path, 'dyn([])')})" for obj in ("object", "oldObject")))
+        for path, limit in _MAX_ENTRIES.items()
+    )
+    limits = ", ".join(f"{limit} {path.partition('.')[2]}" for path, limit in _MAX_ENTRIES.items())
     variables = {
+        "exceedsLimit": " || ".join(f"{new} > {limit} && {new} > {old}" for limit, new, old in sizes),
         "labels": metadata_map("object", "labels"),
         "labelsBefore": metadata_map("oldObject", "labels"),
         "annotations": metadata_map("object", "annotations"),
         "annotationsBefore": metadata_map("oldObject", "annotations"),
-        "changedLabels": changed_keys("variables.labelsBefore", "variables.labels"),
-        "changedAnnotations": changed_keys("variables.annotationsBefore", "variables.annotations"),
+        # The API server evaluates all validations, even after one has failed.
+        **{
+            f"changed{field.title()}": (
+                f"variables.exceedsLimit ? [] : {changed_keys(f'variables.{field}Before', f'variables.{field}')}"
+            )
+            for field in ("labels", "annotations")
+        },
         "isInPool": f"'{names.LABEL_NAMESPACE}' in variables.labelsBefore",
     }
     return Policy(
@@ -83,6 +102,7 @@ def kubelet_nodes_policy() -> Policy:
         conditions=_IS_KUBELET,
         variables=variables,
         validations=[
+            require("!variables.exceedsLimit", f"a kubelet can give its node at most {limits}. Use kubectl"),
             require(
                 f"!variables.changedAnnotations.exists(key, key in {list(_OPERATOR_RECORDS)})",
                 "a kubelet cannot change the annotations in which Homelab Autoscaler records its own changes",

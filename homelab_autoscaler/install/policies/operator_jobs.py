@@ -51,8 +51,9 @@ def jobs_policy(install: InstallNamespaces) -> Policy:
             require(
                 f"!{or_default('variables.spec.hostNetwork', 'false')}"
                 f" || '{names.LABEL_WAKE_ON_LAN}' in {metadata_map('namespaceObject', 'labels')}",
-                f"{_SUBJECT} can use hostNetwork only in a namespace with the label {names.LABEL_WAKE_ON_LAN}. Apply "
-                "the output of `homelab-autoscaler manifests wake-on-lan --namespace=NAME`",
+                f"{_SUBJECT} can use hostNetwork only in a namespace with the label {names.LABEL_WAKE_ON_LAN}. With "
+                "the Helm value wakeOnLan.enabled=true, run `kubectl label --overwrite namespace NAME "
+                f"{names.LABEL_WAKE_ON_LAN}=true pod-security.kubernetes.io/enforce=privileged`",
             ),
             require(
                 "!has(variables.spec.nodeName) && !has(variables.spec.resourceClaims)"

@@ -103,6 +103,7 @@ def _update_rules() -> dict[str, str]:
         f"{_OWN_KEY} || key in {_AUTOSCALER_TAINTS} || {applied} in variables.oldAnnotations"
         f" && variables.oldAnnotations[{applied}].contains('\"' + key + '\"')"
     )
+    is_suspended = f"c.type == '{SUSPENDED}' && c.status != 'False'"
     cordoned = {age: or_default(f"variables.{age}.spec.unschedulable", "false") for age in ("old", "new")}
     return {
         "the operator can change only the labels, annotations, taints, cordon and providerID of a node": (
@@ -133,8 +134,8 @@ def _update_rules() -> dict[str, str]:
             f" && ({cordoned['old']} == {cordoned['new']} || {cordoned['old']}"
             f" && ('{names.ANNOTATION_CORDONED_BY}' in variables.oldAnnotations"
             f" || variables.oldTaints.exists(t, t.key == '{names.TAINT_TO_BE_DELETED}')))"
-            f" && {conditions['new']}"
-            f".all(c, c.type != '{SUSPENDED}' || c.status == 'False' || c in {conditions['old']})"
+            f" && ({conditions['new']} == {conditions['old']}"
+            f" || {conditions['old']}.exists(c, {is_suspended}) && !{conditions['new']}.exists(c, {is_suspended}))"
         ),
     }
 
