@@ -9,6 +9,7 @@ from homelab_api.names import DEFAULT_NAMESPACE, LABEL_MANAGER
 from homelab_autoscaler.install.policies.operator import CLUSTER_API_POLICY
 from homelab_autoscaler.install.policies.operator_jobs import JOBS_POLICY
 from homelab_autoscaler.install.policies.operator_nodes import NODES_POLICY
+from homelab_autoscaler.install.policies.wake_on_lan import pool_pod_policies
 from homelab_autoscaler.install.roles import (
     AGENT,
     AUTOSCALER,
@@ -100,6 +101,11 @@ SUBSTITUTIONS: dict[tuple[str, str], dict[str, Any]] = {
     ("ServiceAccount", f"{MANAGER}-job"): {"imagePullSecrets": Block(".Values.imagePullSecrets")},
     ("CustomResourceDefinition", "*"): {_RESOURCE_POLICY: InAction("if .Values.crds.keep", "keep")},
     ("Namespace", POOLS_NAMESPACE): {_RESOURCE_POLICY: "keep"},
+    **{
+        (kind, policy.name): {_RESOURCE_POLICY: InAction("if .Values.wakeOnLan.enabled", "keep")}
+        for kind in ("ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding")
+        for policy in pool_pod_policies()
+    },
     ("ValidatingAdmissionPolicyBinding", f"{MANAGER}-wake-image"): {"spec paramRef name": _include_quoted("fullname")},
     ("ValidatingAdmissionPolicy", JOBS_POLICY): {
         "spec variables 0 expression": _flag_values("--allowed-service-account"),

@@ -13,7 +13,8 @@ from installed.helm import CHART
 
 from homelab_api.names import LABEL_MANAGER
 from homelab_autoscaler.cli.commands.version import package_version
-from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE
+from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_objects
+from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE, InstallNamespaces
 
 pytestmark = pytest.mark.chart
 
@@ -161,7 +162,7 @@ def test_name_and_namespace_overrides_apply_to_all_objects(render):
         == "switch"
     )
     assert ("ValidatingWebhookConfiguration", None, MANAGER) in manifests
-    # No admission policy protects an extra namespace, so it stays restricted even with Wake-on-LAN.
+    # Wake-on-LAN is enabled only in pools.namespace, so an extra namespace stays restricted.
     assert (
         manifests["Namespace", None, "attic"]["metadata"]["labels"]["pod-security.kubernetes.io/enforce"]
         == "restricted"
@@ -191,9 +192,9 @@ def test_permissions_and_policies_follow_the_values(render):
 
 
 def test_admission_policies_for_privileged_namespace_survive_uninstall(render):
-    added = objects(*render("wakeOnLan.enabled=true")).items()
-    default = objects(*render())
-    policies = [body for key, body in added if "AdmissionPolicy" in key[0] and key not in default]
+    manifests = objects(*render("wakeOnLan.enabled=true"))
+    keys = [(body["kind"], None, body["metadata"]["name"]) for body in wake_on_lan_objects(InstallNamespaces())]
+    policies = [manifests[key] for key in keys]
     assert {body["metadata"].get("annotations", {}).get("helm.sh/resource-policy") for body in policies} == {"keep"}
 
 

@@ -7,6 +7,7 @@ from installed.cluster import MANAGER_USER, OPERATOR_NAMESPACE, RESTRICTED_SECUR
 from homelab_api import names
 from homelab_api.core import Job, Secret
 from homelab_autoscaler.install.roles import MANAGER, POOLS_NAMESPACE
+from homelab_autoscaler.power.request import COMMAND
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 from homelab_autoscaler.slot.job_identity import ENV_OPERATION, ENV_SLOT, identify_job
 
@@ -60,6 +61,24 @@ def test_editor_cannot_change_a_power_job_or_turn_a_job_into_one(cluster, editor
     editor.client.patch(Job, "own", POOLS_NAMESPACE, MergePatch({"metadata": {"labels": None}}))
     for name in ("real", "own"):
         editor.client.delete(Job, name, POOLS_NAMESPACE, propagation="Background")
+
+
+@pytest.mark.requirement("SEC-610")
+def test_editor_gains_nothing_while_wake_on_lan_is_being_enabled(cluster):
+    """Helm and kubectl change the namespace's labels before they create the policies of the component."""
+    namespace = "wake-enabling"
+    tenant = cluster.tenant(namespace).api
+    waiting = job("waiting")
+    spec = waiting["spec"]["template"]["spec"]
+    spec["hostNetwork"], spec["containers"][0]["command"] = True, list(COMMAND)
+    assert tenant.request("POST", f"/apis/batch/v1/namespaces/{namespace}/jobs", body=waiting).status == 403
+
+    labels = {names.LABEL_WAKE_ON_LAN: "true", "pod-security.kubernetes.io/enforce": "privileged"}
+    cluster.plane.client.patch(f"/api/v1/namespaces/{namespace}", {"metadata": {"labels": labels}})
+    cluster.wait_for_policies()
+    for field in ("hostPID", "hostNetwork"):
+        pod = {"metadata": {"name": "root"}, "spec": {"containers": spec["containers"], field: True}}
+        assert tenant.request("POST", f"/api/v1/namespaces/{namespace}/pods", body=pod).status == 403
 
 
 @pytest.mark.requirement("SEC-532")

@@ -14,6 +14,7 @@ from homelab_autoscaler.install.policies.operator_jobs import jobs_policy
 from homelab_autoscaler.install.policies.operator_nodes import nodes_policy
 from homelab_autoscaler.install.policies.slots import slot_annotations_policy
 from homelab_autoscaler.install.policies.users import user_policies
+from homelab_autoscaler.install.policies.wake_on_lan import pool_pod_policies
 
 if TYPE_CHECKING:
     from homelab_autoscaler.install.policies.builder import Policy
@@ -33,4 +34,5 @@ def default_policies(install: InstallNamespaces) -> list[Policy]:
         kubelet_nodes_policy(),
         mirror_pods_policy(install),
         *user_policies(install),
+        *pool_pod_policies(),
     ]

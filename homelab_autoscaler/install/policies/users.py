@@ -24,6 +24,7 @@ from homelab_autoscaler.install.policies.builder import (
     resource_rule,
 )
 from homelab_autoscaler.install.roles import MANAGER
+from homelab_autoscaler.power.request import COMMAND, PROBE_COMMAND
 from homelab_autoscaler.schedule.five_spot import FIVE_SPOT_LEASE
 from homelab_autoscaler.slot.job_identity import ENV_OPERATION, ENV_SLOT
 
@@ -193,7 +194,10 @@ def _schedule_reclaims_policy(conditions: dict[str, str]) -> Policy:
 
 
 def _jobs_policy(conditions: dict[str, str]) -> Policy:
-    """Return the policy for Jobs that `slot.job_identity` would take for the operator's."""
+    """Return the policy for Jobs that `slot.job_identity` would take for the operator's.
+
+    It also covers Jobs that imitate a Wake-on-LAN Job. Their pods could start while Wake-on-LAN is being enabled.
+    """
     slots = Node.resource
 
     def is_power_job(job: str) -> str:
@@ -201,7 +205,9 @@ def _jobs_policy(conditions: dict[str, str]) -> Policy:
         return (
             f"'{names.LABEL_NODE}' in {labels} || '{names.LABEL_JOB_TYPE}' in {labels} && "
             f"{or_default(f'{job}.metadata.ownerReferences', '[]')}.exists(owner, owner.kind == '{slots.kind}') || "
-            f"{or_default(f'{container}.env', '[]')}.exists(entry, entry.name in {[ENV_OPERATION, ENV_SLOT]})"
+            f"{or_default(f'{container}.env', '[]')}.exists(entry, entry.name in {[ENV_OPERATION, ENV_SLOT]}) || "
+            f"{or_default(f'{job}.spec.template.spec.hostNetwork', 'false')} && has({container}.command) && "
+            f"{container}.command in {[list(COMMAND), list(PROBE_COMMAND)]}"
         )
 
     return Policy(
@@ -214,7 +220,8 @@ def _jobs_policy(conditions: dict[str, str]) -> Policy:
                 # A slot author already decides what these Jobs run. The garbage collector passes this check too.
                 f"!variables.isPowerJob || {_may('patch', slots)}",
                 f"only the operator can create or change a power Job. To run your own Job, remove the label "
-                f"{names.LABEL_NODE}, the variables {ENV_OPERATION} and {ENV_SLOT}, and owners of the kind Node",
+                f"{names.LABEL_NODE}, the variables {ENV_OPERATION} and {ENV_SLOT}, and owners of the kind Node. "
+                "Do not run a power driver with hostNetwork",
             )
         ],
     )

@@ -82,11 +82,20 @@ def wake_on_lan_objects(install: InstallNamespaces, namespaces: Sequence[str] = 
         install: The installation's namespaces, which locate the operator.
         namespaces: The namespaces of the pools that use Wake-on-LAN.
     """
-    return [*policy_manifests(wake_on_lan_policies(install)), *map(_privileged_namespace, namespaces)]
+    policies = [*pool_pod_policies(), *wake_on_lan_policies(install)]
+    return [*policy_manifests(policies), *map(_privileged_namespace, namespaces)]
 
 
 def wake_on_lan_policies(install: InstallNamespaces) -> list[Policy]:
-    """Return the policies."""
+    """Return the policies that only an installation with Wake-on-LAN has."""
+    return [_wake_image_policy(install), _wake_jobs_policy(install)]
+
+
+def pool_pod_policies() -> list[Policy]:
+    """Return the policies that replace Pod Security in a labelled namespace.
+
+    Every installation has them, because Helm and kubectl make the namespace `privileged` before they create policies.
+    """
     connections = ("pods/attach", "pods/exec", "pods/portforward", "pods/proxy", "services/proxy")
     return [
         Policy(
@@ -100,8 +109,6 @@ def wake_on_lan_policies(install: InstallNamespaces) -> list[Policy]:
         ),
         _wake_pods_policy(),
         _wake_updates_policy(),
-        _wake_image_policy(install),
-        _wake_jobs_policy(install),
         Policy(
             name=CONNECTIONS_POLICY,
             namespace_label=names.LABEL_WAKE_ON_LAN,
