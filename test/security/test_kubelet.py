@@ -92,7 +92,7 @@ def test_kubelet_cannot_register_a_node_with_too_many_entries(cluster, field, li
         node.setdefault("metadata", {})["name"] = "newcomer"
         cluster.kubelet("newcomer").client.create_json(CoreNode, node, None, dry_run=True)
 
-    register(limit)
+    register(limit - 1)  # The API server adds a taint.
     with pytest.raises(DeniedError, match=f"{limit} {field}"):
         register(limit + 1)
 
