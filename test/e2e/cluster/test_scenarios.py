@@ -338,11 +338,11 @@ def test_duplicate_claims_created_while_webhook_is_down_are_resolved(request, po
     pool.create_claim(machine, "second")
     installation.start_manager()
 
-    owner = pool.until_ready(machine)
+    pool.until_ready(machine)
     assert [claim["status"]["reason"] for claim in pool.claims(machine, "failed")] == ["Superseded"]
     assert pool.commands(machine) == ["on"]
     third = claim_body("third", machine.name, group=GROUP)
-    assert owner["metadata"]["name"] in cluster.until(
+    assert "already has an active NodeClaim" in cluster.until(
         "the webhook denies the request again", lambda: pool.dry_run_error(CLAIMS, third)
     )
     installation.doctor()

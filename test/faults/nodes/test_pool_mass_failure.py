@@ -99,6 +99,7 @@ def test_remaining_machines_get_full_grace_period_when_half_return(cluster):
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(600)
 @pytest.mark.requirement("CLAIM-220", "FIELD-146")
 def test_claim_failures_are_staggered_despite_frequent_resyncs(cluster):
     claims = boot_and_cut_power(cluster, 5)

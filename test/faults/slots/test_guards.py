@@ -387,6 +387,7 @@ def check_protected_node(cluster, operation):
     trigger()
     cluster.run(3)
     assert created_jobs(cluster, operation) == []
+    assert "Protected" in {condition.type for condition in cluster.slot().status.conditions}
 
 
 def check_flapping(cluster, operation):

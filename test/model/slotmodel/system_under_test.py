@@ -235,7 +235,7 @@ class SystemUnderTest:
         patch.setattr(auto_return, "_RETURN_DELAYS", pauses)
         patch.setattr(Ejector, "_start_or_check_timeout", lambda ejector, uid: self.context.are_pods_late())
         manager = _Manager(self.context)
-        deps = setup.setup_controllers(manager, SETTINGS, ControllerOptions())
+        deps = setup.setup_controllers(manager, SETTINGS, ControllerOptions(namespace=NAMESPACE))
         self._slot = manager.reconcilers["slot"]
         self._claim = manager.reconcilers["claim"]
         self._schedule = manager.reconcilers["schedule"]
