@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 import structlog
@@ -22,6 +23,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
 from homelab_autoscaler.phase import observed_power
 from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime import ApiError, ControllerBuilder, Manager, MergePatch, Request, Result
+from homelab_autoscaler.runtime.cache import CacheNotStartedError
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 from homelab_autoscaler.slot.lock import read_lock
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
@@ -285,8 +287,10 @@ def setup(manager: Manager, deps: ControllerDependencies) -> None:
     def on_denial_change(key: DenialKey) -> None:
         # Every Group reports the denials that are unrelated to any slot.
         if key == GLOBAL_KEY:
-            for group in deps.groups.list():
-                controller.enqueue(Request(group.namespace, group.name))
+            # A request can be denied during startup. Every Group is reconciled once the cache has started.
+            with suppress(CacheNotStartedError):
+                for group in deps.groups.list():
+                    controller.enqueue(Request(group.namespace, group.name))
 
     deps.denials.on_change = on_denial_change
 

@@ -2,6 +2,8 @@
 
 import contextlib
 import ssl
+import subprocess
+import sys
 
 import pytest
 from aiohttp import web
@@ -37,6 +39,16 @@ def bearer(installed, account):
     installed.kubectl("create", "serviceaccount", account, "-n", OPERATOR_NAMESPACE)
     token = installed.kubectl("create", "token", account, "-n", OPERATOR_NAMESPACE).stdout.strip()
     return {"Authorization": f"Bearer {token}"}
+
+
+@pytest.mark.slow
+def test_operator_that_may_not_verify_tokens_exits_and_names_the_helm_value(inspected):
+    flags = ["--web-address=:0", "--grpc-address=", "--health-address=", "--metrics-address="]
+    kubeconfig = f"--kubeconfig={inspected.kubeconfig_of(MANAGER_USER)}"
+    command = [sys.executable, "-m", "homelab_autoscaler.cli", "manager", kubeconfig, *flags]
+    result = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_SECONDS, check=False)
+    assert result.returncode != 0
+    assert "webUI.enabled=true" in result.stderr.splitlines()[-1]
 
 
 @pytest.mark.requirement("SEC-210")
