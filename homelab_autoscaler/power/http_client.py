@@ -33,7 +33,7 @@ from homelab_autoscaler.power.replies import (
     describe_error,
     known_causes,
 )
-from homelab_autoscaler.power.tls import context_for_ca
+from homelab_autoscaler.power.tls import context_for_ca, tls_error
 
 if TYPE_CHECKING:
     import socket
@@ -272,10 +272,7 @@ class DeviceClient:
         try:
             return self._session.send(request.prepare(), timeout=(_CONNECT_TIMEOUT, _READ_TIMEOUT))
         except requests.exceptions.SSLError as error:
-            raise CredentialsError(
-                f"the certificate of {self._address} is not trusted "
-                f"({describe_error(_root_cause(error))}). Check caSecretName or certificateSha256"
-            ) from None
+            raise tls_error(self._address, _root_cause(error), "caSecretName or certificateSha256") from None
         except (OSError, ValueError, HTTPError) as error:
             cause = _root_cause(error)
             never_connected = isinstance(cause, NewConnectionError | ConnectTimeoutError)

@@ -11,8 +11,8 @@ import struct
 from contextlib import ExitStack, suppress
 from typing import Final
 
-from homelab_autoscaler.power.driver import SettingError
-from homelab_autoscaler.power.replies import MAX_REPLY_BYTES
+from homelab_autoscaler.power.driver import CredentialsError, SettingError
+from homelab_autoscaler.power.replies import MAX_REPLY_BYTES, describe_error
 
 _POLL_INTERVAL: Final = 0.005
 _BUFFER_SIZE: Final = 65536
@@ -34,6 +34,18 @@ def context_for_ca(ca_pem: str, secret_name: str) -> ssl.SSLContext:
     # Self-made CAs often lack the extensions that Python 3.13 and later require by default.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return context
+
+
+def tls_error(device: str, error: BaseException, trust_fields: str) -> CredentialsError:
+    """Describe a failed TLS handshake. `trust_fields` names the settings that decide which certificate is trusted."""
+    detail = describe_error(error)
+    # urllib3 wraps the errors of `ssl`, and has its own error for a wrong fingerprint.
+    cause = error if isinstance(error, ssl.SSLError) else error.__cause__ or error.__context__
+    if isinstance(cause, ssl.SSLError) and not isinstance(cause, ssl.SSLCertVerificationError):
+        return CredentialsError(
+            f"the TLS handshake with {device} failed ({detail}). Check that this port uses TLS 1.2 or later"
+        )
+    return CredentialsError(f"the certificate of {device} is not trusted ({detail}). Check {trust_fields}")
 
 
 class ConnectionLostError(Exception):

@@ -28,11 +28,12 @@ from homelab_autoscaler.power.driver import (
     DeviceState,
     Driver,
     DriverContext,
+    SettingError,
     UnconfirmedError,
 )
 from homelab_autoscaler.power.meter import parse_number
 from homelab_autoscaler.power.replies import decode_json, describe_error, json_field, json_text
-from homelab_autoscaler.power.tls import context_for_ca
+from homelab_autoscaler.power.tls import context_for_ca, tls_error
 
 if TYPE_CHECKING:
     from paho.mqtt.reasoncodes import ReasonCode
@@ -44,6 +45,7 @@ _MAX_STATE_AGE: Final = 60.0
 """Seconds for which the last message is trusted if the plug has no query topic."""
 _MAX_PACKET_BYTES: Final = 64 * 1024
 """A broker can ignore this, and paho has no limit of its own. The Job's watchdog then bounds the memory."""
+_UNSUPPORTED_PROTOCOL_VERSION: Final = 0x84
 _STATE_VALUES: Final = {
     "on": DeviceState.ON,
     "true": DeviceState.ON,
@@ -157,7 +159,7 @@ class MqttDriver(Driver):
         try:
             self._client.connect(host, port, properties=properties)
         except ssl.SSLError as error:
-            raise CredentialsError(f"the certificate of {host} is not trusted. Check caSecretName") from error
+            raise tls_error(host, error, "caSecretName") from error
         except OSError as error:
             raise ConnectError(
                 f"cannot connect to {host}:{port} ({describe_error(error)}). Check broker and the network"
@@ -170,6 +172,8 @@ class MqttDriver(Driver):
         if self._connect_result.is_failure:
             reason = self._connect_result
             self.close()
+            if reason.value == _UNSUPPORTED_PROTOCOL_VERSION:
+                raise SettingError(f"the broker at {host} does not support MQTT 5. Update the broker")
             raise CredentialsError(
                 f"the broker at {host} denied access ({reason}). Check the Secret and the broker's ACL"
             )

@@ -88,7 +88,7 @@ class RedfishDriver(Driver):
             except BusyError:
                 raise  # A CommandRejectedError too, but the caller retries it.
             except CommandRejectedError as error:
-                raise SettingError(f"no Redfish service was found ({error}). Check address") from error
+                raise SettingError(f"no Redfish service was found at address: {error}") from error
             paths += filter(None, (json_text(entry, "@odata.id") for entry in json_list(collection, "Members")))
             page_path = json_text(collection, "Members@odata.nextLink")
             if not page_path:

@@ -145,7 +145,12 @@ class SshDriver(Driver):
                 preferred_auth="publickey",
                 connect_timeout=_LOGIN_TIMEOUT,
             )
-        except (asyncssh.HostKeyNotVerifiable, asyncssh.KeyExchangeFailed) as error:
+        except asyncssh.KeyExchangeFailed as error:
+            raise CredentialsError(
+                f"{self._address} offers only outdated algorithms, or no host key of the type in hostKey. Update its "
+                f"SSH server, or compare hostKey with `homelab-autoscaler power hostkey {self._settings.host}`"
+            ) from error
+        except asyncssh.HostKeyNotVerifiable as error:
             raise CredentialsError(
                 f"the host key of {self._address} does not match hostKey. If the machine was reinstalled, get the new "
                 f"key with `homelab-autoscaler power hostkey {self._settings.host}`"

@@ -4,6 +4,7 @@ import contextlib
 import socket
 import socketserver
 
+import asyncssh
 import pytest
 from devices.http import PASSWORD
 from devices.scripted import ScriptedServer, ipmi_bmc, serving
@@ -173,6 +174,27 @@ def test_proxy_from_the_environment_is_ignored(run, monkeypatch):
     assert proxy.logins == []
 
 
+def test_port_without_tls_is_not_reported_as_an_untrusted_certificate(run):
+    def respond_in_plain_text(connection, _client):
+        connection.recv(65536)
+        connection.sendall(b"HTTP/1.1 400 Bad Request\r\n\r\n")
+
+    with serving(socketserver.TCPServer, respond_in_plain_text) as port:
+        result = run("redfish", {"address": f"https://127.0.0.1:{port}"}, "read")
+    assert_result(result, "CredentialsError: Check that this port uses TLS")
+
+
+def test_ssh_server_without_a_common_algorithm_is_not_reported_as_another_host_key(runner, tmp_path, monkeypatch):
+    async def fail(*_, **__):
+        raise asyncssh.KeyExchangeFailed(PASSWORD)
+
+    with SshMachine(tmp_path) as host:
+        monkeypatch.setattr(asyncssh, "connect", fail)
+        assert runner.switch(host, Action.OFF) is ExitCode.CREDENTIALS
+    assert "only outdated algorithms" in runner.messages[-1]
+    assert PASSWORD not in runner.messages[-1]
+
+
 def snmp_agent(values, written, error=0):
     """Each response follows an invalid datagram and a response to another request. The driver must ignore both."""
 
@@ -270,7 +292,9 @@ def mqtt_broker(states, commands, *, rejects="", unasked=False):
         with contextlib.suppress(OSError), connection.makefile("rb") as stream:
             while header := stream.read(2):
                 kind, body = header[0], stream.read(header[1])
-                if kind == 0x10:  # CONNECT
+                if rejects == "version":
+                    send(0x20, b"\0\1")  # The response of an MQTT 3 broker.
+                elif kind == 0x10:  # CONNECT
                     send(0x20, b"\0" + (reason("connect") if PASSWORD.encode() in body else b"\x86") + b"\0")
                 elif kind == 0x82:  # SUBSCRIBE
                     send(0x31, b"\0\3out\0" + b'{"state": "ON"}')
@@ -305,6 +329,7 @@ def test_mqtt_state_comes_from_live_messages_and_not_from_retained_ones(run, set
     [
         ("", [None, None], ["ON", "OFF"]),
         ("connect", "CredentialsError: 127.0.0.1 denied access (Not authorized)", []),
+        ("version", "SettingError: does not support MQTT 5", []),
         ("subscribe", "CredentialsError: denied access (Not authorized)", []),
         ("publish", "CommandRejectedError: rejected the command", ["ON"]),
     ],
