@@ -263,8 +263,8 @@ class ProviderServer:
             if count:
                 self._metrics.add_rejected_connections(count)
                 log.warning(
-                    "rejected gRPC connections. If they are from Cluster Autoscaler, set cert, key and cacert in its "
-                    "cloud-config to the files of the client Secret",
+                    "rejected gRPC connections. If they are from Cluster Autoscaler, give it the client certificate: "
+                    "set cert, key and cacert in its cloud-config to the files of the client Secret",
                     connections=count,
                     last_reason=reason,
                 )
