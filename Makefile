@@ -152,7 +152,7 @@ test-slow: $(TEST_ENV) ## Run the tests that are too slow for the short suite
 	@$(SUITE)=slow $(ARGS)
 
 .PHONY: test-exhaustive
-test-exhaustive: $(TEST_ENV) ## Run the remaining cases of the large test matrices
+test-exhaustive: $(TEST_ENV) ## Run the slowest tests and the remaining cases of the large test matrices
 	@$(SUITE)=exhaustive $(ARGS)
 
 .PHONY: test-cluster

@@ -106,6 +106,7 @@ def test_claim_for_missing_slot_fails_and_can_be_deleted(lab, wait_until):
     lab.kubectl("delete", "nodeclaim", "lost", "--timeout=30s")
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("startup", "reason"),
     [

@@ -131,6 +131,7 @@ def test_reclaim_lists_pods_and_deletes_them_only_after_confirmation(lab):
     lab.assert_healthy()
 
 
+@pytest.mark.matrix
 @pytest.mark.usefixtures("installed_scripts")
 @pytest.mark.parametrize(
     ("line", "expected"),

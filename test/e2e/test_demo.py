@@ -82,6 +82,7 @@ def test_default_demo_powers_each_used_machine_on_and_off_once(tmp_path):
     ]
 
 
+@pytest.mark.exhaustive
 def test_schedule_demo_powers_workstation_on_and_off_once(tmp_path):
     done = run("--schedule", "--data-dir", str(tmp_path / "demo"))
 
@@ -154,6 +155,7 @@ def has_process_events():
     return True
 
 
+@pytest.mark.exhaustive
 def test_ten_operator_crashes_do_not_change_power_commands(tmp_path):
     done = run("--kills", "10", "--data-dir", str(tmp_path / "demo"))
 

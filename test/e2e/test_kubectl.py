@@ -145,7 +145,7 @@ def test_samples_can_be_applied_and_deleted(lab, samples, wait_until):
     lab.kubectl("delete", "namespace", "samples", "--timeout=60s")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_operator_restart_during_startup_repeats_no_command(lab, wait_until):
     before = len(lab.commands("rack-1"))
     lab.cli("claim", "rack-1")

@@ -40,6 +40,7 @@ def test_power_status_queries_device_without_changing_power(bare_sandbox, wait_u
     lab.assert_healthy()
 
 
+@pytest.mark.exhaustive
 def test_concurrent_commands_share_one_probe(bare_sandbox, wait_until):
     lab = bare_sandbox
     lab.declare_pool(machines=1)
@@ -59,6 +60,7 @@ def test_concurrent_commands_share_one_probe(bare_sandbox, wait_until):
     assert [output.splitlines()[1].split()[:3] for output in outputs] == [["rack-1", "off", "PASS"]] * 2
 
 
+@pytest.mark.exhaustive
 def test_missing_secret_is_reported_before_any_power_operation(bare_sandbox):
     lab = bare_sandbox
     lab.declare_pool(machines=2)
@@ -77,6 +79,7 @@ def test_missing_secret_is_reported_before_any_power_operation(bare_sandbox):
     assert lab.get("nodeclaims") == []
 
 
+@pytest.mark.exhaustive
 def test_power_test_cleans_up_on_sigterm(bare_sandbox):
     lab = bare_sandbox
     lab.declare_pool(machines=1)

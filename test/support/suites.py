@@ -20,6 +20,7 @@ def pytest_addoption(parser):
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "slow: too slow for the short suite that `make test` runs")
+    config.addinivalue_line("markers", "exhaustive: too slow for CI, so only the exhaustive suite runs it")
     config.addinivalue_line(
         "markers", "matrix(short=1): many costly cases of one test, of which the short suite runs only `short`"
     )
@@ -35,7 +36,9 @@ def pytest_collection_modifyitems(config, items):
 def _assign_suites(items: list[pytest.Function]) -> Iterator[tuple[pytest.Function, str]]:
     matrices = defaultdict(list)
     for item in items:
-        if item.get_closest_marker("matrix"):
+        if item.get_closest_marker("exhaustive"):
+            yield item, "exhaustive"
+        elif item.get_closest_marker("matrix"):
             matrices[item.function].append(item)
         else:
             yield item, "slow" if item.get_closest_marker("slow") else "short"

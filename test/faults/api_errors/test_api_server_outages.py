@@ -172,7 +172,7 @@ def test_duplicate_and_reordered_watch_events_do_not_change_result(cluster, seed
     assert cluster.slot().status.activations_total == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-4")
 def test_timeouts_are_kept_when_operator_restarts_every_twenty_seconds(cluster):
     cluster.apply_group(drain={"timeout": "10m"})

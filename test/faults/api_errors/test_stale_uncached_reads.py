@@ -14,6 +14,7 @@ OPERATOR = "system:serviceaccount:homelab:*"
 RESOURCES = ["nodeclaims", "jobs", "infra.homecluster.dev/nodes", "/nodes", "*"]
 
 
+@pytest.mark.matrix
 @pytest.mark.requirement("FAULT-9")
 @pytest.mark.parametrize("resource", RESOURCES)
 @pytest.mark.parametrize("revisions_behind", [2, 12])
@@ -51,6 +52,7 @@ def was_startup_unsuspended(cluster):
     return any(write.name.endswith("-startup") for write in changed)
 
 
+@pytest.mark.matrix
 @pytest.mark.requirement("FAULT-9")
 @pytest.mark.parametrize("moment", ["its boot begins", "its power-on was sent"])
 @pytest.mark.parametrize("revisions_behind", [2, 12])

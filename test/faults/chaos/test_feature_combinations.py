@@ -49,7 +49,7 @@ def skip_adoption_in_freeze(monkeypatch):
     replace_shutdown_guard(monkeypatch, guards.frozen, guard)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-136")
 @pytest.mark.parametrize(
     ("mutate", "guarantee", "seeds"),

@@ -110,7 +110,7 @@ def test_detects_suspended_job_ignored_after_crash(monkeypatch):
     assert problems_with_mutation(monkeypatch, mutate, FaultPlan(Fault.KILL_AFTER, JOB_CREATED))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-142")
 def test_detects_nondeterministic_job_name(monkeypatch):
     numbers = itertools.count()

@@ -218,7 +218,7 @@ def run_expiry_with_crash(at, *, after):
         return writes
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-91")
 def test_expiry_completes_after_crash_at_any_write():
     writes = run_expiry_with_crash(0, after=False)

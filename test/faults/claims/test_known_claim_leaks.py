@@ -14,7 +14,7 @@ from homelab_autoscaler.runtime import MergePatch
 from kube_sandbox.apimachinery import resources
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-139", "FIELD-40")
 def test_stuck_claim_deletion_reports_reason_and_backs_off(cluster):
     cluster.add_machine()

@@ -105,7 +105,7 @@ def test_denied_job_pod_is_reported_and_operation_ends_in_time(cluster, when):
     )
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-78")
 @pytest.mark.parametrize("when", ["boot", "shutdown"])
 def test_image_pull_failure_ends_operation_in_time(cluster, when):

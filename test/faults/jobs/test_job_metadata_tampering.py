@@ -64,6 +64,7 @@ def test_claim_becomes_ready_when_startup_job_is_modified(cluster, rewrite, rest
     assert cluster.commands() == ["on"]
 
 
+@pytest.mark.matrix
 @pytest.mark.requirement("FIELD-117")
 @pytest.mark.parametrize("rewrite", REWRITES)
 def test_modified_shutdown_job_is_not_duplicated(cluster, rewrite, restarted):

@@ -123,7 +123,7 @@ def test_pod_on_unreachable_node_counts_as_possibly_run(cluster):
     assert job_commands(cluster) == ["off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FIELD-169")
 def test_shutdown_job_that_never_ran_leaves_power_unknown(cluster):
     """The heartbeat has stopped, but a shutdown Job that never ran cannot confirm the power-off."""

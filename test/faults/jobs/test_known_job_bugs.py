@@ -75,7 +75,7 @@ def test_job_pod_lost_after_sending_command_is_not_replaced(cluster, command):
     assert cluster.commands()[-1] == "on", "the earlier shutdown must not power it off again"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-217", "FAULT-74", "FIELD-112")
 def test_shutdown_job_never_runs_on_pool_node_even_without_alternative(cluster):
     cluster.add_machine()

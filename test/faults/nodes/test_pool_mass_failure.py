@@ -98,7 +98,7 @@ def test_remaining_machines_get_full_grace_period_when_half_return(cluster):
     assert slots_with_machine_gone(cluster, claims) == ["m5"], "only the machine that stayed off loses its claim"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.timeout(600)
 @pytest.mark.requirement("CLAIM-220", "FIELD-146")
 def test_claim_failures_are_staggered_despite_frequent_resyncs(cluster):

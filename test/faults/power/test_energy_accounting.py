@@ -143,6 +143,7 @@ def _lose_reply():
     raise TransportError("the reply was lost")
 
 
+@pytest.mark.matrix
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "fault",

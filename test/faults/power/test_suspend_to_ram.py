@@ -137,6 +137,7 @@ def test_slow_suspend_does_not_trigger_second_shutdown_job(suspend_cluster, stop
     wait_ready_and_assert_awake(cluster, cluster.create_claim())
 
 
+@pytest.mark.matrix
 @pytest.mark.slow
 @pytest.mark.requirement("STATE-120")
 @pytest.mark.parametrize("delay", [1, 15, 39, 60, 110, 130, 400])

@@ -89,7 +89,7 @@ def test_leader_change_during_shutdown_causes_one_power_off(machine_harness, ste
     assert machine_harness.commands == ["on", "off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-108", "FAULT-34", "FIELD-85")
 def test_operators_with_separate_leases_send_no_duplicate_commands(make_machine_harness, settings_with):
     """With two installations, only locks, deterministic names and uncached checks prevent duplicates."""

@@ -136,7 +136,7 @@ def test_unreachable_machine_gets_one_shutdown_job_before_claim_is_removed(clust
     assert cluster.increase_size(), "the slot is free"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_unresponsive_machine_uses_all_attempts_when_shutdown_jobs_never_start(cluster):
     cluster.add_machine()
     claim = cluster.claim_and_wait_until_ready()

@@ -190,7 +190,7 @@ class CrashInjector:
             self._cluster.restart()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("CLAIM-65", "STATE-11", "FAULT-2", "FIELD-78")
 def test_operator_recovers_from_crash_after_any_write(cluster):
     crashes = at = 0

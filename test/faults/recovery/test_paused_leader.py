@@ -73,6 +73,7 @@ def lease_transitions(harness):
     return harness.pool.client.get(Lease, LEASE_NAME, harness.pool.namespace).spec.lease_transitions or 0
 
 
+@pytest.mark.matrix
 @pytest.mark.requirement("SCHEDULE-37", "FAULT-32")
 @pytest.mark.parametrize(
     "last_request",

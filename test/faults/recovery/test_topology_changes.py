@@ -203,7 +203,7 @@ def cordon_host(cluster, unschedulable):
     cluster.client.patch(CoreNode, "host", None, MergePatch({"spec": {"unschedulable": unschedulable}}))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_power_jobs_wait_while_only_host_is_cordoned_and_run_afterwards(cluster):
     cluster.add_machine()
     stopping_claim = cluster.claim_and_wait_until_ready()

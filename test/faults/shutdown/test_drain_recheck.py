@@ -124,7 +124,7 @@ def test_unclaimed_machine_is_drained_again_and_counts_one_attempt(cluster):
     assert cluster.commands() == ["off"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_long_drain_of_unclaimed_machine_counts_one_attempt(cluster):
     cluster.apply_group(drain={"timeout": "17m", "onTimeout": "Force"})
     cluster.add_machine(on=True)

@@ -162,7 +162,7 @@ def test_claim_deleted_and_recreated_within_a_second_ends_ready(cluster, gap_sec
     assert cluster.target_size() == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("FAULT-31")
 def test_rapid_claim_churn_across_pool_ends_with_all_machines_ready(cluster):
     """Each of ten slots gets five claims per minute, and each claim replaces the previous one."""

@@ -230,7 +230,7 @@ class TestShutdownBlockedByLock:
         assert cluster.commands() == ["on", "off"]
         assert locked_condition(cluster) is None
 
-    @pytest.mark.slow
+    @pytest.mark.exhaustive
     def test_drain_resumes_when_foreign_lock_expires(self, cluster):
         cluster.apply_group(drain={"timeout": "20m", "onTimeout": "Force"})
         cluster.add_machine()

@@ -37,6 +37,7 @@ class GitOpsTool:
             waited += every
 
 
+@pytest.mark.matrix
 @pytest.mark.slow
 @pytest.mark.requirement("FIELD-120", "FIELD-124")
 @pytest.mark.parametrize("every", [1, 30])

@@ -74,7 +74,7 @@ def test_slow_machine_boots_within_max_node_provision_time(cluster):
     assert cluster.commands() == ["on"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.requirement("STATE-126", "FIELD-36")
 def test_machines_that_never_become_ready_do_not_accumulate_powered_on(cluster):
     taint = {"key": "node.cilium.io/agent-not-ready", "effect": "NoExecute"}

@@ -184,6 +184,7 @@ def test_later_runs_extend_and_apply_the_file_but_overwrite_nothing(lab):
     assert set(lab.slots_in_file()) == lab.names(Node) == {first, second}
 
 
+@pytest.mark.matrix
 @pytest.mark.parametrize(
     ("flags", "message"),
     [

@@ -11,6 +11,10 @@ def test_plain(): ...
 @pytest.mark.slow
 def test_slow(): ...
 
+@pytest.mark.slow
+@pytest.mark.exhaustive
+def test_exhaustive(): ...
+
 @pytest.mark.matrix(short=2)
 @pytest.mark.parametrize("case", range(80))
 def test_matrix(case): ...
@@ -32,9 +36,9 @@ def test_each_case_is_in_exactly_one_suite(run_pytest):
     assert [Counter(name for name, _ in cases) for cases in suites] == [
         {"test_plain": 1, "test_matrix": 2},
         {"test_slow": 1, "test_matrix": 3, "test_slow_matrix": 1},
-        {"test_matrix": 75, "test_slow_matrix": 3},
+        {"test_exhaustive": 1, "test_matrix": 75, "test_slow_matrix": 3},
     ]
-    assert len(set().union(*suites)) == 86
+    assert len(set().union(*suites)) == 87
 
 
 def test_matrix_sample_stays_the_same_when_the_test_is_renamed(run_pytest):
