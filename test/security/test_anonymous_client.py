@@ -85,8 +85,18 @@ def taken_node(cluster, pool):
     return f"node-{cluster.add_machine(pool, 'taken')}"
 
 
+@pytest.fixture(scope="session")
+def _long_webhook_timeout(cluster):
+    """On a busy machine, the API server can need more than the usual timeout just to send an 18 MB review."""
+    path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/homelab-autoscaler"
+    webhooks = [
+        {"name": webhook["name"], "timeoutSeconds": 30} for webhook in cluster.plane.client.get(path)["webhooks"]
+    ]
+    cluster.plane.client.patch(path, {"webhooks": webhooks}, "application/strategic-merge-patch+json")
+
+
 @pytest.mark.requirement("SEC-201")
-@pytest.mark.usefixtures("operator")
+@pytest.mark.usefixtures("_long_webhook_timeout", "operator")
 @pytest.mark.matrix
 @pytest.mark.parametrize(
     "fields",

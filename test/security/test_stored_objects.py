@@ -150,7 +150,7 @@ def test_unreadable_claim_is_reported_once_and_can_be_deleted(cluster, pool):
 def test_machine_stays_on_while_its_node_is_unreadable(cluster, pool):
     slot, node, claim = boot(cluster, pool, "labelled")
     kubelet, path = cluster.kubelet(node).api, f"/api/v1/nodes/{node}"
-    keys = [f"{'a' * 60}.{'b' * 60}.example/{number}" for number in range(3000)]
+    keys = [f"{'.'.join(['a' * 60] * 4)}/{number}" for number in range(1900)]
     kubelet.patch(path, {"metadata": {"labels": dict.fromkeys(keys, "")}})
     pool.until("the node is reported", lambda: unreadable_events(cluster, "default", node))
 
