@@ -40,7 +40,7 @@ _SOON: Final = timedelta(seconds=5)
 class DryRunPredictsRealRun(Monitor):
     """A real operator does what a dry run announced in the same state, and does nothing that it did not announce.
 
-    The comparison ends when another client changes an input. It is skipped if a claim is past its deadline, because a
+    The comparison ends when another client changes an input. It is skipped if a claim has timed out, because a
     dry run gives that claim more time and predicts the real run that follows.
     """
 
@@ -60,7 +60,7 @@ class DryRunPredictsRealRun(Monitor):
             for slot, action in _actions(entry, state):
                 self._actions[slot].append((entry.at, action))
             self._draining.update(item for item in recent if _is_draining(node_of(item.slot, state)))
-        if _misses_deadline(entry) or (_changes_input(entry) and not by_operator):
+        if _times_out(entry) or (_changes_input(entry) and not by_operator):
             for item in recent:
                 self._disturbed_after.setdefault(item, entry.at - item.at)
         return iter(())
@@ -111,9 +111,10 @@ def _changes_input(entry: ObjectChange) -> bool:
     return before != after
 
 
-def _misses_deadline(entry: ObjectChange) -> bool:
+def _times_out(entry: ObjectChange) -> bool:
     was_starting = entry.kind == "claim" and entry.before is not None and is_starting(entry.before)
-    return was_starting and ((entry.after or {}).get("status") or {}).get("reason") == "DeadlineExceeded"
+    reason = ((entry.after or {}).get("status") or {}).get("reason")
+    return was_starting and reason in {"DeadlineExceeded", "ReadinessGateTimeout"}
 
 
 def _is_draining(node: JsonObject | None) -> bool:
