@@ -372,9 +372,9 @@ def test_valid_kubernetes_labels_annotations_and_taints_are_accepted():
     assert validate_spec(with_labels(**{"node-role.kubernetes.io/x": "", "example.com/rack_1": "2_3"})) == []
     assert validate_spec(spec(machineTemplate={"annotations": {"Example.com/x": "any text\n"}})) == []
     assert validate_spec(spec(killIfCommands=["java", "comm:steam", "argv:--fullscreen", "comm:123456789012345"])) == []
-    assert [fault.field for fault in validate_spec(with_labels(**{key: "1"}))] == [
-        f"spec.machineTemplate.labels[{key}]"
-    ]
+    (fault,) = validate_spec(with_labels(**{key: "1"}))
+    assert fault.value == key
+    assert fault.field.startswith("spec.machineTemplate.labels[rack_1.example.com/")
 
 
 def test_disabled_schedule_may_be_empty():
