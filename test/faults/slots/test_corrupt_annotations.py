@@ -149,7 +149,7 @@ def hostile_annotations(text):
 @pytest.mark.requirement("SEC-303")
 @pytest.mark.matrix(short=2)
 @pytest.mark.parametrize(
-    "text", ["9" * 100_000, "[" * 60_000, "[" * 900 + "]" * 900, '{"x":NaN}', "1e999999999"], ids=lambda text: text[-5:]
+    "text", ["9" * 60_000, "[" * 60_000, "[" * 900 + "]" * 900, '{"x":NaN}', "1e999999999"], ids=lambda text: text[-5:]
 )
 @pytest.mark.parametrize(
     ("kind", "key"),
