@@ -445,7 +445,8 @@ class SlotSnapshot:
         counted_on_slot = record.counted_job == record.job_name
         counted_on_claim = any(claim.status.shutdown_job_name == record.job_name for claim in self.claims)
         claim_is_gone = bool(record.claim_uid) and all(claim.uid != record.claim_uid for claim in self.claims)
-        return record.job_name if counted_on_slot or counted_on_claim or claim_is_gone else ""
+        may_have_existed = claim_is_gone and not self.is_recorded_as_owners  # No Job follows a drain for an owner.
+        return record.job_name if counted_on_slot or counted_on_claim or may_have_existed else ""
 
     @cached_property
     def unrecorded_shutdown_job(self) -> Job | None:

@@ -434,3 +434,16 @@ def test_owners_next_power_cycle_belongs_to_operator(cluster):
     cluster.until("the reclaim has ended", lambda: cluster.get(NodeReclaim, "m") is None, step=5)
     cluster.delete_claim(cluster.claim_and_wait_until_ready(call=Call.INCREASE_SIZE))
     cluster.until("off", lambda: cluster.power() == "off", within=60)
+
+
+def test_claim_that_disappears_during_the_drain_for_an_owner_leaves_no_lost_job(cluster):
+    claim = open_window_on_owners_machine(cluster)
+    cluster.create_pod("db")
+    cluster.create_pdb("db", {"app": "db"})
+    scale_down(cluster, claim)
+    close_window(cluster, claim)
+    cluster.run(10)
+    remove_finalizers(cluster, claim)
+    cluster.run(10)
+    assert "JobDeleted" not in cluster.reasons()
+    assert job_commands(cluster) == []
