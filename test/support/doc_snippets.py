@@ -1,17 +1,26 @@
 """Extracts code blocks from the documentation so that tests can apply or run them."""
 
 import re
+import textwrap
 from pathlib import Path
 
 import yaml
 
 DOCS = Path(__file__).parents[2] / "docs"
-_BLOCK = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
+_BLOCK = re.compile(r"^( *)```(\w*)\n(.*?)^\1```", re.MULTILINE | re.DOTALL)
 
 
-def code_blocks(page, *languages):
-    """Return a page's code blocks in the given languages. Use "" for blocks without a language."""
-    return [text for language, text in _BLOCK.findall((DOCS / page).read_text("utf-8")) if language in languages]
+def code_blocks(page, *languages, nested=False):
+    """Return a page's code blocks in the given languages. Use "" for blocks without a language.
+
+    Blocks inside list items are included only if `nested` is true.
+    """
+    blocks = _BLOCK.findall((DOCS / page).read_text("utf-8"))
+    return [
+        textwrap.dedent(text) if indent else text
+        for indent, language, text in blocks
+        if language in languages and (nested or not indent)
+    ]
 
 
 def documented_commands(page, program):

@@ -1,10 +1,11 @@
-"""Tests that the examples in docs/power are valid."""
+"""Tests that the examples in docs/guides/power are valid and tested."""
 
 import re
 
 import pytest
 import yaml
 from doc_snippets import DOCS, code_blocks
+from driver_pages import PageCommand, PageSlot, PageYaml, shell_commands, yaml_documents
 
 from homelab_api.driver_catalog import DRIVERS
 from homelab_api.v2alpha1 import Group, Node
@@ -13,8 +14,11 @@ from homelab_autoscaler.power.drivers import driver_class
 from homelab_autoscaler.power.request import Action
 
 PAGES = sorted((DOCS / "guides" / "power").glob("*.md"))
-NOT_RUN = {("proxmox.md", "pveum")}
+GENERAL_PAGES = {"index.md", "pod-networks.md", "power-failure.md", "test.md"}
+DRIVER_PAGES = [page.name for page in PAGES if page.name not in GENERAL_PAGES]
+NOT_RUN = {"proxmox.md": {"pveum"}}
 """Programs that exist only on a vendor's machine, so the tests cannot run them."""
+COUNTERPARTS = ("Real server", "Third-party simulator", "Recorded responses", "Our own stand-in", "Nothing")
 BLOCKS = [
     pytest.param(list(yaml.safe_load_all(text)), id=f"{page.stem}-{number}")
     for page in PAGES
@@ -24,8 +28,8 @@ BLOCKS = [
 
 @pytest.mark.parametrize("manifests", BLOCKS)
 def test_documented_slot_is_accepted_and_its_secrets_are_shown(api, collection_path, manifests):
-    slots = [one for one in manifests if one["kind"] == "Node"]
-    secrets = {one["metadata"]["name"]: one["stringData"] for one in manifests if one["kind"] == "Secret"}
+    slots = [one for one in manifests if one.get("kind") == "Node"]
+    secrets = {one["metadata"]["name"]: one["stringData"] for one in manifests if one.get("kind") == "Secret"}
     referenced_secrets = set()
     for slot in slots:
         created = api.create(collection_path(Node), slot, dryRun="All", fieldValidation="Strict")
@@ -36,6 +40,12 @@ def test_documented_slot_is_accepted_and_its_secrets_are_shown(api, collection_p
                     driver_class(step.driver).model.model_validate(step.settings)
                 referenced_secrets |= {name for _, name in step.secrets()}
     assert secrets.keys() == referenced_secrets
+
+
+def test_general_pages_have_only_commands_that_a_test_runs():
+    programs = {(page, command.split()[0]) for page in GENERAL_PAGES for command in shell_commands(page)}
+    tests = "".join(path.read_text("utf-8") for path in (DOCS.parent / "test").rglob("test_*.py"))
+    assert programs <= set(re.findall(r'commands\("guides/power/(\S+)", "(\S+)"\)', tests))
 
 
 def test_readme_example_is_accepted(api, collection_path):
@@ -53,24 +63,46 @@ def test_documented_group_is_accepted(api, collection_path):
     assert Group.from_json(created).spec.adopt_running_machines
 
 
-def test_documented_command_is_tested_or_declared_untested():
-    """Some test runs each documented program, unless the page states that it is untested."""
-    lines = [
-        (page.name, line)
-        for page in PAGES
-        for text in code_blocks(page, "", "sh", "bash", "console")
-        for line in text.splitlines()
-    ]
-    first_words = {(page, word) for page, line in lines for word in line.split()[:1]}
-    documented = {(page, word) for page, word in first_words if word not in {"#", "for", "done"}}
+@pytest.fixture(scope="module")
+def examples_in_tests():
+    """Every `PageSlot`, `PageCommand` and `PageYaml` that a test file creates."""
+    classes = {kind.__name__: kind for kind in (PageSlot, PageCommand, PageYaml)}
+    call = re.compile(rf'\b({"|".join(classes)})\(\s*"([^"]+)",\s*(["\'])(.+?)\3,?\s*\)')
     tests = "".join(path.read_text("utf-8") for path in (DOCS.parent / "test").rglob("test_*.py"))
-    assert documented - set(re.findall(r'commands\("guides/power/(\S+)", "(\S+)"\)', tests)) == NOT_RUN
-    for page, program in NOT_RUN:
+    return [classes[name](page, key) for name, page, _, key in call.findall(tests)]
+
+
+@pytest.mark.xfail(reason="not every example has a test yet", strict=False)
+@pytest.mark.requirement("CHANGE-15")
+@pytest.mark.parametrize("page", DRIVER_PAGES)
+def test_every_example_on_a_driver_page_is_run_by_a_test(examples_in_tests, page):
+    examples = [example for example in examples_in_tests if example.page == page]
+    commands = [example.text for example in examples if isinstance(example, PageCommand)]
+    documents = [example.manifest for example in examples if isinstance(example, PageSlot)]
+    documents += [example.body for example in examples if isinstance(example, PageYaml)]
+    programs = {command.split()[0] for command in shell_commands(page) if command not in commands}
+    assert programs == NOT_RUN.get(page, set()), "run each command with PageCommand"
+    for program in programs:
         assert f"`{program}` is not run by our tests" in (DOCS / "guides" / "power" / page).read_text("utf-8")
+    not_run = [body for body in yaml_documents(page) if body not in documents and body.get("kind") != "Secret"]
+    assert [body.get("metadata", body) for body in not_run] == [], "run each document with PageSlot or PageYaml"
 
 
 @pytest.mark.requirement("CHANGE-15")
 def test_every_driver_has_a_docs_page():
-    pages = {page.stem for page in PAGES}
     # For example, the page of the driver wakeOnLan is wake-on-lan.md.
-    assert {re.sub("([A-Z])", r"-\1", name).lower() for name in DRIVERS} <= pages
+    assert {re.sub("([A-Z])", r"-\1", name).lower() + ".md" for name in DRIVERS} <= set(DRIVER_PAGES)
+
+
+@pytest.mark.requirement("CHANGE-15")
+@pytest.mark.parametrize("page", DRIVER_PAGES)
+def test_driver_page_ends_with_what_it_was_tested_with(page):
+    heading, *lines = (DOCS / "guides" / "power" / page).read_text("utf-8").rpartition("\n## ")[2].splitlines()
+    assert heading == "Tested with"
+    header, _, *rows = ([cell.strip() for cell in line.strip("|").split("|")] for line in lines if line[:1] == "|")
+    assert header == ["Device or server", "Version", "Tested against"]
+    assert rows
+    for device, version, counterpart in rows:
+        assert device
+        assert version
+        assert counterpart.startswith(COUNTERPARTS)

@@ -43,13 +43,24 @@ class JobRunner:
 
     def context(self, secrets):
         """Return a driver context with the given values in the Secret `device`."""
-        folder = self._folder / "device"
+        return DriverContext([self._mount("device", secrets)], self.clock, "on-rack-1")
+
+    def _mount(self, name, secrets):
+        folder = self._folder / name
         folder.mkdir(exist_ok=True)
         for key, value in secrets.items():
             (folder / key).write_text(f"{value}\n")
         names = {"username", "ca.crt", "tls.crt", "tokenId"}
         self.secrets |= {line for key, value in secrets.items() if key not in names for line in value.splitlines()}
-        return DriverContext([folder], self.clock, "on-rack-1")
+        return folder
+
+    def run(self, request, devices, secrets):
+        """Run a request with any number of steps and return the exit code. `secrets` has each Secret by its name."""
+        self.clock.settle = lambda: [device.settle() for device in devices]
+        folders = [self._mount(name, values) for name, values in secrets.items()]
+        code, text = run.execute_request(request, DriverContext(folders, self.clock, "on-rack-1"))
+        self.messages.append(text)
+        return code
 
     def switch(self, device, action, secrets=None, **changes):
         """Run one action on a device and return the exit code. `changes` override the device's settings."""

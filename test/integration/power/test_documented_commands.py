@@ -1,10 +1,8 @@
-"""Runs the commands and recipes in docs/power against test devices."""
+"""Runs the commands and recipes in docs/guides/power against test devices."""
 
 import base64
 import json
-import os
 import shlex
-import subprocess
 
 import pytest
 import yaml
@@ -17,7 +15,7 @@ from devices.openssh import OpenSshMachine
 from devices.snmp import Pdu
 from devices.sushy import SushyBmc
 from devices.talos import TalosMachine
-from doc_snippets import documented_commands, documented_manifest
+from driver_pages import PageCommand, PageSlot, run_shell
 from installed.cluster import kubectl
 
 from homelab_autoscaler.power.driver import ExitCode
@@ -27,35 +25,29 @@ from homelab_autoscaler.power.request import Action
 pytestmark = pytest.mark.partners
 
 
-def run_documented(line, replacements):
-    """Run a documented command with its example values replaced, and return its output."""
-    for example, actual in replacements.items():
-        assert example in line
-        line = line.replace(example, actual)
-    environment = {**os.environ, "no_proxy": "*"}
-    done = subprocess.run(
-        ["bash", "-c", line], capture_output=True, text=True, timeout=60, env=environment, check=False
-    )
-    assert done.returncode == 0, done.stderr
-    return done.stdout
-
-
 def test_documented_ipmitool_command_reads_the_power_state(tmp_path):
     with IpmiBmc(tmp_path) as bmc:
         replacements = {
             "10.0.0.22": f"127.0.0.1 -p {bmc.port} -C 3",
             "autoscaler -a": f"operator -P {bmc.secrets['password']}",
         }
-        assert "Power is off" in run_documented(*documented_commands("guides/power/ipmi.md", "ipmitool"), replacements)
+        assert "Power is off" in PageCommand("ipmi.md", "ipmitool").run(replacements)
+
+
+def test_documented_ipmi_slot_powers_the_machine_on_and_off(runner, tmp_path):
+    with IpmiBmc(tmp_path) as bmc:
+        for action in (Action.ON, Action.QUERY, Action.OFF):
+            assert PageSlot("ipmi.md", "rack-2").run(runner, action, bmc) is ExitCode.DONE, runner.messages
+        assert bmc.commands() == ["on", "off"]
 
 
 def test_documented_ipmitool_pods_power_the_machine_on_and_off(tmp_path):
-    spec = documented_manifest("guides/power/ipmi.md", "rack-3")["spec"]
+    spec = PageSlot("ipmi.md", "rack-3").manifest["spec"]
     with IpmiBmc(tmp_path) as bmc:
         (tmp_path / "password").write_text(bmc.secrets["password"])
         replacements = {"10.0.0.23": f"127.0.0.1 -p {bmc.port}", "autoscaler": "operator", "/bmc": str(tmp_path)}
         for pod in ("startupPodSpec", "shutdownPodSpec"):
-            run_documented(shlex.join(spec[pod]["command"]), replacements)
+            run_shell(shlex.join(spec[pod]["command"]), replacements)
         assert bmc.commands() == ["on", "off"]
 
 
@@ -63,40 +55,38 @@ def test_documented_mosquitto_command_shows_the_plug_state(runner, tmp_path):
     with MqttPlug(tmp_path) as plug:
         runner.switch(plug, Action.ON)
         replacements = {"10.0.0.5": f"127.0.0.1 -p {plug.port} -C 1", "change-me": plug.secrets["password"]}
-        assert '"ON"' in run_documented(
-            *documented_commands("guides/power/mqtt.md", "mosquitto_sub"), {**replacements, "zigbee2mqtt/desk-5": TOPIC}
-        )
+        assert '"ON"' in PageCommand("mqtt.md", "mosquitto_sub").run({**replacements, "zigbee2mqtt/desk-5": TOPIC})
 
 
 def test_documented_curl_commands_identify_the_plugs(tmp_path):
-    first, second = documented_commands("guides/power/plug.md", "curl")
+    first, second = PageCommand("plug.md", "curl http"), PageCommand("plug.md", 'curl "')
     with ShellyGen1(tmp_path) as shelly, Tasmota(tmp_path) as tasmota:
-        assert "SHPLG" in run_documented(first, {"http://10.0.0.41": shelly.address})
+        assert "SHPLG" in first.run({"http://10.0.0.41": shelly.address})
         replacements = {"http://10.0.0.42": tasmota.address, "?": f"?user=admin&password={PASSWORD}&"}
-        assert "ENERGY" in run_documented(second, replacements)
+        assert "ENERGY" in second.run(replacements)
 
 
 def test_documented_snmpget_command_reads_the_outlet(tmp_path):
     with Pdu(tmp_path) as pdu:
         replacements = dict(zip(("autoscaler", "change-me-1", "change-me-2"), pdu.user.values(), strict=True))
         replacements["10.0.0.51"] = f"127.0.0.1:{pdu.port}"
-        assert "INTEGER: 2" in run_documented(*documented_commands("guides/power/snmp.md", "snmpget"), replacements)
+        assert "INTEGER: 2" in PageCommand("snmp.md", "snmpget").run(replacements)
 
 
 def test_documented_talosctl_commands_create_working_credentials(tmp_path, monkeypatch):
-    new, version = documented_commands("guides/power/talos.md", "talosctl")
+    new, version = PageCommand("talos.md", "talosctl -n"), PageCommand("talos.md", "talosctl --talosconfig")
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("TALOSCONFIG", "admin.yaml")
     with TalosMachine(tmp_path) as machine:
         (tmp_path / "admin.yaml").write_text(machine.talosconfig())
-        run_documented(new, {})
-        assert "Server:" in run_documented(version, {"10.0.0.10": f"127.0.0.1:{machine.port}"})
+        new.run({})
+        assert "Server:" in version.run({"10.0.0.10": f"127.0.0.1:{machine.port}"})
         assert machine.requested_nodes
 
 
 def test_talos_driver_accepts_the_talosconfig_that_talosctl_generates(runner, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    run_documented("talosctl gen config lab https://127.0.0.1:6443", {})
+    run_shell("talosctl gen config lab https://127.0.0.1:6443", {})
     login = yaml.safe_load((tmp_path / "talosconfig").read_text())["contexts"]["lab"]
     fields = {"ca.crt": "ca", "tls.crt": "crt", "tls.key": "key"}
     secret = {key: base64.b64decode(login[field]).decode() for key, field in fields.items()}
@@ -115,26 +105,21 @@ def test_talos_driver_accepts_the_talosconfig_that_talosctl_generates(runner, tm
 def test_fingerprint_from_the_documented_openssl_command_pins_the_certificate(runner, tmp_path, control_plane):
     with SushyBmc(tmp_path) as bmc:
         bmc_address = f"127.0.0.1:{bmc.port}"
-        printed = run_documented(
-            *documented_commands("guides/power/redfish.md", "openssl"), {"10.0.0.21:443": bmc_address}
-        )
-        assert (
-            run_documented(*documented_commands("guides/power/proxmox.md", "openssl"), {"10.0.0.11:8006": bmc_address})
-            == printed
-        )
+        printed = PageCommand("redfish.md", "openssl").run({"10.0.0.21:443": bmc_address})
+        assert PageCommand("proxmox.md", "openssl").run({"10.0.0.11:8006": bmc_address}) == printed
         pin = printed.strip().partition("=")[2].replace(":", "")
         assert runner.switch(bmc, Action.QUERY, caSecretName=None, certificateSha256=pin) is ExitCode.DONE, (
             runner.messages
         )
         # No container runs here. kubectl generates the pod, and the local curl runs with the pod's arguments.
-        (line,) = documented_commands("guides/power/redfish.md", "kubectl")
+        line = PageCommand("redfish.md", "kubectl").text
         pod = kubectl(
             *shlex.split(line.replace("--rm -it", "--dry-run=client -o json"))[1:],
             kubeconfig=str(control_plane.kubeconfig),
         ).stdout
         (container,) = json.loads(pod)["spec"]["containers"]
         replacements = {"10.0.0.21": bmc_address, "autoscaler": f"admin:{bmc.secrets['password']}"}
-        assert "Members" in run_documented(shlex.join(["curl", *container["args"]]), replacements)
+        assert "Members" in run_shell(shlex.join(["curl", *container["args"]]), replacements)
 
 
 @pytest.fixture
@@ -162,26 +147,25 @@ def host(tmp_path):
 
 
 def run_recipe(runner, host, slot, operation, action):
-    documented = documented_manifest("guides/power/ssh.md", slot)["spec"]["power"][operation]["ssh"]
+    documented = slot.manifest["spec"]["power"][operation]["ssh"]
     assert runner.switch(host, action, **{**documented, **host.settings()}) is ExitCode.DONE, runner.messages
 
 
 def test_documented_ssh_command_logs_in(host, tmp_path):
     trust = f"-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -p {host.port}"
-    run_documented(
-        *documented_commands("guides/power/ssh.md", "ssh"),
+    PageCommand("ssh.md", "ssh").run(
         {"key": f"{tmp_path}/user", "autoscaler@10.0.0.32": f"{trust} 127.0.0.1"},
     )
 
 
 def test_libvirt_recipe_is_idempotent(runner, host):
     for operation, action in [("startup", Action.ON)] * 2 + [("shutdown", Action.OFF)] * 2:
-        run_recipe(runner, host, "vm-1", operation, action)
+        run_recipe(runner, host, PageSlot("ssh.md", "vm-1"), operation, action)
     assert host.commands() == ["on", "off"]
 
 
 def test_router_recipe_sends_a_wake_packet(runner, host):
-    run_recipe(runner, host, "desk-3", "startup", Action.ON)
+    run_recipe(runner, host, PageSlot("ssh.md", "desk-3"), "startup", Action.ON)
     assert host.commands() == ["52:54:00:12:34:56"]
 
 
@@ -198,7 +182,7 @@ class AmtConsole(Redfish):
     ("kind", "extra_settings"), [(PiKvm, {}), (AmtConsole, {"system": AmtConsole.path.rpartition("/")[2]})]
 )
 def test_redfish_recipe_works_for_pikvm_and_amt(runner, tmp_path, kind, extra_settings):
-    documented = documented_manifest("guides/power/redfish.md", "nuc-1")["spec"]["power"]["redfish"]
+    documented = PageSlot("redfish.md", "nuc-1").manifest["spec"]["power"]["redfish"]
     with kind(tmp_path) as device:
         for action in (Action.ON, Action.OFF):
             assert (
