@@ -183,7 +183,8 @@ class DeviceClient:
         device: The device's address and TLS settings.
         context: Provides the Secret with the device's CA.
         headers: Sent with every request, for example credentials.
-        login: User and password for a device that responds with a SHA-256 Digest challenge.
+        login: User and password for a device that responds with a Digest challenge.
+        weak_digest: Also answer Digest challenges that are weaker than SHA-256, for a device that only has MD5.
 
     Raises:
         SettingError: The Secret has no valid CA certificate, or a value that cannot be sent in a header.
@@ -195,9 +196,12 @@ class DeviceClient:
         context: DriverContext,
         headers: Mapping[str, str],
         login: tuple[str, str] | None = None,
+        *,
+        weak_digest: bool = False,
     ) -> None:
         self._address = device.address.rstrip("/")
         self._login = login
+        self._weak_digest = weak_digest
         if not all(value.isascii() and value.isprintable() for value in headers.values()):
             raise SettingError("the token has a line break or a character that is not ASCII. Check the Secret")
         user_agent = f"homelab-autoscaler ({context.job_name or 'power'})"
@@ -247,20 +251,26 @@ class DeviceClient:
             CommandRejectedError: The device returned another error.
             UnconfirmedError: A command was sent and got no response.
         """
-        request = requests.Request(method, headers=dict(self._headers), data=form, json=body)
+        response = self.exchange(requests.Request(method, path, data=form, json=body), command=command)
+        return parse_response(
+            self._address, response.status_code, response.reason or "", response.content, command=command
+        )
+
+    def exchange(self, request: requests.Request, *, command: bool) -> requests.Response:
+        """Send a request whose `url` is a path on the device, and return the response whatever its status is."""
+        path = request.url
+        request.headers = {**self._headers, **request.headers}
         if self._login:
-            request.auth = _StrongDigestAuth(*self._login)
+            request.auth = (HTTPDigestAuth if self._weak_digest else _StrongDigestAuth)(*self._login)
         response = self._send(request, path, command=command)
-        challenge = response.headers.get("WWW-Authenticate", "")
-        if response.status_code == HTTPStatus.UNAUTHORIZED and self._login and not is_strong_digest(challenge):
+        is_too_weak = not self._weak_digest and not is_strong_digest(response.headers.get("WWW-Authenticate", ""))
+        if response.status_code == HTTPStatus.UNAUTHORIZED and self._login and is_too_weak:
             raise WeakLoginError(f"{self._address} asks for a weaker login than Digest with SHA-256")
         # Only a redirect within this device leaves a path that starts with a slash.
         location = response.headers.get("Location", "").removeprefix(self._address)
         if not command and response.status_code in _REDIRECT_STATUSES and location.startswith("/"):
             response = self._send(request, location, command=command)
-        return parse_response(
-            self._address, response.status_code, response.reason or "", response.content, command=command
-        )
+        return response
 
     def _send(self, request: requests.Request, path: str, *, command: bool) -> requests.Response:
         if not path.startswith("/"):
