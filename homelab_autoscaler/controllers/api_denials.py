@@ -85,11 +85,11 @@ class DenialReporter:
         if slot is not None:
             existing = _find_condition(slot.status.conditions, SlotCondition.REQUEST_DENIED)
             change = self._condition_update(existing, oldest, message)
-            if change is not None:
+            if change is not None and not self._denials.postpone_status_write(slot):
                 needs_retry = self._write_or_request_retry(partial(self._slot_conditions.set, slot, change))
         if claim is not None:
             change = self._condition_update(claim.condition(ClaimCondition.REQUEST_DENIED), oldest, message)
-            if change is not None:
+            if change is not None and not self._denials.postpone_status_write(claim):
                 needs_retry |= self._write_or_request_retry(partial(self._claim_status.set_conditions, claim, change))
         return _MIN_RETRY_DELAY if needs_retry else None
 

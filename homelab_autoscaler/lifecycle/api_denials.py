@@ -277,6 +277,20 @@ class ApiDenials:
             denials = self._by_key.get(reconcile.denial_key, {})
             reconcile.still_denied.update(request_key for request_key, denial in denials.items() if denial.blocks_jobs)
 
+    def postpone_status_write(self, obj: KubeObject) -> bool:
+        """Return True, and keep the denial, if writes to the status were denied repeatedly and no retry is due."""
+        reconcile = _current_reconcile.get()
+        if reconcile is None:
+            return False
+        kind = f"{obj.resource.kind}.{obj.resource.group}"
+        with self._lock:
+            for key, denial in self._by_key.get(reconcile.denial_key, {}).items():
+                is_match = (key.kind, key.subresource, key.name) == (kind, "status", obj.metadata.name)
+                if is_match and denial.count > 1 and self._clock.now() < denial.retry_at:
+                    reconcile.still_denied.add(key)
+                    return True
+        return False
+
     def _record_denial(
         self,
         denial_key: DenialKey,
