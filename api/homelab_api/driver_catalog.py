@@ -7,7 +7,24 @@ driver, follow "Add a power driver" in docs/contributing/extending.md.
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Final
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from homelab_api.meta import JsonObject
+
+
+class SettingsCondition(NamedTuple):
+    """A condition on a driver's settings, for Python code and for the CRD's validation rules.
+
+    Attributes:
+        holds: Evaluates the condition for the settings as JSON.
+        cel: The same condition in CEL. `{0}` stands for the path of the settings.
+    """
+
+    holds: Callable[[JsonObject], bool]
+    cel: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -23,6 +40,7 @@ class DriverCapabilities:
         two_way: The driver also has a field directly in `spec.power`, where it handles both startup and shutdown. The
             device supports a graceful shutdown and a forced power-off.
         relay: The device switches mains power. It removes power at once and cannot see the operating system.
+        relay_if: Set with `relay` if the device is a relay only with certain settings. See `is_relay`.
         secret_keys: The keys that the driver reads from the Secret in `secretName`, which `init` asks for. Each inner
             tuple is one way to log in.
     """
@@ -32,6 +50,7 @@ class DriverCapabilities:
     probe_rank: int | None
     two_way: bool = False
     relay: bool = False
+    relay_if: SettingsCondition | None = None
     secret_keys: tuple[tuple[str, ...], ...] = (("username", "password"),)
 
 
@@ -62,7 +81,22 @@ STARTUP_DRIVERS: Final = tuple(name for name, driver in DRIVERS.items() if drive
 SHUTDOWN_DRIVERS: Final = tuple(name for name, driver in DRIVERS.items() if driver.powers_off)
 TWO_WAY_DRIVERS: Final = tuple(name for name, driver in DRIVERS.items() if driver.two_way)
 RELAY_DRIVERS: Final = tuple(name for name, driver in DRIVERS.items() if driver.relay)
+"""The drivers that can be a relay."""
 
 _PROBE_RANKS: Final = {name: driver.probe_rank for name, driver in DRIVERS.items() if driver.probe_rank is not None}
 PROBE_DRIVERS: Final = tuple(sorted(_PROBE_RANKS, key=lambda name: _PROBE_RANKS[name]))
 """The drivers that can report the power state, the preferred one first."""
+
+
+def is_relay(name: str, settings: JsonObject) -> bool:
+    """Return whether the driver with these settings removes power without shutting down the operating system."""
+    if name not in RELAY_DRIVERS:
+        return False
+    condition = DRIVERS[name].relay_if
+    return condition is None or condition.holds(settings)
+
+
+def has_relay_cel(parent: str, name: str) -> str:
+    """Return a CEL expression that is true if the object at `parent` sets one of `RELAY_DRIVERS` as a relay."""
+    path, condition = f"{parent}.{name}", DRIVERS[name].relay_if
+    return f"has({path})" if condition is None else f"(has({path}) && ({condition.cel.format(path)}))"

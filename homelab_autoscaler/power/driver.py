@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from homelab_api.meta import KubeModel
+    from homelab_autoscaler.power.meter import PowerDraw
 
 
 class DeviceState(StrEnum):
@@ -59,6 +60,10 @@ class SettingError(PowerError):
     """The slot's settings are invalid. No command was sent."""
 
     code = ExitCode.SETTING
+
+
+class NoMeterError(SettingError):
+    """The device has no power meter, or the slot does not name one."""
 
 
 class CredentialsError(PowerError):
@@ -247,9 +252,13 @@ class Driver(ABC):
         """Remove power without shutting down the operating system."""
         raise NotSupportedError("this driver cannot force power off")
 
-    def watts(self) -> float | None:
-        """Return the current power draw, or None if the device has no meter."""
-        return None
+    def watts(self) -> PowerDraw | None:
+        """Return the meter's latest value, or None if the meter has no value right now.
+
+        Raises:
+            NoMeterError: There is no meter. Never return a placeholder, such as 0 W, instead.
+        """
+        raise NoMeterError("the device has no power meter")
 
     def watt_hours(self) -> float | None:
         """Return the meter's total energy, or None if the device does not count it."""

@@ -14,13 +14,29 @@ _MAX_PLAUSIBLE_WATTS: Final = 25_000
 """More than a three-phase 32 A circuit can supply."""
 
 
-def plausible_watts(watts: float | None) -> float | None:
+class PowerDraw(NamedTuple):
+    """The power draw that a driver got from a meter.
+
+    Attributes:
+        watts: The value, converted to watts.
+        age: Seconds since the meter reported the value. Compute it from one clock, either the server's or the Job's,
+            because the two can differ. Use `math.inf` if the age is unknown.
+        report_id: Identifies a stored report, for example by its timestamp or a message counter. Values with the same
+            ID count as one reading. None means that the device itself answered this request with a current value.
+    """
+
+    watts: float
+    age: float = 0.0
+    report_id: str | None = None
+
+
+def plausible_watts(draw: PowerDraw | None) -> float | None:
     """Return the power draw, or None if no machine can have it.
 
     A negative draw must not count as idle. It comes from a reversed current sensor, or stands for "not measured". Only
     the noise of a meter without a load is rounded up to zero.
     """
-    return max(watts, 0) if watts is not None and -1 < watts <= _MAX_PLAUSIBLE_WATTS else None
+    return max(draw.watts, 0) if draw is not None and -1 < draw.watts <= _MAX_PLAUSIBLE_WATTS else None
 
 
 def parse_number(value: object) -> float | None:

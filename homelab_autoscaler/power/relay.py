@@ -22,6 +22,7 @@ from homelab_autoscaler.power.driver import (
     CommandRejectedError,
     ConnectError,
     DeviceState,
+    NoMeterError,
     SettingError,
     UnconfirmedError,
 )
@@ -107,7 +108,10 @@ class RelaySwitcher(PowerSwitcher):
         raise UnconfirmedError(f"the relay is off, but the meter still reads {watts:.0f} W. Check the plug")
 
     def _watts(self) -> float | None:
-        return plausible_watts(self._driver.watts())
+        try:
+            return plausible_watts(self._driver.watts())
+        except NoMeterError:
+            return None
 
     def _require_idle(self, threshold: float | None) -> None:
         """Raise an error unless the machine is idle. It can start while a command to the relay is being retried."""

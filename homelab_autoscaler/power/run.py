@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 from pydantic import ValidationError
 
-from homelab_api.driver_catalog import RELAY_DRIVERS
+from homelab_api.driver_catalog import is_relay
 from homelab_autoscaler.power.driver import (
     CommandRejectedError,
     ConnectError,
@@ -174,7 +174,7 @@ def _run_step(action: Action, step: DriverStep, context: DriverContext, deadline
     driver: Driver | None = None
     try:
         driver = driver_type(settings, context)
-        switcher_type = RelaySwitcher if step.driver in RELAY_DRIVERS else PowerSwitcher
+        switcher_type = RelaySwitcher if is_relay(step.driver, step.settings) else PowerSwitcher
         switcher = switcher_type(driver, deadline)
         # Each driver's settings have only some of these fields.
         policy = ForceOffPolicy(

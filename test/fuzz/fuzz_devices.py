@@ -8,9 +8,9 @@ from unittest.mock import patch
 
 from fuzz_target import assert_short
 
-from homelab_autoscaler.power.driver import DriverContext, PowerError
+from homelab_autoscaler.power.driver import DriverContext, NoMeterError, PowerError
 from homelab_autoscaler.power.drivers.mqtt import MqttDriver
-from homelab_autoscaler.power.meter import MeterReading
+from homelab_autoscaler.power.meter import MeterReading, plausible_watts
 from homelab_autoscaler.power.request import PowerRequest
 
 _MAX_REQUESTS = 100
@@ -47,7 +47,8 @@ def http_device(driver_class, **settings):
             stack.enter_context(patch("urllib3.util.connection.create_connection", connect))
             driver = stack.enter_context(closing(driver_class(model, _Context())))
             driver.read()
-            assert_short(MeterReading(driver.watts(), driver.watt_hours()).message_suffix())
+            with suppress(NoMeterError):
+                assert_short(MeterReading(plausible_watts(driver.watts()), driver.watt_hours()).message_suffix())
             with suppress(PowerError):
                 driver.power_on()
             driver.read()

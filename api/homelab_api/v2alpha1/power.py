@@ -16,7 +16,14 @@ from typing import Annotated, ClassVar, Final
 from pydantic import Field
 from pydantic.alias_generators import to_snake
 
-from homelab_api.driver_catalog import DRIVERS, RELAY_DRIVERS, SHUTDOWN_DRIVERS, STARTUP_DRIVERS, TWO_WAY_DRIVERS
+from homelab_api.driver_catalog import (
+    DRIVERS,
+    RELAY_DRIVERS,
+    SHUTDOWN_DRIVERS,
+    STARTUP_DRIVERS,
+    TWO_WAY_DRIVERS,
+    has_relay_cel,
+)
 from homelab_api.meta import JsonObject, KubeModel
 from homelab_api.schema import Bounds, CelRule, Labels, ListType, SchemaFrom
 from homelab_api.v2alpha1.pod import ContainerSpec, Toleration
@@ -91,7 +98,7 @@ def _sets_cut_running(name: str) -> str:
 def _relay_alone_rule(name: str) -> CelRule:
     """Require `cutRunning`, the user's consent to power off a running system, if the relay is the only step."""
     return CelRule(
-        f"!has(self.{name}) || ({_sets_cut_running(name)})",
+        f"!{has_relay_cel('self', name)} || ({_sets_cut_running(name)})",
         f"{name} alone removes power from a running machine: put it last in a sequence after ssh, or set cutRunning: "
         "true",
         field_path=f".{name}",
@@ -101,7 +108,7 @@ def _relay_alone_rule(name: str) -> CelRule:
 def _relay_in_sequence_rule(name: str) -> CelRule:
     """Require a relay in a sequence to wait until the machine has shut down, unless it sets `cutRunning`."""
     return CelRule(
-        f"!has(self.{name}) || has(self.{name}.idleBelowWatts) || ({_sets_cut_running(name)})",
+        f"!{has_relay_cel('self', name)} || has(self.{name}.idleBelowWatts) || ({_sets_cut_running(name)})",
         f"{name} could remove power from a running machine: set idleBelowWatts to wait for the shutdown, or set "
         "cutRunning: true",
         field_path=f".{name}",
@@ -233,7 +240,7 @@ def _forces_off(path: str, relays: tuple[str, ...] = RELAY_DRIVERS) -> str:
 
     That is the case if it has one of `relays`, or a driver with `hardAfterSeconds` or `hardIfNoSoft`.
     """
-    checks = [f"has({path}.{name})" for name in relays]
+    checks = [has_relay_cel(path, name) for name in relays]
     checks += [f"({_has_hard_after_seconds(f'{path}.{name}')})" for name in TWO_WAY_DRIVERS]
     checks += [
         f"(has({path}.{name}) && has({path}.{name}.hardIfNoSoft) && {path}.{name}.hardIfNoSoft)"
@@ -244,7 +251,8 @@ def _forces_off(path: str, relays: tuple[str, ...] = RELAY_DRIVERS) -> str:
 
 _SEQUENCE_FORCES_OFF = f"has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, {_forces_off('one')})"
 _SHUTDOWN_FORCES_OFF = f"has(self.shutdown) && ({_forces_off('self.shutdown')} || ({_SEQUENCE_FORCES_OFF}))"
-_STARTUP_HAS_RELAY = f"(has(self.startup) && ({' || '.join(f'has(self.startup.{name})' for name in RELAY_DRIVERS)}))"
+_STARTUP_RELAYS = " || ".join(has_relay_cel("self.startup", name) for name in RELAY_DRIVERS)
+_STARTUP_HAS_RELAY = f"(has(self.startup) && ({_STARTUP_RELAYS}))"
 """A relay starts a machine that draws little power by removing power first."""
 _DRIVER_FIELDS: Final = tuple(to_snake(name) for name in DRIVERS)
 

@@ -31,7 +31,7 @@ from homelab_autoscaler.power.driver import (
     SettingError,
     UnconfirmedError,
 )
-from homelab_autoscaler.power.meter import parse_number
+from homelab_autoscaler.power.meter import PowerDraw, parse_number
 from homelab_autoscaler.power.replies import decode_json, describe_error, json_field, json_text
 from homelab_autoscaler.power.tls import context_for_ca, tls_error
 
@@ -98,6 +98,8 @@ class MqttDriver(Driver):
         }
         self._last_status = _PlugStatus(DeviceState.UNKNOWN, watts=None)
         self._last_message_at: float | None = None
+        self._power_message = (0.0, 0)
+        """The time and the number of the last message that contained the power draw."""
 
     def read(self) -> DeviceState:
         """Return the relay state that the plug publishes."""
@@ -108,9 +110,11 @@ class MqttDriver(Driver):
                 raise  # The plug should have responded to the query or the command.
             return DeviceState.UNKNOWN  # Many plugs publish nothing until they are switched.
 
-    def watts(self) -> float | None:
+    def watts(self) -> PowerDraw | None:
         """Return the power draw that the plug publishes."""
-        return self._status().watts
+        watts = self._status().watts
+        reported_at, number = self._power_message
+        return None if watts is None else PowerDraw(watts, self.context.clock.monotonic() - reported_at, str(number))
 
     def power_on(self) -> None:
         """Publish the on payload."""
@@ -250,6 +254,8 @@ class MqttDriver(Driver):
             self._last_status = _PlugStatus(new_state, new_watts)
             self._message_count += 1
             self._last_message_at = self.context.clock.monotonic()
+            if watts is not None:
+                self._power_message = (self._last_message_at, self._message_count)
             self._updated.notify_all()
 
 

@@ -19,10 +19,11 @@ from homelab_autoscaler.power.driver import (
     DeviceState,
     Driver,
     DriverContext,
+    NoMeterError,
     SettingError,
 )
 from homelab_autoscaler.power.http_client import DeviceClient, WeakLoginError, basic_auth_header
-from homelab_autoscaler.power.meter import parse_number
+from homelab_autoscaler.power.meter import PowerDraw, parse_number
 from homelab_autoscaler.power.replies import json_field, json_list, json_text
 
 if TYPE_CHECKING:
@@ -269,9 +270,12 @@ class PlugDriver(Driver):
         """Turn the relay off."""
         self._plug.turn(on=False)
 
-    def watts(self) -> float | None:
+    def watts(self) -> PowerDraw | None:
         """Return the current power draw."""
-        return self._plug.status().watts
+        watts = self._plug.status().watts
+        if watts is None:
+            raise NoMeterError("the plug reports no power draw")
+        return PowerDraw(watts)
 
     def watt_hours(self) -> float | None:
         """Return the meter's total energy."""

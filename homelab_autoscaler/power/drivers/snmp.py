@@ -24,9 +24,11 @@ from homelab_autoscaler.power.driver import (
     DeviceState,
     Driver,
     DriverContext,
+    NoMeterError,
     SettingError,
     UnconfirmedError,
 )
+from homelab_autoscaler.power.meter import PowerDraw
 from homelab_autoscaler.power.replies import describe_error
 
 if TYPE_CHECKING:
@@ -134,9 +136,12 @@ class SnmpDriver(Driver):
         """Turn the outlet off immediately."""
         self._request(*self._oids.off)
 
-    def watts(self) -> float | None:
+    def watts(self) -> PowerDraw | None:
         """Return the outlet's power draw."""
-        return self._request(self._oids.watts)
+        watts = self._request(self._oids.watts)
+        if watts is None:
+            raise NoMeterError("the PDU does not meter this outlet")
+        return PowerDraw(watts)
 
     def close(self) -> None:
         """Close the SNMP client."""

@@ -3,6 +3,7 @@
 import pytest
 
 from homelab_autoscaler.power.driver import ConnectError, DeviceState, Driver, DriverContext, StoppedError
+from homelab_autoscaler.power.meter import PowerDraw
 
 
 class VirtualClock:
@@ -69,12 +70,12 @@ class FakeDriver(Driver):
     def watts(self):
         self._fail("watts")
         if self.draws is None:
-            return None
+            return super().watts()
         if callable(self.draws):
-            return self.draws(self.time.now)
+            return PowerDraw(self.draws(self.time.now))
         if self.read() is DeviceState.OFF:
-            return 0.0
-        return self.draws if self.is_running is not False else 2.0
+            return PowerDraw(0.0)
+        return PowerDraw(self.draws if self.is_running is not False else 2.0)
 
     def _accept(self, command, power):
         self._fail(command)
