@@ -12,7 +12,7 @@ from typing import Annotated, ClassVar
 from pydantic import Field
 
 from homelab_api.meta import KubeModel
-from homelab_api.schema import Bounds, CelRule, DnsSubdomain, ExplicitDefault, LabelValue, ListType
+from homelab_api.schema import Bounds, CelRule, DnsSubdomain, ExplicitDefault, LabelValue, ListType, OneOf
 
 
 def _pattern_rule(pattern: str, expected: str, fix: str) -> CelRule:
@@ -215,6 +215,13 @@ class Plug(HttpDeviceSettings, Relay):
     """Secret with `password` and an optional `username` (default: admin). For Home Assistant, with `token`."""
 
 
+Topic = Annotated[
+    str,
+    Bounds(min_length=1, max_length=512),
+    CelRule("!self.contains('+') && !self.contains('#')", "a topic must belong to one plug: remove the + or #"),
+]
+
+
 class Mqtt(Relay):
     """Settings for a smart plug controlled through an MQTT broker, for example with Zigbee2MQTT or Tasmota."""
 
@@ -237,13 +244,17 @@ class Mqtt(Relay):
     """Secret with `username` and `password`."""
     ca_secret_name: DnsSubdomain | None = None
     """Secret with the CA of the broker's certificate in `ca.crt`. Defaults to the system CAs."""
-    command_topic: Annotated[str, Bounds(min_length=1, max_length=512)]
+    command_topic: Topic
     """Topic for commands, for example `zigbee2mqtt/rack-1/set`."""
-    state_topic: Annotated[str, Bounds(min_length=1, max_length=512)]
+    state_topic: Topic
     """Topic on which the plug reports its state, for example `zigbee2mqtt/rack-1`."""
-    query_topic: Annotated[str | None, Bounds(min_length=1, max_length=512)] = None
+    power_topic: Topic | None = None
+    """Topic on which the plug reports its power draw. Defaults to `stateTopic`."""
+    availability_topic: Topic | None = None
+    """Topic that shows whether the plug is online, for example `zigbee2mqtt/rack-1/availability`."""
+    query_topic: Topic | None = None
     """Topic for state queries, for example `zigbee2mqtt/rack-1/get`. By default no query is sent."""
-    query_payload: Annotated[str, Bounds(max_length=512)] = '{"state": "", "power": ""}'
+    query_payload: Annotated[str, Bounds(max_length=512)] = '{"state": ""}'
     """Payload of a state query. The default works for Zigbee2MQTT."""
     on_payload: Annotated[str, Bounds(min_length=1, max_length=512)] = "ON"
     """Payload that powers on."""
@@ -252,7 +263,7 @@ class Mqtt(Relay):
     state_field: Annotated[str, Bounds(max_length=256)] = "state"
     """Dotted path to the on/off value in the state JSON. Use "" if the payload is plain text."""
     power_field: Annotated[str, Bounds(max_length=256)] = "power"
-    """Dotted path to the power in watts in the state JSON."""
+    """Dotted path to the power in watts. A number selects an array element. Use "" if the payload is plain text."""
 
 
 class Proxmox(HttpDeviceSettings, GracefulShutdownSettings):
@@ -278,26 +289,85 @@ class Talos(KubeModel):
 
 
 class SnmpProfile(StrEnum):
-    """Supported vendors of switched power distribution units (PDUs)."""
+    """The OIDs of a device: those of a PDU vendor, the standard ones for PoE ports, or the slot's own."""
 
     APC = "apc"
     CYBERPOWER = "cyberpower"
     EATON = "eaton"
     RARITAN = "raritan"
+    POE = "poe"
+    CUSTOM = "custom"
+
+
+Oid = Annotated[
+    str,
+    Bounds(min_length=3, max_length=256),
+    _pattern_rule(
+        "^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$",
+        "a numeric OID",
+        "use the form 1.3.6.1.4.1.9.{outlet}",
+    ),
+]
+SnmpInteger = Annotated[int | None, Bounds(minimum=-(2**31), maximum=2**31 - 1)]
+_IS_CUSTOM = "(has(self.profile) && self.profile == 'custom')"
 
 
 class Snmp(Relay):
-    """Settings for an outlet of a switched power distribution unit (PDU)."""
+    """Settings for an outlet of a switched power distribution unit (PDU), or for a PoE port of a switch."""
 
-    rules: ClassVar[tuple[CelRule, ...]] = _RELAY_RULES
+    rules: ClassVar[tuple[CelRule, ...]] = (
+        *_RELAY_RULES,
+        CelRule(f"has(self.outlet) || {_IS_CUSTOM}", "set outlet to the number of the outlet or PoE port"),
+        CelRule(
+            f"{_IS_CUSTOM} ? has(self.commandOid) && has(self.onValue) && has(self.offValue) : !(has(self.commandOid) "
+            "|| has(self.stateOid) || has(self.onValue) || has(self.offValue) || has(self.stateOnValue))",
+            "profile custom requires commandOid, onValue and offValue, and no other profile uses them or stateOid",
+        ),
+        CelRule(
+            "has(self.stateOnValue) == has(self.stateOffValue) && (!has(self.stateOnValue) || self.stateOnValue != "
+            "self.stateOffValue) && (!has(self.onValue) || !has(self.offValue) || self.onValue != self.offValue)",
+            "on and off need different values: check onValue and offValue, and stateOnValue and stateOffValue",
+        ),
+        CelRule(
+            " && ".join(
+                f"(!has(self.{oid}) || self.{oid}.contains('{{outlet}}') == has(self.outlet))"
+                for oid in ("commandOid", "stateOid", "powerOid")
+            ),
+            "all OIDs must belong to the same outlet: set outlet, and write {outlet} for its number in each OID",
+        ),
+    )
 
     address: Host
-    """Host name or IP address of the PDU."""
+    """Host name or IP address of the PDU or switch."""
     port: Port = 161
-    """UDP port of the PDU."""
-    outlet: Annotated[int, Bounds(minimum=1, maximum=1000)]
-    """Outlet number."""
+    """UDP port of the SNMP agent."""
+    outlet: Annotated[int | None, Bounds(minimum=1, maximum=2**31 - 1)] = None
+    """Number of the outlet, or index of the PoE port. Required unless the profile is `custom`."""
+    group: Annotated[int, Bounds(minimum=0, maximum=2**31 - 1)] = 1
+    """Group index of the PoE port, which is the number of the switch in a stack."""
     profile: Annotated[SnmpProfile, ExplicitDefault()] = SnmpProfile.APC
-    """Vendor of the PDU."""
+    """Vendor of the PDU, `poe` for a PoE port, or `custom` for your own OIDs."""
     secret_name: DnsSubdomain
-    """Secret with `community` (SNMP v2c), or with `username`, `authPassword` and `privPassword` (SNMP v3)."""
+    """Secret with `community` (SNMP v1 and v2c), or with `username`, `authPassword` and `privPassword` (SNMP v3)."""
+    version: Annotated[str | None, OneOf(("v1", "v2c", "v3"))] = None
+    """SNMP version. Defaults to `v3`, or to `v2c` if the Secret has only a community."""
+    auth_protocol: Annotated[str, OneOf(("MD5", "SHA", "SHA-224", "SHA-256", "SHA-384", "SHA-512"))] = "SHA"
+    """SNMP v3 authentication protocol."""
+    priv_protocol: Annotated[str, OneOf(("none", "DES", "AES", "AES-192", "AES-256", "AES-192-C", "AES-256-C"))] = "AES"
+    """SNMP v3 privacy protocol. `none` selects authNoPriv. Names that end in `-C` are Cisco's variants."""
+    command_oid: Oid | None = None
+    """For `custom`: the OID that switches the outlet."""
+    on_value: SnmpInteger = None
+    """For `custom`: the integer that powers on."""
+    off_value: SnmpInteger = None
+    """For `custom`: the integer that powers off."""
+    state_oid: Oid | None = None
+    """For `custom`: the OID of the outlet's state. Defaults to `commandOid`."""
+    state_on_value: SnmpInteger = None
+    """For `custom`: the state of an outlet that is on. Defaults to `onValue`."""
+    state_off_value: SnmpInteger = None
+    """For `custom`: the state of an outlet that is off. Defaults to `offValue`."""
+    power_oid: Oid | None = None
+    """OID of the outlet's power draw. It replaces the profile's. `{outlet}` and `{group}` stand for those fields."""
+    power_divisor: Annotated[int, Bounds(minimum=1, maximum=1000000)] = 1
+    """The value of `powerOid` is divided by this number to get watts. Use 1000 for milliwatts."""

@@ -161,7 +161,7 @@ class PowerOn(Placement):
     proxmox: Annotated[JsonObject | None, _driver_schema_without_docs("Proxmox")] = None
     """Use a Proxmox VE virtual machine."""
     snmp: Annotated[JsonObject | None, _driver_schema("Snmp")] = None
-    """Use a PDU outlet over SNMP."""
+    """Use a PDU outlet or PoE port over SNMP."""
     after: ContainerSpec | None = None
     """Custom container that runs after power-on, for example to notify Home Assistant."""
 
@@ -189,7 +189,7 @@ class PowerStep(KubeModel):
     talos: Annotated[JsonObject | None, _driver_schema_without_docs("Talos")] = None
     """Use the Talos Linux Machine API."""
     snmp: Annotated[JsonObject | None, _driver_schema_without_docs("Snmp")] = None
-    """Use a PDU outlet over SNMP."""
+    """Use a PDU outlet or PoE port over SNMP."""
     then_wait_seconds: Annotated[int, Bounds(minimum=0, maximum=120)] = 0
     """Delay before the next step."""
 
@@ -219,7 +219,7 @@ class PowerOff(Placement):
     talos: Annotated[JsonObject | None, _driver_schema("Talos")] = None
     """Use the Talos Linux Machine API."""
     snmp: Annotated[JsonObject | None, _driver_schema_without_docs("Snmp")] = None
-    """Remove power at a PDU outlet over SNMP."""
+    """Remove power at a PDU outlet or PoE port over SNMP."""
     sequence: Annotated[list[PowerStep] | None, ListType("atomic"), Bounds(min_items=2, max_items=4)] = None
     """Steps to run in order, for example `ssh` and then `plug`. A step is skipped if its result already holds."""
     before: ContainerSpec | None = None

@@ -5,7 +5,7 @@ kind: CustomResourceDefinition
 metadata:
   name: nodes.infra.homecluster.dev
   annotations:
-    homelab-autoscaler.dev/schema: '4'
+    homelab-autoscaler.dev/schema: '5'
 spec:
   group: infra.homecluster.dev
   names:
@@ -772,22 +772,47 @@ spec:
                             type: string
                             maxLength: 512
                             minLength: 1
+                            x-kubernetes-validations:
+                            - rule: '!self.contains(''+'') && !self.contains(''#'')'
+                              message: 'a topic must belong to one plug: remove the + or #'
                           stateTopic:
                             description: Topic on which the plug reports its state, for example `zigbee2mqtt/rack-1`.
                             type: string
                             maxLength: 512
                             minLength: 1
+                            x-kubernetes-validations:
+                            - rule: '!self.contains(''+'') && !self.contains(''#'')'
+                              message: 'a topic must belong to one plug: remove the + or #'
+                          powerTopic:
+                            description: Topic on which the plug reports its power draw. Defaults to `stateTopic`.
+                            type: string
+                            maxLength: 512
+                            minLength: 1
+                            x-kubernetes-validations:
+                            - rule: '!self.contains(''+'') && !self.contains(''#'')'
+                              message: 'a topic must belong to one plug: remove the + or #'
+                          availabilityTopic:
+                            description: Topic that shows whether the plug is online, for example `zigbee2mqtt/rack-1/availability`.
+                            type: string
+                            maxLength: 512
+                            minLength: 1
+                            x-kubernetes-validations:
+                            - rule: '!self.contains(''+'') && !self.contains(''#'')'
+                              message: 'a topic must belong to one plug: remove the + or #'
                           queryTopic:
                             description: Topic for state queries, for example `zigbee2mqtt/rack-1/get`. By default
                               no query is sent.
                             type: string
                             maxLength: 512
                             minLength: 1
+                            x-kubernetes-validations:
+                            - rule: '!self.contains(''+'') && !self.contains(''#'')'
+                              message: 'a topic must belong to one plug: remove the + or #'
                           queryPayload:
                             description: Payload of a state query. The default works for Zigbee2MQTT.
                             type: string
                             maxLength: 512
-                            default: '{"state": "", "power": ""}'
+                            default: '{"state": ""}'
                           onPayload:
                             description: Payload that powers on.
                             type: string
@@ -807,7 +832,8 @@ spec:
                             maxLength: 256
                             default: state
                           powerField:
-                            description: Dotted path to the power in watts in the state JSON.
+                            description: Dotted path to the power in watts. A number selects an array element. Use
+                              "" if the payload is plain text.
                             type: string
                             maxLength: 256
                             default: power
@@ -890,7 +916,7 @@ spec:
                           message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
                             true; for http, set none of them'
                       snmp:
-                        description: Use a PDU outlet over SNMP.
+                        description: Use a PDU outlet or PoE port over SNMP.
                         type: object
                         properties:
                           idleBelowWatts:
@@ -905,7 +931,7 @@ spec:
                               lost.
                             type: boolean
                           address:
-                            description: Host name or IP address of the PDU.
+                            description: Host name or IP address of the PDU or switch.
                             type: string
                             maxLength: 253
                             minLength: 1
@@ -916,29 +942,39 @@ spec:
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host
                                 name or an IP address, without scheme, port or user'''
                           port:
-                            description: UDP port of the PDU.
+                            description: UDP port of the SNMP agent.
                             type: integer
                             format: int64
                             minimum: 1
                             maximum: 65535
                             default: 161
                           outlet:
-                            description: Outlet number.
+                            description: Number of the outlet, or index of the PoE port. Required unless the profile
+                              is `custom`.
                             type: integer
                             format: int64
                             minimum: 1
-                            maximum: 1000
+                            maximum: 2147483647
+                          group:
+                            description: Group index of the PoE port, which is the number of the switch in a stack.
+                            type: integer
+                            format: int64
+                            minimum: 0
+                            maximum: 2147483647
+                            default: 1
                           profile:
-                            description: Vendor of the PDU.
+                            description: Vendor of the PDU, `poe` for a PoE port, or `custom` for your own OIDs.
                             type: string
                             enum:
                             - apc
                             - cyberpower
                             - eaton
                             - raritan
+                            - poe
+                            - custom
                             default: apc
                           secretName:
-                            description: Secret with `community` (SNMP v2c), or with `username`, `authPassword`
+                            description: Secret with `community` (SNMP v1 and v2c), or with `username`, `authPassword`
                               and `privPassword` (SNMP v3).
                             type: string
                             maxLength: 253
@@ -949,13 +985,120 @@ spec:
                                 a letter or digit at each end'
                               messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                                 digits, dashes and dots, with a letter or digit at each end'''
+                          version:
+                            description: SNMP version. Defaults to `v3`, or to `v2c` if the Secret has only a community.
+                            type: string
+                            enum:
+                            - v1
+                            - v2c
+                            - v3
+                          authProtocol:
+                            description: SNMP v3 authentication protocol.
+                            type: string
+                            enum:
+                            - MD5
+                            - SHA
+                            - SHA-224
+                            - SHA-256
+                            - SHA-384
+                            - SHA-512
+                            default: SHA
+                          privProtocol:
+                            description: SNMP v3 privacy protocol. `none` selects authNoPriv. Names that end in
+                              `-C` are Cisco's variants.
+                            type: string
+                            enum:
+                            - none
+                            - DES
+                            - AES
+                            - AES-192
+                            - AES-256
+                            - AES-192-C
+                            - AES-256-C
+                            default: AES
+                          commandOid:
+                            description: 'For `custom`: the OID that switches the outlet.'
+                            type: string
+                            maxLength: 256
+                            minLength: 3
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$')
+                              message: 'this is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'
+                              messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                          onValue:
+                            description: 'For `custom`: the integer that powers on.'
+                            type: integer
+                            format: int64
+                            minimum: -2147483648
+                            maximum: 2147483647
+                          offValue:
+                            description: 'For `custom`: the integer that powers off.'
+                            type: integer
+                            format: int64
+                            minimum: -2147483648
+                            maximum: 2147483647
+                          stateOid:
+                            description: 'For `custom`: the OID of the outlet''s state. Defaults to `commandOid`.'
+                            type: string
+                            maxLength: 256
+                            minLength: 3
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$')
+                              message: 'this is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'
+                              messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                          stateOnValue:
+                            description: 'For `custom`: the state of an outlet that is on. Defaults to `onValue`.'
+                            type: integer
+                            format: int64
+                            minimum: -2147483648
+                            maximum: 2147483647
+                          stateOffValue:
+                            description: 'For `custom`: the state of an outlet that is off. Defaults to `offValue`.'
+                            type: integer
+                            format: int64
+                            minimum: -2147483648
+                            maximum: 2147483647
+                          powerOid:
+                            description: OID of the outlet's power draw. It replaces the profile's. `{outlet}` and
+                              `{group}` stand for those fields.
+                            type: string
+                            maxLength: 256
+                            minLength: 3
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$')
+                              message: 'this is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'
+                              messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                          powerDivisor:
+                            description: The value of `powerOid` is divided by this number to get watts. Use 1000
+                              for milliwatts.
+                            type: integer
+                            format: int64
+                            minimum: 1
+                            maximum: 1000000
+                            default: 1
                         required:
                         - address
-                        - outlet
                         - secretName
                         x-kubernetes-validations:
                         - rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                           message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
+                        - rule: has(self.outlet) || (has(self.profile) && self.profile == 'custom')
+                          message: set outlet to the number of the outlet or PoE port
+                        - rule: '(has(self.profile) && self.profile == ''custom'') ? has(self.commandOid) && has(self.onValue)
+                            && has(self.offValue) : !(has(self.commandOid) || has(self.stateOid) || has(self.onValue)
+                            || has(self.offValue) || has(self.stateOnValue))'
+                          message: profile custom requires commandOid, onValue and offValue, and no other profile
+                            uses them or stateOid
+                        - rule: has(self.stateOnValue) == has(self.stateOffValue) && (!has(self.stateOnValue) ||
+                            self.stateOnValue != self.stateOffValue) && (!has(self.onValue) || !has(self.offValue)
+                            || self.onValue != self.offValue)
+                          message: 'on and off need different values: check onValue and offValue, and stateOnValue
+                            and stateOffValue'
+                        - rule: (!has(self.commandOid) || self.commandOid.contains('{outlet}') == has(self.outlet))
+                            && (!has(self.stateOid) || self.stateOid.contains('{outlet}') == has(self.outlet)) &&
+                            (!has(self.powerOid) || self.powerOid.contains('{outlet}') == has(self.outlet))
+                          message: 'all OIDs must belong to the same outlet: set outlet, and write {outlet} for
+                            its number in each OID'
                       after:
                         description: Custom container that runs after power-on, for example to notify Home Assistant.
                         type: object
@@ -1483,18 +1626,41 @@ spec:
                             type: string
                             maxLength: 512
                             minLength: 1
+                            x-kubernetes-validations:
+                            - rule: '!self.contains(''+'') && !self.contains(''#'')'
+                              message: 'a topic must belong to one plug: remove the + or #'
                           stateTopic:
                             type: string
                             maxLength: 512
                             minLength: 1
+                            x-kubernetes-validations:
+                            - rule: '!self.contains(''+'') && !self.contains(''#'')'
+                              message: 'a topic must belong to one plug: remove the + or #'
+                          powerTopic:
+                            type: string
+                            maxLength: 512
+                            minLength: 1
+                            x-kubernetes-validations:
+                            - rule: '!self.contains(''+'') && !self.contains(''#'')'
+                              message: 'a topic must belong to one plug: remove the + or #'
+                          availabilityTopic:
+                            type: string
+                            maxLength: 512
+                            minLength: 1
+                            x-kubernetes-validations:
+                            - rule: '!self.contains(''+'') && !self.contains(''#'')'
+                              message: 'a topic must belong to one plug: remove the + or #'
                           queryTopic:
                             type: string
                             maxLength: 512
                             minLength: 1
+                            x-kubernetes-validations:
+                            - rule: '!self.contains(''+'') && !self.contains(''#'')'
+                              message: 'a topic must belong to one plug: remove the + or #'
                           queryPayload:
                             type: string
                             maxLength: 512
-                            default: '{"state": "", "power": ""}'
+                            default: '{"state": ""}'
                           onPayload:
                             type: string
                             maxLength: 512
@@ -1638,7 +1804,7 @@ spec:
                         - node
                         - secretName
                       snmp:
-                        description: Remove power at a PDU outlet over SNMP.
+                        description: Remove power at a PDU outlet or PoE port over SNMP.
                         type: object
                         properties:
                           idleBelowWatts:
@@ -1666,7 +1832,13 @@ spec:
                             type: integer
                             format: int64
                             minimum: 1
-                            maximum: 1000
+                            maximum: 2147483647
+                          group:
+                            type: integer
+                            format: int64
+                            minimum: 0
+                            maximum: 2147483647
+                            default: 1
                           profile:
                             type: string
                             enum:
@@ -1674,6 +1846,8 @@ spec:
                             - cyberpower
                             - eaton
                             - raritan
+                            - poe
+                            - custom
                             default: apc
                           secretName:
                             type: string
@@ -1683,13 +1857,103 @@ spec:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                                 digits, dashes and dots, with a letter or digit at each end'''
+                          version:
+                            type: string
+                            enum:
+                            - v1
+                            - v2c
+                            - v3
+                          authProtocol:
+                            type: string
+                            enum:
+                            - MD5
+                            - SHA
+                            - SHA-224
+                            - SHA-256
+                            - SHA-384
+                            - SHA-512
+                            default: SHA
+                          privProtocol:
+                            type: string
+                            enum:
+                            - none
+                            - DES
+                            - AES
+                            - AES-192
+                            - AES-256
+                            - AES-192-C
+                            - AES-256-C
+                            default: AES
+                          commandOid:
+                            type: string
+                            maxLength: 256
+                            minLength: 3
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$')
+                              messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                          onValue:
+                            type: integer
+                            format: int64
+                            minimum: -2147483648
+                            maximum: 2147483647
+                          offValue:
+                            type: integer
+                            format: int64
+                            minimum: -2147483648
+                            maximum: 2147483647
+                          stateOid:
+                            type: string
+                            maxLength: 256
+                            minLength: 3
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$')
+                              messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                          stateOnValue:
+                            type: integer
+                            format: int64
+                            minimum: -2147483648
+                            maximum: 2147483647
+                          stateOffValue:
+                            type: integer
+                            format: int64
+                            minimum: -2147483648
+                            maximum: 2147483647
+                          powerOid:
+                            type: string
+                            maxLength: 256
+                            minLength: 3
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$')
+                              messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                          powerDivisor:
+                            type: integer
+                            format: int64
+                            minimum: 1
+                            maximum: 1000000
+                            default: 1
                         required:
                         - address
-                        - outlet
                         - secretName
                         x-kubernetes-validations:
                         - rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                           message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
+                        - rule: has(self.outlet) || (has(self.profile) && self.profile == 'custom')
+                          message: set outlet to the number of the outlet or PoE port
+                        - rule: '(has(self.profile) && self.profile == ''custom'') ? has(self.commandOid) && has(self.onValue)
+                            && has(self.offValue) : !(has(self.commandOid) || has(self.stateOid) || has(self.onValue)
+                            || has(self.offValue) || has(self.stateOnValue))'
+                          message: profile custom requires commandOid, onValue and offValue, and no other profile
+                            uses them or stateOid
+                        - rule: has(self.stateOnValue) == has(self.stateOffValue) && (!has(self.stateOnValue) ||
+                            self.stateOnValue != self.stateOffValue) && (!has(self.onValue) || !has(self.offValue)
+                            || self.onValue != self.offValue)
+                          message: 'on and off need different values: check onValue and offValue, and stateOnValue
+                            and stateOffValue'
+                        - rule: (!has(self.commandOid) || self.commandOid.contains('{outlet}') == has(self.outlet))
+                            && (!has(self.stateOid) || self.stateOid.contains('{outlet}') == has(self.outlet)) &&
+                            (!has(self.powerOid) || self.powerOid.contains('{outlet}') == has(self.outlet))
+                          message: 'all OIDs must belong to the same outlet: set outlet, and write {outlet} for
+                            its number in each OID'
                       sequence:
                         description: Steps to run in order, for example `ssh` and then `plug`. A step is skipped
                           if its result already holds.
@@ -1981,18 +2245,41 @@ spec:
                                   type: string
                                   maxLength: 512
                                   minLength: 1
+                                  x-kubernetes-validations:
+                                  - rule: '!self.contains(''+'') && !self.contains(''#'')'
+                                    message: 'a topic must belong to one plug: remove the + or #'
                                 stateTopic:
                                   type: string
                                   maxLength: 512
                                   minLength: 1
+                                  x-kubernetes-validations:
+                                  - rule: '!self.contains(''+'') && !self.contains(''#'')'
+                                    message: 'a topic must belong to one plug: remove the + or #'
+                                powerTopic:
+                                  type: string
+                                  maxLength: 512
+                                  minLength: 1
+                                  x-kubernetes-validations:
+                                  - rule: '!self.contains(''+'') && !self.contains(''#'')'
+                                    message: 'a topic must belong to one plug: remove the + or #'
+                                availabilityTopic:
+                                  type: string
+                                  maxLength: 512
+                                  minLength: 1
+                                  x-kubernetes-validations:
+                                  - rule: '!self.contains(''+'') && !self.contains(''#'')'
+                                    message: 'a topic must belong to one plug: remove the + or #'
                                 queryTopic:
                                   type: string
                                   maxLength: 512
                                   minLength: 1
+                                  x-kubernetes-validations:
+                                  - rule: '!self.contains(''+'') && !self.contains(''#'')'
+                                    message: 'a topic must belong to one plug: remove the + or #'
                                 queryPayload:
                                   type: string
                                   maxLength: 512
-                                  default: '{"state": "", "power": ""}'
+                                  default: '{"state": ""}'
                                 onPayload:
                                   type: string
                                   maxLength: 512
@@ -2129,7 +2416,7 @@ spec:
                               - node
                               - secretName
                             snmp:
-                              description: Use a PDU outlet over SNMP.
+                              description: Use a PDU outlet or PoE port over SNMP.
                               type: object
                               properties:
                                 idleBelowWatts:
@@ -2157,7 +2444,13 @@ spec:
                                   type: integer
                                   format: int64
                                   minimum: 1
-                                  maximum: 1000
+                                  maximum: 2147483647
+                                group:
+                                  type: integer
+                                  format: int64
+                                  minimum: 0
+                                  maximum: 2147483647
+                                  default: 1
                                 profile:
                                   type: string
                                   enum:
@@ -2165,6 +2458,8 @@ spec:
                                   - cyberpower
                                   - eaton
                                   - raritan
+                                  - poe
+                                  - custom
                                   default: apc
                                 secretName:
                                   type: string
@@ -2174,13 +2469,103 @@ spec:
                                   - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                     messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
                                       digits, dashes and dots, with a letter or digit at each end'''
+                                version:
+                                  type: string
+                                  enum:
+                                  - v1
+                                  - v2c
+                                  - v3
+                                authProtocol:
+                                  type: string
+                                  enum:
+                                  - MD5
+                                  - SHA
+                                  - SHA-224
+                                  - SHA-256
+                                  - SHA-384
+                                  - SHA-512
+                                  default: SHA
+                                privProtocol:
+                                  type: string
+                                  enum:
+                                  - none
+                                  - DES
+                                  - AES
+                                  - AES-192
+                                  - AES-256
+                                  - AES-192-C
+                                  - AES-256-C
+                                  default: AES
+                                commandOid:
+                                  type: string
+                                  maxLength: 256
+                                  minLength: 3
+                                  x-kubernetes-validations:
+                                  - rule: self.matches('^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$')
+                                    messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                                onValue:
+                                  type: integer
+                                  format: int64
+                                  minimum: -2147483648
+                                  maximum: 2147483647
+                                offValue:
+                                  type: integer
+                                  format: int64
+                                  minimum: -2147483648
+                                  maximum: 2147483647
+                                stateOid:
+                                  type: string
+                                  maxLength: 256
+                                  minLength: 3
+                                  x-kubernetes-validations:
+                                  - rule: self.matches('^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$')
+                                    messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                                stateOnValue:
+                                  type: integer
+                                  format: int64
+                                  minimum: -2147483648
+                                  maximum: 2147483647
+                                stateOffValue:
+                                  type: integer
+                                  format: int64
+                                  minimum: -2147483648
+                                  maximum: 2147483647
+                                powerOid:
+                                  type: string
+                                  maxLength: 256
+                                  minLength: 3
+                                  x-kubernetes-validations:
+                                  - rule: self.matches('^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$')
+                                    messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                                powerDivisor:
+                                  type: integer
+                                  format: int64
+                                  minimum: 1
+                                  maximum: 1000000
+                                  default: 1
                               required:
                               - address
-                              - outlet
                               - secretName
                               x-kubernetes-validations:
                               - rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                                 message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
+                              - rule: has(self.outlet) || (has(self.profile) && self.profile == 'custom')
+                                message: set outlet to the number of the outlet or PoE port
+                              - rule: '(has(self.profile) && self.profile == ''custom'') ? has(self.commandOid)
+                                  && has(self.onValue) && has(self.offValue) : !(has(self.commandOid) || has(self.stateOid)
+                                  || has(self.onValue) || has(self.offValue) || has(self.stateOnValue))'
+                                message: profile custom requires commandOid, onValue and offValue, and no other
+                                  profile uses them or stateOid
+                              - rule: has(self.stateOnValue) == has(self.stateOffValue) && (!has(self.stateOnValue)
+                                  || self.stateOnValue != self.stateOffValue) && (!has(self.onValue) || !has(self.offValue)
+                                  || self.onValue != self.offValue)
+                                message: 'on and off need different values: check onValue and offValue, and stateOnValue
+                                  and stateOffValue'
+                              - rule: (!has(self.commandOid) || self.commandOid.contains('{outlet}') == has(self.outlet))
+                                  && (!has(self.stateOid) || self.stateOid.contains('{outlet}') == has(self.outlet))
+                                  && (!has(self.powerOid) || self.powerOid.contains('{outlet}') == has(self.outlet))
+                                message: 'all OIDs must belong to the same outlet: set outlet, and write {outlet}
+                                  for its number in each OID'
                             thenWaitSeconds:
                               description: Delay before the next step.
                               type: integer

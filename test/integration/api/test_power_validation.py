@@ -11,6 +11,8 @@ BMC = {"address": "https://10.0.0.21", "secretName": "bmc", "insecureSkipVerify"
 PLUG = {"kind": "shelly", "address": "http://10.0.0.41"}
 IPMI = {"address": "10.0.0.22", "secretName": "bmc"}
 MQTT = {"broker": "mqtt://10.0.0.5", "commandTopic": "a/set", "stateTopic": "a"}
+PDU = {"address": "10.0.0.51", "secretName": "pdu", "outlet": 3, "cutRunning": True}
+CUSTOM_PDU = {**PDU, "profile": "custom", "commandOid": "1.3.6.1.{outlet}", "onValue": 1, "offValue": 0}
 
 
 def power_spec(shutdown, startup=None):
@@ -61,6 +63,15 @@ def power_spec(shutdown, startup=None):
         ),
         (power_spec({"mqtt": {**MQTT, "broker": "10.0.0.5"}}), "mqtt.broker", "use mqtts://HOST"),
         (power_spec({"mqtt": {**MQTT, "caSecretName": "ca", "cutRunning": True}}), "mqtt", "no effect without TLS"),
+        (power_spec({"mqtt": {**MQTT, "stateTopic": "a/+"}}), "mqtt.stateTopic", "remove the + or #"),
+        (power_spec({"snmp": {**PDU, "outlet": None}}), "snmp", "set outlet"),
+        (power_spec({"snmp": {**PDU, "powerOid": "1.3.6.1.0"}}), "snmp", "write {outlet}"),
+        (power_spec({"snmp": {**PDU, "powerOid": "MIB::watts.{outlet}"}}), "snmp.powerOid", "not a numeric OID"),
+        (power_spec({"snmp": {**CUSTOM_PDU, "outlet": None}}), "snmp", "set outlet"),
+        (power_spec({"snmp": {**CUSTOM_PDU, "profile": None}}), "snmp", "no other profile uses them"),
+        (power_spec({"snmp": {**CUSTOM_PDU, "offValue": None}}), "snmp", "requires commandOid, onValue and offValue"),
+        (power_spec({"snmp": {**CUSTOM_PDU, "offValue": 1}}), "snmp", "different values"),
+        (power_spec({"snmp": {**CUSTOM_PDU, "stateOnValue": 2}}), "snmp", "stateOnValue and stateOffValue"),
         (power_spec({"ssh": SSH, "ipmi": IPMI}), "spec.power.shutdown", "set exactly one of"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",

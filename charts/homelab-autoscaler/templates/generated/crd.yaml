@@ -5,7 +5,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '4'
+    homelab-autoscaler.dev/schema: '5'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -576,7 +576,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '4'
+    homelab-autoscaler.dev/schema: '5'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -950,7 +950,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '4'
+    homelab-autoscaler.dev/schema: '5'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1134,7 +1134,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '4'
+    homelab-autoscaler.dev/schema: '5'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
@@ -1695,6 +1695,13 @@ spec:
                         mqtt:
                           description: 'Remove power with a smart plug through an MQTT broker.'
                           properties:
+                            availabilityTopic:
+                              maxLength: 512
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'a topic must belong to one plug: remove the + or #'
+                                  rule: '!self.contains(''+'') && !self.contains(''#'')'
                             broker:
                               maxLength: 512
                               minLength: 8
@@ -1715,6 +1722,9 @@ spec:
                               maxLength: 512
                               minLength: 1
                               type: string
+                              x-kubernetes-validations:
+                                - message: 'a topic must belong to one plug: remove the + or #'
+                                  rule: '!self.contains(''+'') && !self.contains(''#'')'
                             cutRunning:
                               type: boolean
                             idleBelowWatts:
@@ -1736,14 +1746,24 @@ spec:
                               default: power
                               maxLength: 256
                               type: string
+                            powerTopic:
+                              maxLength: 512
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'a topic must belong to one plug: remove the + or #'
+                                  rule: '!self.contains(''+'') && !self.contains(''#'')'
                             queryPayload:
-                              default: '{"state": "", "power": ""}'
+                              default: '{"state": ""}'
                               maxLength: 512
                               type: string
                             queryTopic:
                               maxLength: 512
                               minLength: 1
                               type: string
+                              x-kubernetes-validations:
+                                - message: 'a topic must belong to one plug: remove the + or #'
+                                  rule: '!self.contains(''+'') && !self.contains(''#'')'
                             secretName:
                               maxLength: 253
                               minLength: 1
@@ -1759,6 +1779,9 @@ spec:
                               maxLength: 512
                               minLength: 1
                               type: string
+                              x-kubernetes-validations:
+                                - message: 'a topic must belong to one plug: remove the + or #'
+                                  rule: '!self.contains(''+'') && !self.contains(''#'')'
                           required:
                             - broker
                             - commandTopic
@@ -2022,6 +2045,13 @@ spec:
                               mqtt:
                                 description: 'Use a smart plug through an MQTT broker.'
                                 properties:
+                                  availabilityTopic:
+                                    maxLength: 512
+                                    minLength: 1
+                                    type: string
+                                    x-kubernetes-validations:
+                                      - message: 'a topic must belong to one plug: remove the + or #'
+                                        rule: '!self.contains(''+'') && !self.contains(''#'')'
                                   broker:
                                     maxLength: 512
                                     minLength: 8
@@ -2042,6 +2072,9 @@ spec:
                                     maxLength: 512
                                     minLength: 1
                                     type: string
+                                    x-kubernetes-validations:
+                                      - message: 'a topic must belong to one plug: remove the + or #'
+                                        rule: '!self.contains(''+'') && !self.contains(''#'')'
                                   cutRunning:
                                     type: boolean
                                   idleBelowWatts:
@@ -2063,14 +2096,24 @@ spec:
                                     default: power
                                     maxLength: 256
                                     type: string
+                                  powerTopic:
+                                    maxLength: 512
+                                    minLength: 1
+                                    type: string
+                                    x-kubernetes-validations:
+                                      - message: 'a topic must belong to one plug: remove the + or #'
+                                        rule: '!self.contains(''+'') && !self.contains(''#'')'
                                   queryPayload:
-                                    default: '{"state": "", "power": ""}'
+                                    default: '{"state": ""}'
                                     maxLength: 512
                                     type: string
                                   queryTopic:
                                     maxLength: 512
                                     minLength: 1
                                     type: string
+                                    x-kubernetes-validations:
+                                      - message: 'a topic must belong to one plug: remove the + or #'
+                                        rule: '!self.contains(''+'') && !self.contains(''#'')'
                                   secretName:
                                     maxLength: 253
                                     minLength: 1
@@ -2086,6 +2129,9 @@ spec:
                                     maxLength: 512
                                     minLength: 1
                                     type: string
+                                    x-kubernetes-validations:
+                                      - message: 'a topic must belong to one plug: remove the + or #'
+                                        rule: '!self.contains(''+'') && !self.contains(''#'')'
                                 required:
                                   - broker
                                   - commandTopic
@@ -2288,7 +2334,7 @@ spec:
                                   - message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; for http, set none of them'
                                     rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
                               snmp:
-                                description: 'Use a PDU outlet over SNMP.'
+                                description: 'Use a PDU outlet or PoE port over SNMP.'
                                 properties:
                                   address:
                                     maxLength: 253
@@ -2297,16 +2343,49 @@ spec:
                                     x-kubernetes-validations:
                                       - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
                                         rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
+                                  authProtocol:
+                                    default: SHA
+                                    enum:
+                                      - MD5
+                                      - SHA
+                                      - SHA-224
+                                      - SHA-256
+                                      - SHA-384
+                                      - SHA-512
+                                    type: string
+                                  commandOid:
+                                    maxLength: 256
+                                    minLength: 3
+                                    type: string
+                                    x-kubernetes-validations:
+                                      - messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                                        rule: 'self.matches(''^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$'')'
                                   cutRunning:
                                     type: boolean
+                                  group:
+                                    default: 1
+                                    format: int64
+                                    maximum: 2147483647
+                                    minimum: 0
+                                    type: integer
                                   idleBelowWatts:
                                     format: int64
                                     maximum: 1000
                                     minimum: 1
                                     type: integer
+                                  offValue:
+                                    format: int64
+                                    maximum: 2147483647
+                                    minimum: -2147483648
+                                    type: integer
+                                  onValue:
+                                    format: int64
+                                    maximum: 2147483647
+                                    minimum: -2147483648
+                                    type: integer
                                   outlet:
                                     format: int64
-                                    maximum: 1000
+                                    maximum: 2147483647
                                     minimum: 1
                                     type: integer
                                   port:
@@ -2315,6 +2394,30 @@ spec:
                                     maximum: 65535
                                     minimum: 1
                                     type: integer
+                                  powerDivisor:
+                                    default: 1
+                                    format: int64
+                                    maximum: 1000000
+                                    minimum: 1
+                                    type: integer
+                                  powerOid:
+                                    maxLength: 256
+                                    minLength: 3
+                                    type: string
+                                    x-kubernetes-validations:
+                                      - messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                                        rule: 'self.matches(''^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$'')'
+                                  privProtocol:
+                                    default: AES
+                                    enum:
+                                      - none
+                                      - DES
+                                      - AES
+                                      - AES-192
+                                      - AES-256
+                                      - AES-192-C
+                                      - AES-256-C
+                                    type: string
                                   profile:
                                     default: apc
                                     enum:
@@ -2322,6 +2425,8 @@ spec:
                                       - cyberpower
                                       - eaton
                                       - raritan
+                                      - poe
+                                      - custom
                                     type: string
                                   secretName:
                                     maxLength: 253
@@ -2330,14 +2435,44 @@ spec:
                                     x-kubernetes-validations:
                                       - messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
                                         rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                                  stateOffValue:
+                                    format: int64
+                                    maximum: 2147483647
+                                    minimum: -2147483648
+                                    type: integer
+                                  stateOid:
+                                    maxLength: 256
+                                    minLength: 3
+                                    type: string
+                                    x-kubernetes-validations:
+                                      - messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                                        rule: 'self.matches(''^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$'')'
+                                  stateOnValue:
+                                    format: int64
+                                    maximum: 2147483647
+                                    minimum: -2147483648
+                                    type: integer
+                                  version:
+                                    enum:
+                                      - v1
+                                      - v2c
+                                      - v3
+                                    type: string
                                 required:
                                   - address
-                                  - outlet
                                   - secretName
                                 type: object
                                 x-kubernetes-validations:
                                   - message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
                                     rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
+                                  - message: 'set outlet to the number of the outlet or PoE port'
+                                    rule: 'has(self.outlet) || (has(self.profile) && self.profile == ''custom'')'
+                                  - message: 'profile custom requires commandOid, onValue and offValue, and no other profile uses them or stateOid'
+                                    rule: '(has(self.profile) && self.profile == ''custom'') ? has(self.commandOid) && has(self.onValue) && has(self.offValue) : !(has(self.commandOid) || has(self.stateOid) || has(self.onValue) || has(self.offValue) || has(self.stateOnValue))'
+                                  - message: 'on and off need different values: check onValue and offValue, and stateOnValue and stateOffValue'
+                                    rule: 'has(self.stateOnValue) == has(self.stateOffValue) && (!has(self.stateOnValue) || self.stateOnValue != self.stateOffValue) && (!has(self.onValue) || !has(self.offValue) || self.onValue != self.offValue)'
+                                  - message: 'all OIDs must belong to the same outlet: set outlet, and write {outlet} for its number in each OID'
+                                    rule: '(!has(self.commandOid) || self.commandOid.contains(''{outlet}'') == has(self.outlet)) && (!has(self.stateOid) || self.stateOid.contains(''{outlet}'') == has(self.outlet)) && (!has(self.powerOid) || self.powerOid.contains(''{outlet}'') == has(self.outlet))'
                               ssh:
                                 description: 'Run a command over SSH.'
                                 properties:
@@ -2444,7 +2579,7 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         snmp:
-                          description: 'Remove power at a PDU outlet over SNMP.'
+                          description: 'Remove power at a PDU outlet or PoE port over SNMP.'
                           properties:
                             address:
                               maxLength: 253
@@ -2453,16 +2588,49 @@ spec:
                               x-kubernetes-validations:
                                 - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
+                            authProtocol:
+                              default: SHA
+                              enum:
+                                - MD5
+                                - SHA
+                                - SHA-224
+                                - SHA-256
+                                - SHA-384
+                                - SHA-512
+                              type: string
+                            commandOid:
+                              maxLength: 256
+                              minLength: 3
+                              type: string
+                              x-kubernetes-validations:
+                                - messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                                  rule: 'self.matches(''^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$'')'
                             cutRunning:
                               type: boolean
+                            group:
+                              default: 1
+                              format: int64
+                              maximum: 2147483647
+                              minimum: 0
+                              type: integer
                             idleBelowWatts:
                               format: int64
                               maximum: 1000
                               minimum: 1
                               type: integer
+                            offValue:
+                              format: int64
+                              maximum: 2147483647
+                              minimum: -2147483648
+                              type: integer
+                            onValue:
+                              format: int64
+                              maximum: 2147483647
+                              minimum: -2147483648
+                              type: integer
                             outlet:
                               format: int64
-                              maximum: 1000
+                              maximum: 2147483647
                               minimum: 1
                               type: integer
                             port:
@@ -2471,6 +2639,30 @@ spec:
                               maximum: 65535
                               minimum: 1
                               type: integer
+                            powerDivisor:
+                              default: 1
+                              format: int64
+                              maximum: 1000000
+                              minimum: 1
+                              type: integer
+                            powerOid:
+                              maxLength: 256
+                              minLength: 3
+                              type: string
+                              x-kubernetes-validations:
+                                - messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                                  rule: 'self.matches(''^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$'')'
+                            privProtocol:
+                              default: AES
+                              enum:
+                                - none
+                                - DES
+                                - AES
+                                - AES-192
+                                - AES-256
+                                - AES-192-C
+                                - AES-256-C
+                              type: string
                             profile:
                               default: apc
                               enum:
@@ -2478,6 +2670,8 @@ spec:
                                 - cyberpower
                                 - eaton
                                 - raritan
+                                - poe
+                                - custom
                               type: string
                             secretName:
                               maxLength: 253
@@ -2486,14 +2680,44 @@ spec:
                               x-kubernetes-validations:
                                 - messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
                                   rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                            stateOffValue:
+                              format: int64
+                              maximum: 2147483647
+                              minimum: -2147483648
+                              type: integer
+                            stateOid:
+                              maxLength: 256
+                              minLength: 3
+                              type: string
+                              x-kubernetes-validations:
+                                - messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                                  rule: 'self.matches(''^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$'')'
+                            stateOnValue:
+                              format: int64
+                              maximum: 2147483647
+                              minimum: -2147483648
+                              type: integer
+                            version:
+                              enum:
+                                - v1
+                                - v2c
+                                - v3
+                              type: string
                           required:
                             - address
-                            - outlet
                             - secretName
                           type: object
                           x-kubernetes-validations:
                             - message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
                               rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
+                            - message: 'set outlet to the number of the outlet or PoE port'
+                              rule: 'has(self.outlet) || (has(self.profile) && self.profile == ''custom'')'
+                            - message: 'profile custom requires commandOid, onValue and offValue, and no other profile uses them or stateOid'
+                              rule: '(has(self.profile) && self.profile == ''custom'') ? has(self.commandOid) && has(self.onValue) && has(self.offValue) : !(has(self.commandOid) || has(self.stateOid) || has(self.onValue) || has(self.offValue) || has(self.stateOnValue))'
+                            - message: 'on and off need different values: check onValue and offValue, and stateOnValue and stateOffValue'
+                              rule: 'has(self.stateOnValue) == has(self.stateOffValue) && (!has(self.stateOnValue) || self.stateOnValue != self.stateOffValue) && (!has(self.onValue) || !has(self.offValue) || self.onValue != self.offValue)'
+                            - message: 'all OIDs must belong to the same outlet: set outlet, and write {outlet} for its number in each OID'
+                              rule: '(!has(self.commandOid) || self.commandOid.contains(''{outlet}'') == has(self.outlet)) && (!has(self.stateOid) || self.stateOid.contains(''{outlet}'') == has(self.outlet)) && (!has(self.powerOid) || self.powerOid.contains(''{outlet}'') == has(self.outlet))'
                         ssh:
                           description: 'Run a command over SSH. The default command powers off the system.'
                           properties:
@@ -2840,6 +3064,14 @@ spec:
                         mqtt:
                           description: 'Use a smart plug through an MQTT broker.'
                           properties:
+                            availabilityTopic:
+                              description: 'Topic that shows whether the plug is online, for example `zigbee2mqtt/rack-1/availability`.'
+                              maxLength: 512
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'a topic must belong to one plug: remove the + or #'
+                                  rule: '!self.contains(''+'') && !self.contains(''#'')'
                             broker:
                               description: 'URL of the broker, for example `mqtts://10.0.0.5:8883`.'
                               maxLength: 512
@@ -2865,6 +3097,9 @@ spec:
                               maxLength: 512
                               minLength: 1
                               type: string
+                              x-kubernetes-validations:
+                                - message: 'a topic must belong to one plug: remove the + or #'
+                                  rule: '!self.contains(''+'') && !self.contains(''#'')'
                             cutRunning:
                               description: 'Power off regardless of power draw. Files that are being written may be lost.'
                               type: boolean
@@ -2888,11 +3123,19 @@ spec:
                               type: string
                             powerField:
                               default: power
-                              description: 'Dotted path to the power in watts in the state JSON.'
+                              description: 'Dotted path to the power in watts. A number selects an array element. Use "" if the payload is plain text.'
                               maxLength: 256
                               type: string
+                            powerTopic:
+                              description: 'Topic on which the plug reports its power draw. Defaults to `stateTopic`.'
+                              maxLength: 512
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'a topic must belong to one plug: remove the + or #'
+                                  rule: '!self.contains(''+'') && !self.contains(''#'')'
                             queryPayload:
-                              default: '{"state": "", "power": ""}'
+                              default: '{"state": ""}'
                               description: 'Payload of a state query. The default works for Zigbee2MQTT.'
                               maxLength: 512
                               type: string
@@ -2901,6 +3144,9 @@ spec:
                               maxLength: 512
                               minLength: 1
                               type: string
+                              x-kubernetes-validations:
+                                - message: 'a topic must belong to one plug: remove the + or #'
+                                  rule: '!self.contains(''+'') && !self.contains(''#'')'
                             secretName:
                               description: 'Secret with `username` and `password`.'
                               maxLength: 253
@@ -2920,6 +3166,9 @@ spec:
                               maxLength: 512
                               minLength: 1
                               type: string
+                              x-kubernetes-validations:
+                                - message: 'a topic must belong to one plug: remove the + or #'
+                                  rule: '!self.contains(''+'') && !self.contains(''#'')'
                           required:
                             - broker
                             - commandTopic
@@ -3152,10 +3401,10 @@ spec:
                             - message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; for http, set none of them'
                               rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
                         snmp:
-                          description: 'Use a PDU outlet over SNMP.'
+                          description: 'Use a PDU outlet or PoE port over SNMP.'
                           properties:
                             address:
-                              description: 'Host name or IP address of the PDU.'
+                              description: 'Host name or IP address of the PDU or switch.'
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -3163,39 +3412,108 @@ spec:
                                 - message: 'this is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'
                                   messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
+                            authProtocol:
+                              default: SHA
+                              description: 'SNMP v3 authentication protocol.'
+                              enum:
+                                - MD5
+                                - SHA
+                                - SHA-224
+                                - SHA-256
+                                - SHA-384
+                                - SHA-512
+                              type: string
+                            commandOid:
+                              description: 'For `custom`: the OID that switches the outlet.'
+                              maxLength: 256
+                              minLength: 3
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'this is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'
+                                  messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                                  rule: 'self.matches(''^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$'')'
                             cutRunning:
                               description: 'Power off regardless of power draw. Files that are being written may be lost.'
                               type: boolean
+                            group:
+                              default: 1
+                              description: 'Group index of the PoE port, which is the number of the switch in a stack.'
+                              format: int64
+                              maximum: 2147483647
+                              minimum: 0
+                              type: integer
                             idleBelowWatts:
                               description: 'Power off only after every reading for 30 seconds is below this value. Required unless `cutRunning` is set.'
                               format: int64
                               maximum: 1000
                               minimum: 1
                               type: integer
-                            outlet:
-                              description: 'Outlet number.'
+                            offValue:
+                              description: 'For `custom`: the integer that powers off.'
                               format: int64
-                              maximum: 1000
+                              maximum: 2147483647
+                              minimum: -2147483648
+                              type: integer
+                            onValue:
+                              description: 'For `custom`: the integer that powers on.'
+                              format: int64
+                              maximum: 2147483647
+                              minimum: -2147483648
+                              type: integer
+                            outlet:
+                              description: 'Number of the outlet, or index of the PoE port. Required unless the profile is `custom`.'
+                              format: int64
+                              maximum: 2147483647
                               minimum: 1
                               type: integer
                             port:
                               default: 161
-                              description: 'UDP port of the PDU.'
+                              description: 'UDP port of the SNMP agent.'
                               format: int64
                               maximum: 65535
                               minimum: 1
                               type: integer
+                            powerDivisor:
+                              default: 1
+                              description: 'The value of `powerOid` is divided by this number to get watts. Use 1000 for milliwatts.'
+                              format: int64
+                              maximum: 1000000
+                              minimum: 1
+                              type: integer
+                            powerOid:
+                              description: 'OID of the outlet''s power draw. It replaces the profile''s. `{outlet}` and `{group}` stand for those fields.'
+                              maxLength: 256
+                              minLength: 3
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'this is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'
+                                  messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                                  rule: 'self.matches(''^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$'')'
+                            privProtocol:
+                              default: AES
+                              description: 'SNMP v3 privacy protocol. `none` selects authNoPriv. Names that end in `-C` are Cisco''s variants.'
+                              enum:
+                                - none
+                                - DES
+                                - AES
+                                - AES-192
+                                - AES-256
+                                - AES-192-C
+                                - AES-256-C
+                              type: string
                             profile:
                               default: apc
-                              description: 'Vendor of the PDU.'
+                              description: 'Vendor of the PDU, `poe` for a PoE port, or `custom` for your own OIDs.'
                               enum:
                                 - apc
                                 - cyberpower
                                 - eaton
                                 - raritan
+                                - poe
+                                - custom
                               type: string
                             secretName:
-                              description: 'Secret with `community` (SNMP v2c), or with `username`, `authPassword` and `privPassword` (SNMP v3).'
+                              description: 'Secret with `community` (SNMP v1 and v2c), or with `username`, `authPassword` and `privPassword` (SNMP v3).'
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -3203,14 +3521,49 @@ spec:
                                 - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
                                   messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
                                   rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                            stateOffValue:
+                              description: 'For `custom`: the state of an outlet that is off. Defaults to `offValue`.'
+                              format: int64
+                              maximum: 2147483647
+                              minimum: -2147483648
+                              type: integer
+                            stateOid:
+                              description: 'For `custom`: the OID of the outlet''s state. Defaults to `commandOid`.'
+                              maxLength: 256
+                              minLength: 3
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'this is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'
+                                  messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
+                                  rule: 'self.matches(''^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$'')'
+                            stateOnValue:
+                              description: 'For `custom`: the state of an outlet that is on. Defaults to `onValue`.'
+                              format: int64
+                              maximum: 2147483647
+                              minimum: -2147483648
+                              type: integer
+                            version:
+                              description: 'SNMP version. Defaults to `v3`, or to `v2c` if the Secret has only a community.'
+                              enum:
+                                - v1
+                                - v2c
+                                - v3
+                              type: string
                           required:
                             - address
-                            - outlet
                             - secretName
                           type: object
                           x-kubernetes-validations:
                             - message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
                               rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
+                            - message: 'set outlet to the number of the outlet or PoE port'
+                              rule: 'has(self.outlet) || (has(self.profile) && self.profile == ''custom'')'
+                            - message: 'profile custom requires commandOid, onValue and offValue, and no other profile uses them or stateOid'
+                              rule: '(has(self.profile) && self.profile == ''custom'') ? has(self.commandOid) && has(self.onValue) && has(self.offValue) : !(has(self.commandOid) || has(self.stateOid) || has(self.onValue) || has(self.offValue) || has(self.stateOnValue))'
+                            - message: 'on and off need different values: check onValue and offValue, and stateOnValue and stateOffValue'
+                              rule: 'has(self.stateOnValue) == has(self.stateOffValue) && (!has(self.stateOnValue) || self.stateOnValue != self.stateOffValue) && (!has(self.onValue) || !has(self.offValue) || self.onValue != self.offValue)'
+                            - message: 'all OIDs must belong to the same outlet: set outlet, and write {outlet} for its number in each OID'
+                              rule: '(!has(self.commandOid) || self.commandOid.contains(''{outlet}'') == has(self.outlet)) && (!has(self.stateOid) || self.stateOid.contains(''{outlet}'') == has(self.outlet)) && (!has(self.powerOid) || self.powerOid.contains(''{outlet}'') == has(self.outlet))'
                         ssh:
                           description: 'Run a command on a host that controls the machine, such as a hypervisor. Requires `otherHost: true`.'
                           properties:
@@ -4842,7 +5195,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    homelab-autoscaler.dev/schema: '4'
+    homelab-autoscaler.dev/schema: '5'
     {{- if .Values.crds.keep }}
     helm.sh/resource-policy: keep
     {{- end }}
