@@ -37,6 +37,7 @@ class DriverCapabilities:
         probe_rank: None if the device cannot report whether the machine has power. Otherwise, the order of preference:
             of a slot's drivers, the operator queries the one with the lowest rank. Give relays the highest ranks,
             because a relay only reports whether its outlet is on.
+        probe_if: Whether the device can report the power state with the given settings.
         two_way: The driver also has a field directly in `spec.power`, where it handles both startup and shutdown. The
             device supports a graceful shutdown and a forced power-off.
         relay: The device switches mains power. It removes power at once and cannot see the operating system.
@@ -48,6 +49,7 @@ class DriverCapabilities:
     powers_on: bool
     powers_off: bool
     probe_rank: int | None
+    probe_if: Callable[[JsonObject], bool] = lambda _: True
     two_way: bool = False
     relay: bool = False
     relay_if: SettingsCondition | None = None
@@ -74,6 +76,17 @@ DRIVERS: Final = {
         relay=True,
         secret_keys=(("community",), ("username", "authPassword", "privPassword")),
     ),
+    "http": DriverCapabilities(
+        powers_on=True,
+        powers_off=True,
+        probe_rank=10,
+        probe_if=lambda settings: "status" in settings,
+        relay=True,
+        relay_if=SettingsCondition(
+            lambda settings: settings.get("offEffect") == "cutPower",
+            "has({0}.offEffect) && {0}.offEffect == 'cutPower'",
+        ),
+    ),
 }
 """The drivers by their field name under `spec.power`. The CRD's rules and messages list them in this order."""
 
@@ -94,6 +107,11 @@ def is_relay(name: str, settings: JsonObject) -> bool:
         return False
     condition = DRIVERS[name].relay_if
     return condition is None or condition.holds(settings)
+
+
+def reports_state(name: str, settings: JsonObject) -> bool:
+    """Return whether a probe can read the power state from the driver with these settings."""
+    return name in PROBE_DRIVERS and DRIVERS[name].probe_if(settings)
 
 
 def has_relay_cel(parent: str, name: str) -> str:

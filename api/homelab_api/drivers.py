@@ -11,6 +11,7 @@ from typing import Annotated, ClassVar
 
 from pydantic import Field
 
+from homelab_api.http_requests import HttpCommand, HttpMeter, HttpStatus
 from homelab_api.meta import KubeModel
 from homelab_api.schema import Bounds, CelRule, DnsSubdomain, ExplicitDefault, LabelValue, ListType, OneOf
 
@@ -213,6 +214,65 @@ class Plug(HttpDeviceSettings, Relay):
     """Home Assistant total energy sensor, for example `sensor.rack_1_energy`."""
     secret_name: DnsSubdomain | None = None
     """Secret with `password` and an optional `username` (default: admin). For Home Assistant, with `token`."""
+
+
+class HttpAuth(StrEnum):
+    """HTTP authentication schemes."""
+
+    BASIC = "basic"
+    DIGEST = "digest"
+    BEARER = "bearer"
+
+
+class OffEffect(StrEnum):
+    """What a power-off request does to a running machine."""
+
+    SHUTDOWN = "shutdown"
+    CUT_POWER = "cutPower"
+
+
+class Http(HttpDeviceSettings, Relay):
+    """Settings for any device with an HTTP API. The slot describes the requests."""
+
+    rules: ClassVar[tuple[CelRule, ...]] = (
+        *HttpDeviceSettings.rules,
+        *_RELAY_RULES,
+        CelRule(
+            "!has(self.powerOff) || has(self.offEffect)",
+            "set offEffect to shutdown if powerOff asks the operating system to shut down, or else to cutPower",
+        ),
+        CelRule(
+            "!(has(self.idleBelowWatts) || has(self.cutRunning) && self.cutRunning) "
+            "|| has(self.powerOff) && has(self.offEffect) && self.offEffect == 'cutPower'",
+            "idleBelowWatts and cutRunning require powerOff and offEffect: cutPower",
+        ),
+        CelRule(
+            "!has(self.idleBelowWatts) || has(self.status) && has(self.meter)",
+            "idleBelowWatts requires status and meter: set both",
+        ),
+        CelRule(
+            "!has(self.toggle) || !self.toggle || has(self.status)",
+            "a toggle is sent only if the state is known: set status",
+        ),
+        CelRule("!has(self.auth) || has(self.secretName)", "auth requires a Secret: set secretName"),
+    )
+
+    secret_name: DnsSubdomain | None = None
+    """Secret with the credentials for `auth`, and with the values for `$(secret.KEY)`."""
+    auth: HttpAuth | None = None
+    """Log in with the Secret's `username` and `password`, or with its `token` for `bearer`."""
+    power_on: HttpCommand | None = None
+    """Request that powers on. Required for a startup."""
+    power_off: HttpCommand | None = None
+    """Request that powers off. Required for a shutdown."""
+    off_effect: OffEffect | None = None
+    """Whether `powerOff` asks the operating system to shut down, or removes power like a smart plug."""
+    toggle: bool = False
+    """The requests reverse the state, like a power button. They are sent once, and only if `status` shows the need."""
+    status: HttpStatus | None = None
+    """Request that reads the state. It must change nothing. Without it, the result of a command is not confirmed."""
+    meter: HttpMeter | None = None
+    """Request that reads the power draw. It must change nothing."""
 
 
 Topic = Annotated[

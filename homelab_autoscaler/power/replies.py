@@ -67,12 +67,12 @@ def decode_json(data: bytes) -> object:
 
 
 def json_field(value: object, *path: str | int) -> object:
-    """Follow object keys and list indexes. Return None if the reply has another structure."""
+    """Follow object keys and list indexes, which may be text. Return None if the reply has another structure."""
     for step in path:
         if isinstance(value, dict):
             value = value.get(step)
-        elif isinstance(value, list) and isinstance(step, int) and 0 <= step < len(value):
-            value = value[step]
+        elif isinstance(value, list) and str(step).isdecimal() and int(step) < len(value):
+            value = value[int(step)]
         else:
             return None
     return value

@@ -133,8 +133,10 @@ def nested_models(model: type[KubeModel]) -> dict[str, type[KubeModel]]:
 
 
 def _without_description(field: JsonObject) -> JsonObject:
-    """Drop a field's description, and the `message` of each rule that has a `messageExpression`, to save space."""
+    """Drop all descriptions, and the `message` of each rule that has a `messageExpression`, to save space."""
     shortened = {key: value for key, value in field.items() if key != "description"}
+    if "properties" in field:
+        shortened["properties"] = {name: _without_description(inner) for name, inner in field["properties"].items()}
     for rule in shortened.get("x-kubernetes-validations", ()):
         if "messageExpression" in rule:
             rule.pop("message", None)

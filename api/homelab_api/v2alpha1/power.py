@@ -115,6 +115,14 @@ def _relay_in_sequence_rule(name: str) -> CelRule:
     )
 
 
+def _http_request_rule(request: str) -> CelRule:
+    return CelRule(
+        f"!has(self.http) || has(self.http.{request})",
+        f"http has no request for this operation: set {request}",
+        field_path=".http",
+    )
+
+
 class Placement(KubeModel):
     """Timeout and scheduling constraints of a driver's Job."""
 
@@ -139,6 +147,7 @@ class PowerOn(Placement):
             "otherHost: true",
             field_path=".ssh",
         ),
+        _http_request_rule("powerOn"),
         CelRule(
             "!has(self.wakeOnLan) || !has(self.after)",
             "custom containers are not allowed with wakeOnLan, whose Job uses hostNetwork: remove the field after",
@@ -162,6 +171,8 @@ class PowerOn(Placement):
     """Use a Proxmox VE virtual machine."""
     snmp: Annotated[JsonObject | None, _driver_schema("Snmp")] = None
     """Use a PDU outlet or PoE port over SNMP."""
+    http: Annotated[JsonObject | None, _driver_schema("Http")] = None
+    """Send a request to any HTTP API."""
     after: ContainerSpec | None = None
     """Custom container that runs after power-on, for example to notify Home Assistant."""
 
@@ -171,6 +182,7 @@ class PowerStep(KubeModel):
 
     rules: ClassVar[tuple[CelRule, ...]] = (
         _exactly_one(SHUTDOWN_DRIVERS),
+        _http_request_rule("powerOff"),
         *(_relay_in_sequence_rule(name) for name in RELAY_DRIVERS),
     )
 
@@ -190,6 +202,8 @@ class PowerStep(KubeModel):
     """Use the Talos Linux Machine API."""
     snmp: Annotated[JsonObject | None, _driver_schema_without_docs("Snmp")] = None
     """Use a PDU outlet or PoE port over SNMP."""
+    http: Annotated[JsonObject | None, _driver_schema_without_docs("Http")] = None
+    """Send a request to any HTTP API."""
     then_wait_seconds: Annotated[int, Bounds(minimum=0, maximum=120)] = 0
     """Delay before the next step."""
 
@@ -201,6 +215,7 @@ class PowerOff(Placement):
         _exactly_one((*SHUTDOWN_DRIVERS, "sequence")),
         _force_off_timeout_rule(),
         _sequence_force_off_timeout_rule(),
+        _http_request_rule("powerOff"),
         *(_relay_alone_rule(name) for name in RELAY_DRIVERS),
     )
 
@@ -220,6 +235,8 @@ class PowerOff(Placement):
     """Use the Talos Linux Machine API."""
     snmp: Annotated[JsonObject | None, _driver_schema_without_docs("Snmp")] = None
     """Remove power at a PDU outlet or PoE port over SNMP."""
+    http: Annotated[JsonObject | None, _driver_schema_without_docs("Http")] = None
+    """Send a request to any HTTP API."""
     sequence: Annotated[list[PowerStep] | None, ListType("atomic"), Bounds(min_items=2, max_items=4)] = None
     """Steps to run in order, for example `ssh` and then `plug`. A step is skipped if its result already holds."""
     before: ContainerSpec | None = None

@@ -1099,6 +1099,306 @@ spec:
                             (!has(self.powerOid) || self.powerOid.contains('{outlet}') == has(self.outlet))
                           message: 'all OIDs must belong to the same outlet: set outlet, and write {outlet} for
                             its number in each OID'
+                      http:
+                        description: Send a request to any HTTP API.
+                        type: object
+                        properties:
+                          idleBelowWatts:
+                            description: Power off only after every reading for 30 seconds is below this value.
+                              Required unless `cutRunning` is set.
+                            type: integer
+                            format: int64
+                            minimum: 1
+                            maximum: 1000
+                          cutRunning:
+                            description: Power off regardless of power draw. Files that are being written may be
+                              lost.
+                            type: boolean
+                          address:
+                            description: URL of the device, for example `https://10.0.0.21`.
+                            type: string
+                            maxLength: 512
+                            minLength: 8
+                            x-kubernetes-validations:
+                            - rule: '!self.contains(''@'') && !self.contains(''?'')'
+                              message: 'the address must not contain credentials or a query: put the username and
+                                password in the Secret'
+                            - rule: self.matches('^https?://[^/ ]+(/[^ ]*)?$')
+                              message: 'this is not a valid URL: use https://HOST or http://HOST'
+                              messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST or http://HOST'''
+                          caSecretName:
+                            description: Secret with the device's CA in `ca.crt`. HTTPS needs this, `certificateSha256`
+                              or `insecureSkipVerify`.
+                            type: string
+                            maxLength: 253
+                            minLength: 1
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                              message: 'not a valid name: use lower-case letters, digits, dashes and dots, with
+                                a letter or digit at each end'
+                              messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
+                                digits, dashes and dots, with a letter or digit at each end'''
+                          certificateSha256:
+                            description: SHA-256 fingerprint of the device's certificate. Use it for a self-signed
+                              certificate.
+                            type: string
+                            maxLength: 1024
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[0-9A-Fa-f]{64}$')
+                              message: 'this is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'
+                              messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal
+                                digits without colons'''
+                          insecureSkipVerify:
+                            description: Accept any certificate. An attacker on the network can then read the password.
+                            type: boolean
+                            x-kubernetes-validations:
+                            - rule: self
+                              message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or
+                                certificateSha256'
+                          secretName:
+                            description: Secret with the credentials for `auth`, and with the values for `$(secret.KEY)`.
+                            type: string
+                            maxLength: 253
+                            minLength: 1
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                              message: 'not a valid name: use lower-case letters, digits, dashes and dots, with
+                                a letter or digit at each end'
+                              messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
+                                digits, dashes and dots, with a letter or digit at each end'''
+                          auth:
+                            description: Log in with the Secret's `username` and `password`, or with its `token`
+                              for `bearer`.
+                            type: string
+                            enum:
+                            - basic
+                            - digest
+                            - bearer
+                          powerOn:
+                            description: Request that powers on. Required for a startup.
+                            type: object
+                            properties:
+                              method:
+                                description: HTTP method.
+                                type: string
+                                enum:
+                                - GET
+                                - POST
+                                - PUT
+                                - PATCH
+                                - DELETE
+                                default: GET
+                              path:
+                                description: Path and query, starting with a slash.
+                                type: string
+                                maxLength: 1024
+                                minLength: 1
+                              headers:
+                                description: Additional headers.
+                                type: object
+                                additionalProperties:
+                                  type: string
+                                  maxLength: 1024
+                                maxProperties: 16
+                              body:
+                                description: Body. It is JSON unless `headers` has a `Content-Type`.
+                                type: string
+                                maxLength: 4096
+                              expect:
+                                description: Regular expression that the response must contain. Use it if the API
+                                  reports errors with status 200.
+                                type: string
+                                maxLength: 256
+                                minLength: 1
+                            required:
+                            - path
+                          powerOff:
+                            description: Request that powers off. Required for a shutdown.
+                            type: object
+                            properties:
+                              method:
+                                description: HTTP method.
+                                type: string
+                                enum:
+                                - GET
+                                - POST
+                                - PUT
+                                - PATCH
+                                - DELETE
+                                default: GET
+                              path:
+                                description: Path and query, starting with a slash.
+                                type: string
+                                maxLength: 1024
+                                minLength: 1
+                              headers:
+                                description: Additional headers.
+                                type: object
+                                additionalProperties:
+                                  type: string
+                                  maxLength: 1024
+                                maxProperties: 16
+                              body:
+                                description: Body. It is JSON unless `headers` has a `Content-Type`.
+                                type: string
+                                maxLength: 4096
+                              expect:
+                                description: Regular expression that the response must contain. Use it if the API
+                                  reports errors with status 200.
+                                type: string
+                                maxLength: 256
+                                minLength: 1
+                            required:
+                            - path
+                          offEffect:
+                            description: Whether `powerOff` asks the operating system to shut down, or removes power
+                              like a smart plug.
+                            type: string
+                            enum:
+                            - shutdown
+                            - cutPower
+                          toggle:
+                            description: The requests reverse the state, like a power button. They are sent once,
+                              and only if `status` shows the need.
+                            type: boolean
+                          status:
+                            description: Request that reads the state. It must change nothing. Without it, the result
+                              of a command is not confirmed.
+                            type: object
+                            properties:
+                              method:
+                                description: HTTP method.
+                                type: string
+                                enum:
+                                - GET
+                                - POST
+                                - PUT
+                                - PATCH
+                                - DELETE
+                                default: GET
+                              path:
+                                description: Path and query, starting with a slash.
+                                type: string
+                                maxLength: 1024
+                                minLength: 1
+                              headers:
+                                description: Additional headers.
+                                type: object
+                                additionalProperties:
+                                  type: string
+                                  maxLength: 1024
+                                maxProperties: 16
+                              body:
+                                description: Body. It is JSON unless `headers` has a `Content-Type`.
+                                type: string
+                                maxLength: 4096
+                              field:
+                                description: Dotted path to the value in a JSON response, for example `relays.0.ison`.
+                                type: string
+                                maxLength: 256
+                                minLength: 1
+                              pattern:
+                                description: Regular expression that finds the value in the response, or in `field`.
+                                  Its first group is the value.
+                                type: string
+                                maxLength: 256
+                                minLength: 1
+                              onValues:
+                                description: Values that mean on. Case is ignored.
+                                type: array
+                                items:
+                                  type: string
+                                  maxLength: 128
+                                  minLength: 1
+                                x-kubernetes-list-type: atomic
+                                minItems: 1
+                                maxItems: 8
+                              offValues:
+                                description: Values that mean off. Case is ignored.
+                                type: array
+                                items:
+                                  type: string
+                                  maxLength: 128
+                                  minLength: 1
+                                x-kubernetes-list-type: atomic
+                                minItems: 1
+                                maxItems: 8
+                            required:
+                            - path
+                            - onValues
+                            - offValues
+                          meter:
+                            description: Request that reads the power draw. It must change nothing.
+                            type: object
+                            properties:
+                              method:
+                                description: HTTP method.
+                                type: string
+                                enum:
+                                - GET
+                                - POST
+                                - PUT
+                                - PATCH
+                                - DELETE
+                                default: GET
+                              path:
+                                description: Path and query, starting with a slash.
+                                type: string
+                                maxLength: 1024
+                                minLength: 1
+                              headers:
+                                description: Additional headers.
+                                type: object
+                                additionalProperties:
+                                  type: string
+                                  maxLength: 1024
+                                maxProperties: 16
+                              body:
+                                description: Body. It is JSON unless `headers` has a `Content-Type`.
+                                type: string
+                                maxLength: 4096
+                              field:
+                                description: Dotted path to the value in a JSON response, for example `relays.0.ison`.
+                                type: string
+                                maxLength: 256
+                                minLength: 1
+                              pattern:
+                                description: Regular expression that finds the value in the response, or in `field`.
+                                  Its first group is the value.
+                                type: string
+                                maxLength: 256
+                                minLength: 1
+                              unit:
+                                description: Unit of the value.
+                                type: string
+                                enum:
+                                - W
+                                - mW
+                                - kW
+                                default: W
+                            required:
+                            - path
+                        required:
+                        - address
+                        x-kubernetes-validations:
+                        - rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one,
+                            one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
+                          message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
+                            true; for http, set none of them'
+                        - rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
+                          message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
+                        - rule: '!has(self.powerOff) || has(self.offEffect)'
+                          message: set offEffect to shutdown if powerOff asks the operating system to shut down,
+                            or else to cutPower
+                        - rule: '!(has(self.idleBelowWatts) || has(self.cutRunning) && self.cutRunning) || has(self.powerOff)
+                            && has(self.offEffect) && self.offEffect == ''cutPower'''
+                          message: 'idleBelowWatts and cutRunning require powerOff and offEffect: cutPower'
+                        - rule: '!has(self.idleBelowWatts) || has(self.status) && has(self.meter)'
+                          message: 'idleBelowWatts requires status and meter: set both'
+                        - rule: '!has(self.toggle) || !self.toggle || has(self.status)'
+                          message: 'a toggle is sent only if the state is known: set status'
+                        - rule: '!has(self.auth) || has(self.secretName)'
+                          message: 'auth requires a Secret: set secretName'
                       after:
                         description: Custom container that runs after power-on, for example to notify Home Assistant.
                         type: object
@@ -1228,12 +1528,16 @@ spec:
                             instead'
                     x-kubernetes-validations:
                     - rule: '[has(self.wakeOnLan), has(self.ssh), has(self.ipmi), has(self.redfish), has(self.plug),
-                        has(self.mqtt), has(self.proxmox), has(self.snmp)].filter(one, one).size() == 1'
-                      message: set exactly one of wakeOnLan, ssh, ipmi, redfish, plug, mqtt, proxmox, snmp
+                        has(self.mqtt), has(self.proxmox), has(self.snmp), has(self.http)].filter(one, one).size()
+                        == 1'
+                      message: set exactly one of wakeOnLan, ssh, ipmi, redfish, plug, mqtt, proxmox, snmp, http
                     - rule: '!has(self.ssh) || (has(self.ssh.otherHost) && self.ssh.otherHost)'
                       message: 'ssh cannot reach a machine that is off: set host to another host that can power
                         it on, and set otherHost: true'
                       fieldPath: .ssh
+                    - rule: '!has(self.http) || has(self.http.powerOn)'
+                      message: 'http has no request for this operation: set powerOn'
+                      fieldPath: .http
                     - rule: '!has(self.wakeOnLan) || !has(self.after)'
                       message: 'custom containers are not allowed with wakeOnLan, whose Job uses hostNetwork: remove
                         the field after'
@@ -1954,6 +2258,249 @@ spec:
                             (!has(self.powerOid) || self.powerOid.contains('{outlet}') == has(self.outlet))
                           message: 'all OIDs must belong to the same outlet: set outlet, and write {outlet} for
                             its number in each OID'
+                      http:
+                        description: Send a request to any HTTP API.
+                        type: object
+                        properties:
+                          idleBelowWatts:
+                            type: integer
+                            format: int64
+                            minimum: 1
+                            maximum: 1000
+                          cutRunning:
+                            type: boolean
+                          address:
+                            type: string
+                            maxLength: 512
+                            minLength: 8
+                            x-kubernetes-validations:
+                            - rule: '!self.contains(''@'') && !self.contains(''?'')'
+                              message: 'the address must not contain credentials or a query: put the username and
+                                password in the Secret'
+                            - rule: self.matches('^https?://[^/ ]+(/[^ ]*)?$')
+                              messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST or http://HOST'''
+                          caSecretName:
+                            type: string
+                            maxLength: 253
+                            minLength: 1
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                              messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
+                                digits, dashes and dots, with a letter or digit at each end'''
+                          certificateSha256:
+                            type: string
+                            maxLength: 1024
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[0-9A-Fa-f]{64}$')
+                              messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal
+                                digits without colons'''
+                          insecureSkipVerify:
+                            type: boolean
+                            x-kubernetes-validations:
+                            - rule: self
+                              message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or
+                                certificateSha256'
+                          secretName:
+                            type: string
+                            maxLength: 253
+                            minLength: 1
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                              messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
+                                digits, dashes and dots, with a letter or digit at each end'''
+                          auth:
+                            type: string
+                            enum:
+                            - basic
+                            - digest
+                            - bearer
+                          powerOn:
+                            type: object
+                            properties:
+                              method:
+                                type: string
+                                enum:
+                                - GET
+                                - POST
+                                - PUT
+                                - PATCH
+                                - DELETE
+                                default: GET
+                              path:
+                                type: string
+                                maxLength: 1024
+                                minLength: 1
+                              headers:
+                                type: object
+                                additionalProperties:
+                                  type: string
+                                  maxLength: 1024
+                                maxProperties: 16
+                              body:
+                                type: string
+                                maxLength: 4096
+                              expect:
+                                type: string
+                                maxLength: 256
+                                minLength: 1
+                            required:
+                            - path
+                          powerOff:
+                            type: object
+                            properties:
+                              method:
+                                type: string
+                                enum:
+                                - GET
+                                - POST
+                                - PUT
+                                - PATCH
+                                - DELETE
+                                default: GET
+                              path:
+                                type: string
+                                maxLength: 1024
+                                minLength: 1
+                              headers:
+                                type: object
+                                additionalProperties:
+                                  type: string
+                                  maxLength: 1024
+                                maxProperties: 16
+                              body:
+                                type: string
+                                maxLength: 4096
+                              expect:
+                                type: string
+                                maxLength: 256
+                                minLength: 1
+                            required:
+                            - path
+                          offEffect:
+                            type: string
+                            enum:
+                            - shutdown
+                            - cutPower
+                          toggle:
+                            type: boolean
+                          status:
+                            type: object
+                            properties:
+                              method:
+                                type: string
+                                enum:
+                                - GET
+                                - POST
+                                - PUT
+                                - PATCH
+                                - DELETE
+                                default: GET
+                              path:
+                                type: string
+                                maxLength: 1024
+                                minLength: 1
+                              headers:
+                                type: object
+                                additionalProperties:
+                                  type: string
+                                  maxLength: 1024
+                                maxProperties: 16
+                              body:
+                                type: string
+                                maxLength: 4096
+                              field:
+                                type: string
+                                maxLength: 256
+                                minLength: 1
+                              pattern:
+                                type: string
+                                maxLength: 256
+                                minLength: 1
+                              onValues:
+                                type: array
+                                items:
+                                  type: string
+                                  maxLength: 128
+                                  minLength: 1
+                                x-kubernetes-list-type: atomic
+                                minItems: 1
+                                maxItems: 8
+                              offValues:
+                                type: array
+                                items:
+                                  type: string
+                                  maxLength: 128
+                                  minLength: 1
+                                x-kubernetes-list-type: atomic
+                                minItems: 1
+                                maxItems: 8
+                            required:
+                            - path
+                            - onValues
+                            - offValues
+                          meter:
+                            type: object
+                            properties:
+                              method:
+                                type: string
+                                enum:
+                                - GET
+                                - POST
+                                - PUT
+                                - PATCH
+                                - DELETE
+                                default: GET
+                              path:
+                                type: string
+                                maxLength: 1024
+                                minLength: 1
+                              headers:
+                                type: object
+                                additionalProperties:
+                                  type: string
+                                  maxLength: 1024
+                                maxProperties: 16
+                              body:
+                                type: string
+                                maxLength: 4096
+                              field:
+                                type: string
+                                maxLength: 256
+                                minLength: 1
+                              pattern:
+                                type: string
+                                maxLength: 256
+                                minLength: 1
+                              unit:
+                                type: string
+                                enum:
+                                - W
+                                - mW
+                                - kW
+                                default: W
+                            required:
+                            - path
+                        required:
+                        - address
+                        x-kubernetes-validations:
+                        - rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one,
+                            one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
+                          message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
+                            true; for http, set none of them'
+                        - rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
+                          message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
+                        - rule: '!has(self.powerOff) || has(self.offEffect)'
+                          message: set offEffect to shutdown if powerOff asks the operating system to shut down,
+                            or else to cutPower
+                        - rule: '!(has(self.idleBelowWatts) || has(self.cutRunning) && self.cutRunning) || has(self.powerOff)
+                            && has(self.offEffect) && self.offEffect == ''cutPower'''
+                          message: 'idleBelowWatts and cutRunning require powerOff and offEffect: cutPower'
+                        - rule: '!has(self.idleBelowWatts) || has(self.status) && has(self.meter)'
+                          message: 'idleBelowWatts requires status and meter: set both'
+                        - rule: '!has(self.toggle) || !self.toggle || has(self.status)'
+                          message: 'a toggle is sent only if the state is known: set status'
+                        - rule: '!has(self.auth) || has(self.secretName)'
+                          message: 'auth requires a Secret: set secretName'
                       sequence:
                         description: Steps to run in order, for example `ssh` and then `plug`. A step is skipped
                           if its result already holds.
@@ -2566,6 +3113,250 @@ spec:
                                   && (!has(self.powerOid) || self.powerOid.contains('{outlet}') == has(self.outlet))
                                 message: 'all OIDs must belong to the same outlet: set outlet, and write {outlet}
                                   for its number in each OID'
+                            http:
+                              description: Send a request to any HTTP API.
+                              type: object
+                              properties:
+                                idleBelowWatts:
+                                  type: integer
+                                  format: int64
+                                  minimum: 1
+                                  maximum: 1000
+                                cutRunning:
+                                  type: boolean
+                                address:
+                                  type: string
+                                  maxLength: 512
+                                  minLength: 8
+                                  x-kubernetes-validations:
+                                  - rule: '!self.contains(''@'') && !self.contains(''?'')'
+                                    message: 'the address must not contain credentials or a query: put the username
+                                      and password in the Secret'
+                                  - rule: self.matches('^https?://[^/ ]+(/[^ ]*)?$')
+                                    messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST
+                                      or http://HOST'''
+                                caSecretName:
+                                  type: string
+                                  maxLength: 253
+                                  minLength: 1
+                                  x-kubernetes-validations:
+                                  - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                                    messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
+                                      digits, dashes and dots, with a letter or digit at each end'''
+                                certificateSha256:
+                                  type: string
+                                  maxLength: 1024
+                                  x-kubernetes-validations:
+                                  - rule: self.matches('^[0-9A-Fa-f]{64}$')
+                                    messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64
+                                      hexadecimal digits without colons'''
+                                insecureSkipVerify:
+                                  type: boolean
+                                  x-kubernetes-validations:
+                                  - rule: self
+                                    message: 'insecureSkipVerify can only be true: remove it, and set caSecretName
+                                      or certificateSha256'
+                                secretName:
+                                  type: string
+                                  maxLength: 253
+                                  minLength: 1
+                                  x-kubernetes-validations:
+                                  - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                                    messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
+                                      digits, dashes and dots, with a letter or digit at each end'''
+                                auth:
+                                  type: string
+                                  enum:
+                                  - basic
+                                  - digest
+                                  - bearer
+                                powerOn:
+                                  type: object
+                                  properties:
+                                    method:
+                                      type: string
+                                      enum:
+                                      - GET
+                                      - POST
+                                      - PUT
+                                      - PATCH
+                                      - DELETE
+                                      default: GET
+                                    path:
+                                      type: string
+                                      maxLength: 1024
+                                      minLength: 1
+                                    headers:
+                                      type: object
+                                      additionalProperties:
+                                        type: string
+                                        maxLength: 1024
+                                      maxProperties: 16
+                                    body:
+                                      type: string
+                                      maxLength: 4096
+                                    expect:
+                                      type: string
+                                      maxLength: 256
+                                      minLength: 1
+                                  required:
+                                  - path
+                                powerOff:
+                                  type: object
+                                  properties:
+                                    method:
+                                      type: string
+                                      enum:
+                                      - GET
+                                      - POST
+                                      - PUT
+                                      - PATCH
+                                      - DELETE
+                                      default: GET
+                                    path:
+                                      type: string
+                                      maxLength: 1024
+                                      minLength: 1
+                                    headers:
+                                      type: object
+                                      additionalProperties:
+                                        type: string
+                                        maxLength: 1024
+                                      maxProperties: 16
+                                    body:
+                                      type: string
+                                      maxLength: 4096
+                                    expect:
+                                      type: string
+                                      maxLength: 256
+                                      minLength: 1
+                                  required:
+                                  - path
+                                offEffect:
+                                  type: string
+                                  enum:
+                                  - shutdown
+                                  - cutPower
+                                toggle:
+                                  type: boolean
+                                status:
+                                  type: object
+                                  properties:
+                                    method:
+                                      type: string
+                                      enum:
+                                      - GET
+                                      - POST
+                                      - PUT
+                                      - PATCH
+                                      - DELETE
+                                      default: GET
+                                    path:
+                                      type: string
+                                      maxLength: 1024
+                                      minLength: 1
+                                    headers:
+                                      type: object
+                                      additionalProperties:
+                                        type: string
+                                        maxLength: 1024
+                                      maxProperties: 16
+                                    body:
+                                      type: string
+                                      maxLength: 4096
+                                    field:
+                                      type: string
+                                      maxLength: 256
+                                      minLength: 1
+                                    pattern:
+                                      type: string
+                                      maxLength: 256
+                                      minLength: 1
+                                    onValues:
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 128
+                                        minLength: 1
+                                      x-kubernetes-list-type: atomic
+                                      minItems: 1
+                                      maxItems: 8
+                                    offValues:
+                                      type: array
+                                      items:
+                                        type: string
+                                        maxLength: 128
+                                        minLength: 1
+                                      x-kubernetes-list-type: atomic
+                                      minItems: 1
+                                      maxItems: 8
+                                  required:
+                                  - path
+                                  - onValues
+                                  - offValues
+                                meter:
+                                  type: object
+                                  properties:
+                                    method:
+                                      type: string
+                                      enum:
+                                      - GET
+                                      - POST
+                                      - PUT
+                                      - PATCH
+                                      - DELETE
+                                      default: GET
+                                    path:
+                                      type: string
+                                      maxLength: 1024
+                                      minLength: 1
+                                    headers:
+                                      type: object
+                                      additionalProperties:
+                                        type: string
+                                        maxLength: 1024
+                                      maxProperties: 16
+                                    body:
+                                      type: string
+                                      maxLength: 4096
+                                    field:
+                                      type: string
+                                      maxLength: 256
+                                      minLength: 1
+                                    pattern:
+                                      type: string
+                                      maxLength: 256
+                                      minLength: 1
+                                    unit:
+                                      type: string
+                                      enum:
+                                      - W
+                                      - mW
+                                      - kW
+                                      default: W
+                                  required:
+                                  - path
+                              required:
+                              - address
+                              x-kubernetes-validations:
+                              - rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one,
+                                  one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
+                                message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
+                                  true; for http, set none of them'
+                              - rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
+                                message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
+                              - rule: '!has(self.powerOff) || has(self.offEffect)'
+                                message: set offEffect to shutdown if powerOff asks the operating system to shut
+                                  down, or else to cutPower
+                              - rule: '!(has(self.idleBelowWatts) || has(self.cutRunning) && self.cutRunning) ||
+                                  has(self.powerOff) && has(self.offEffect) && self.offEffect == ''cutPower'''
+                                message: 'idleBelowWatts and cutRunning require powerOff and offEffect: cutPower'
+                              - rule: '!has(self.idleBelowWatts) || has(self.status) && has(self.meter)'
+                                message: 'idleBelowWatts requires status and meter: set both'
+                              - rule: '!has(self.toggle) || !self.toggle || has(self.status)'
+                                message: 'a toggle is sent only if the state is known: set status'
+                              - rule: '!has(self.auth) || has(self.secretName)'
+                                message: 'auth requires a Secret: set secretName'
                             thenWaitSeconds:
                               description: Delay before the next step.
                               type: integer
@@ -2574,8 +3365,12 @@ spec:
                               maximum: 120
                           x-kubernetes-validations:
                           - rule: '[has(self.ssh), has(self.ipmi), has(self.redfish), has(self.plug), has(self.mqtt),
-                              has(self.proxmox), has(self.talos), has(self.snmp)].filter(one, one).size() == 1'
-                            message: set exactly one of ssh, ipmi, redfish, plug, mqtt, proxmox, talos, snmp
+                              has(self.proxmox), has(self.talos), has(self.snmp), has(self.http)].filter(one, one).size()
+                              == 1'
+                            message: set exactly one of ssh, ipmi, redfish, plug, mqtt, proxmox, talos, snmp, http
+                          - rule: '!has(self.http) || has(self.http.powerOff)'
+                            message: 'http has no request for this operation: set powerOff'
+                            fieldPath: .http
                           - rule: '!has(self.plug) || has(self.plug.idleBelowWatts) || (has(self.plug.cutRunning)
                               && self.plug.cutRunning)'
                             message: 'plug could remove power from a running machine: set idleBelowWatts to wait
@@ -2591,6 +3386,11 @@ spec:
                             message: 'snmp could remove power from a running machine: set idleBelowWatts to wait
                               for the shutdown, or set cutRunning: true'
                             fieldPath: .snmp
+                          - rule: '!(has(self.http) && (has(self.http.offEffect) && self.http.offEffect == ''cutPower''))
+                              || has(self.http.idleBelowWatts) || (has(self.http.cutRunning) && self.http.cutRunning)'
+                            message: 'http could remove power from a running machine: set idleBelowWatts to wait
+                              for the shutdown, or set cutRunning: true'
+                            fieldPath: .http
                         x-kubernetes-list-type: atomic
                         minItems: 2
                         maxItems: 4
@@ -2723,9 +3523,9 @@ spec:
                             instead'
                     x-kubernetes-validations:
                     - rule: '[has(self.ssh), has(self.ipmi), has(self.redfish), has(self.plug), has(self.mqtt),
-                        has(self.proxmox), has(self.talos), has(self.snmp), has(self.sequence)].filter(one, one).size()
-                        == 1'
-                      message: set exactly one of ssh, ipmi, redfish, plug, mqtt, proxmox, talos, snmp, sequence
+                        has(self.proxmox), has(self.talos), has(self.snmp), has(self.http), has(self.sequence)].filter(one,
+                        one).size() == 1'
+                      message: set exactly one of ssh, ipmi, redfish, plug, mqtt, proxmox, talos, snmp, http, sequence
                     - rule: '!((has(self.ipmi) && has(self.ipmi.hardAfterSeconds) && self.ipmi.hardAfterSeconds
                         + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.redfish) &&
                         has(self.redfish.hardAfterSeconds) && self.redfish.hardAfterSeconds + 60 > (has(self.timeoutSeconds)
@@ -2744,6 +3544,9 @@ spec:
                       message: 'the Job would time out before it forces power off: set timeoutSeconds to at least
                         hardAfterSeconds + 60 for each step of the sequence'
                       fieldPath: .timeoutSeconds
+                    - rule: '!has(self.http) || has(self.http.powerOff)'
+                      message: 'http has no request for this operation: set powerOff'
+                      fieldPath: .http
                     - rule: '!has(self.plug) || (has(self.plug.cutRunning) && self.plug.cutRunning)'
                       message: 'plug alone removes power from a running machine: put it last in a sequence after
                         ssh, or set cutRunning: true'
@@ -2756,6 +3559,11 @@ spec:
                       message: 'snmp alone removes power from a running machine: put it last in a sequence after
                         ssh, or set cutRunning: true'
                       fieldPath: .snmp
+                    - rule: '!(has(self.http) && (has(self.http.offEffect) && self.http.offEffect == ''cutPower''))
+                        || (has(self.http.cutRunning) && self.http.cutRunning)'
+                      message: 'http alone removes power from a running machine: put it last in a sequence after
+                        ssh, or set cutRunning: true'
+                      fieldPath: .http
                 x-kubernetes-validations:
                 - rule: '[has(self.ipmi), has(self.redfish), has(self.proxmox)].filter(one, one).size() <= 1'
                   message: set at most one of ipmi, redfish, proxmox
@@ -2776,18 +3584,21 @@ spec:
                     || (has(self.ipmi) && has(self.ipmi.hardIfNoSoft) && self.ipmi.hardIfNoSoft) || (has(self.redfish)
                     && has(self.redfish.hardIfNoSoft) && self.redfish.hardIfNoSoft) || (has(self.proxmox) && has(self.proxmox.hardIfNoSoft)
                     && self.proxmox.hardIfNoSoft) || (has(self.shutdown) && (has(self.shutdown.plug) || has(self.shutdown.mqtt)
-                    || has(self.shutdown.snmp) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardAfterSeconds))
+                    || has(self.shutdown.snmp) || (has(self.shutdown.http) && (has(self.shutdown.http.offEffect)
+                    && self.shutdown.http.offEffect == ''cutPower'')) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardAfterSeconds))
                     || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardAfterSeconds)) || (has(self.shutdown.proxmox)
                     && has(self.shutdown.proxmox.hardAfterSeconds)) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardIfNoSoft)
                     && self.shutdown.ipmi.hardIfNoSoft) || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardIfNoSoft)
                     && self.shutdown.redfish.hardIfNoSoft) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardIfNoSoft)
                     && self.shutdown.proxmox.hardIfNoSoft) || (has(self.shutdown.sequence) && self.shutdown.sequence.exists(one,
-                    has(one.plug) || has(one.mqtt) || has(one.snmp) || (has(one.ipmi) && has(one.ipmi.hardAfterSeconds))
+                    has(one.plug) || has(one.mqtt) || has(one.snmp) || (has(one.http) && (has(one.http.offEffect)
+                    && one.http.offEffect == ''cutPower'')) || (has(one.ipmi) && has(one.ipmi.hardAfterSeconds))
                     || (has(one.redfish) && has(one.redfish.hardAfterSeconds)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds))
                     || (has(one.ipmi) && has(one.ipmi.hardIfNoSoft) && one.ipmi.hardIfNoSoft) || (has(one.redfish)
                     && has(one.redfish.hardIfNoSoft) && one.redfish.hardIfNoSoft) || (has(one.proxmox) && has(one.proxmox.hardIfNoSoft)
                     && one.proxmox.hardIfNoSoft))))) || (has(self.startup) && (has(self.startup.plug) || has(self.startup.mqtt)
-                    || has(self.startup.snmp))))'
+                    || has(self.startup.snmp) || (has(self.startup.http) && (has(self.startup.http.offEffect) &&
+                    self.startup.http.offEffect == ''cutPower'')))))'
                   message: 'a sleeping machine loses its memory if power is removed: remove sleep, or remove hardAfterSeconds,
                     hardIfNoSoft and any plug or PDU'
                   fieldPath: .sleep

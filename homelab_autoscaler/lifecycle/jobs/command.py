@@ -17,7 +17,14 @@ from itertools import count
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
-from homelab_api.driver_catalog import PROBE_DRIVERS, SHUTDOWN_DRIVERS, STARTUP_DRIVERS, TWO_WAY_DRIVERS
+from homelab_api.driver_catalog import (
+    PROBE_DRIVERS,
+    SHUTDOWN_DRIVERS,
+    STARTUP_DRIVERS,
+    TWO_WAY_DRIVERS,
+    is_relay,
+    reports_state,
+)
 from homelab_api.v2alpha1 import MinimalPodSpec
 from homelab_api.v2alpha1.power import Placement, PowerOn
 from homelab_autoscaler.power.request import (
@@ -124,7 +131,7 @@ def _with_last_address(step: DriverStep, slot: Node) -> DriverStep:
 def build_power_probe_command(slot: Node, image: str) -> PowerCommand | None:
     """Return a command that queries the machine's power state, or None if no driver of the slot can."""
     steps = _probe_steps(slot)
-    if slot.spec.power is None or not any(step.driver in PROBE_DRIVERS for step in steps):
+    if slot.spec.power is None or not any(reports_state(step.driver, step.settings) for step in steps):
         return None
     return _probe_command(steps[-1:], slot.spec.power.shutdown or slot.spec.power.startup, image)
 
@@ -142,8 +149,14 @@ def _probe_steps(slot: Node) -> list[DriverStep]:
     for step in (*driver_steps(power, Action.ON), *driver_steps(power, Action.OFF)) if power else ():
         if (without_wait := replace(step, then_wait=0)) not in steps:
             steps.append(without_wait)
-    preference = {driver: number for number, driver in enumerate(reversed(PROBE_DRIVERS), start=1)}
-    return sorted(steps, key=lambda step: preference.get(step.driver, 0))
+    return sorted(steps, key=_probe_preference)
+
+
+def _probe_preference(step: DriverStep) -> tuple[int, ...]:
+    """Return a sort key that is highest for the step that reports the power state best."""
+    if not reports_state(step.driver, step.settings):
+        return ()
+    return not is_relay(step.driver, step.settings), -PROBE_DRIVERS.index(step.driver)
 
 
 def build_mac_lookup_command(slot: Node, image: str) -> PowerCommand | None:

@@ -1652,6 +1652,240 @@ spec:
                           x-kubernetes-validations:
                             - message: 'command, args and env are longer than 262144 characters together: mount a ConfigMap instead'
                               rule: '(has(self.command) ? self.command.map(word, word.size()).sum() : 0) + (has(self.args) ? self.args.map(word, word.size()).sum() : 0) + (has(self.env) ? self.env.map(entry, has(entry.value) ? entry.value.size() : 0).sum() : 0) <= 262144'
+                        http:
+                          description: 'Send a request to any HTTP API.'
+                          properties:
+                            address:
+                              maxLength: 512
+                              minLength: 8
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'the address must not contain credentials or a query: put the username and password in the Secret'
+                                  rule: '!self.contains(''@'') && !self.contains(''?'')'
+                                - messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST or http://HOST'''
+                                  rule: 'self.matches(''^https?://[^/ ]+(/[^ ]*)?$'')'
+                            auth:
+                              enum:
+                                - basic
+                                - digest
+                                - bearer
+                              type: string
+                            caSecretName:
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                                - messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                                  rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                            certificateSha256:
+                              maxLength: 1024
+                              type: string
+                              x-kubernetes-validations:
+                                - messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'''
+                                  rule: 'self.matches(''^[0-9A-Fa-f]{64}$'')'
+                            cutRunning:
+                              type: boolean
+                            idleBelowWatts:
+                              format: int64
+                              maximum: 1000
+                              minimum: 1
+                              type: integer
+                            insecureSkipVerify:
+                              type: boolean
+                              x-kubernetes-validations:
+                                - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
+                                  rule: self
+                            meter:
+                              properties:
+                                body:
+                                  maxLength: 4096
+                                  type: string
+                                field:
+                                  maxLength: 256
+                                  minLength: 1
+                                  type: string
+                                headers:
+                                  additionalProperties:
+                                    maxLength: 1024
+                                    type: string
+                                  maxProperties: 16
+                                  type: object
+                                method:
+                                  default: GET
+                                  enum:
+                                    - GET
+                                    - POST
+                                    - PUT
+                                    - PATCH
+                                    - DELETE
+                                  type: string
+                                path:
+                                  maxLength: 1024
+                                  minLength: 1
+                                  type: string
+                                pattern:
+                                  maxLength: 256
+                                  minLength: 1
+                                  type: string
+                                unit:
+                                  default: W
+                                  enum:
+                                    - W
+                                    - mW
+                                    - kW
+                                  type: string
+                              required:
+                                - path
+                              type: object
+                            offEffect:
+                              enum:
+                                - shutdown
+                                - cutPower
+                              type: string
+                            powerOff:
+                              properties:
+                                body:
+                                  maxLength: 4096
+                                  type: string
+                                expect:
+                                  maxLength: 256
+                                  minLength: 1
+                                  type: string
+                                headers:
+                                  additionalProperties:
+                                    maxLength: 1024
+                                    type: string
+                                  maxProperties: 16
+                                  type: object
+                                method:
+                                  default: GET
+                                  enum:
+                                    - GET
+                                    - POST
+                                    - PUT
+                                    - PATCH
+                                    - DELETE
+                                  type: string
+                                path:
+                                  maxLength: 1024
+                                  minLength: 1
+                                  type: string
+                              required:
+                                - path
+                              type: object
+                            powerOn:
+                              properties:
+                                body:
+                                  maxLength: 4096
+                                  type: string
+                                expect:
+                                  maxLength: 256
+                                  minLength: 1
+                                  type: string
+                                headers:
+                                  additionalProperties:
+                                    maxLength: 1024
+                                    type: string
+                                  maxProperties: 16
+                                  type: object
+                                method:
+                                  default: GET
+                                  enum:
+                                    - GET
+                                    - POST
+                                    - PUT
+                                    - PATCH
+                                    - DELETE
+                                  type: string
+                                path:
+                                  maxLength: 1024
+                                  minLength: 1
+                                  type: string
+                              required:
+                                - path
+                              type: object
+                            secretName:
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                                - messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                                  rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                            status:
+                              properties:
+                                body:
+                                  maxLength: 4096
+                                  type: string
+                                field:
+                                  maxLength: 256
+                                  minLength: 1
+                                  type: string
+                                headers:
+                                  additionalProperties:
+                                    maxLength: 1024
+                                    type: string
+                                  maxProperties: 16
+                                  type: object
+                                method:
+                                  default: GET
+                                  enum:
+                                    - GET
+                                    - POST
+                                    - PUT
+                                    - PATCH
+                                    - DELETE
+                                  type: string
+                                offValues:
+                                  items:
+                                    maxLength: 128
+                                    minLength: 1
+                                    type: string
+                                  maxItems: 8
+                                  minItems: 1
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                onValues:
+                                  items:
+                                    maxLength: 128
+                                    minLength: 1
+                                    type: string
+                                  maxItems: 8
+                                  minItems: 1
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                path:
+                                  maxLength: 1024
+                                  minLength: 1
+                                  type: string
+                                pattern:
+                                  maxLength: 256
+                                  minLength: 1
+                                  type: string
+                              required:
+                                - path
+                                - onValues
+                                - offValues
+                              type: object
+                            toggle:
+                              type: boolean
+                          required:
+                            - address
+                          type: object
+                          x-kubernetes-validations:
+                            - message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; for http, set none of them'
+                              rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
+                            - message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
+                              rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
+                            - message: 'set offEffect to shutdown if powerOff asks the operating system to shut down, or else to cutPower'
+                              rule: '!has(self.powerOff) || has(self.offEffect)'
+                            - message: 'idleBelowWatts and cutRunning require powerOff and offEffect: cutPower'
+                              rule: '!(has(self.idleBelowWatts) || has(self.cutRunning) && self.cutRunning) || has(self.powerOff) && has(self.offEffect) && self.offEffect == ''cutPower'''
+                            - message: 'idleBelowWatts requires status and meter: set both'
+                              rule: '!has(self.idleBelowWatts) || has(self.status) && has(self.meter)'
+                            - message: 'a toggle is sent only if the state is known: set status'
+                              rule: '!has(self.toggle) || !self.toggle || has(self.status)'
+                            - message: 'auth requires a Secret: set secretName'
+                              rule: '!has(self.auth) || has(self.secretName)'
                         ipmi:
                           description: 'Use a BMC with IPMI.'
                           properties:
@@ -2002,6 +2236,240 @@ spec:
                           description: 'Steps to run in order, for example `ssh` and then `plug`. A step is skipped if its result already holds.'
                           items:
                             properties:
+                              http:
+                                description: 'Send a request to any HTTP API.'
+                                properties:
+                                  address:
+                                    maxLength: 512
+                                    minLength: 8
+                                    type: string
+                                    x-kubernetes-validations:
+                                      - message: 'the address must not contain credentials or a query: put the username and password in the Secret'
+                                        rule: '!self.contains(''@'') && !self.contains(''?'')'
+                                      - messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST or http://HOST'''
+                                        rule: 'self.matches(''^https?://[^/ ]+(/[^ ]*)?$'')'
+                                  auth:
+                                    enum:
+                                      - basic
+                                      - digest
+                                      - bearer
+                                    type: string
+                                  caSecretName:
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                    x-kubernetes-validations:
+                                      - messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                                        rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                                  certificateSha256:
+                                    maxLength: 1024
+                                    type: string
+                                    x-kubernetes-validations:
+                                      - messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'''
+                                        rule: 'self.matches(''^[0-9A-Fa-f]{64}$'')'
+                                  cutRunning:
+                                    type: boolean
+                                  idleBelowWatts:
+                                    format: int64
+                                    maximum: 1000
+                                    minimum: 1
+                                    type: integer
+                                  insecureSkipVerify:
+                                    type: boolean
+                                    x-kubernetes-validations:
+                                      - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
+                                        rule: self
+                                  meter:
+                                    properties:
+                                      body:
+                                        maxLength: 4096
+                                        type: string
+                                      field:
+                                        maxLength: 256
+                                        minLength: 1
+                                        type: string
+                                      headers:
+                                        additionalProperties:
+                                          maxLength: 1024
+                                          type: string
+                                        maxProperties: 16
+                                        type: object
+                                      method:
+                                        default: GET
+                                        enum:
+                                          - GET
+                                          - POST
+                                          - PUT
+                                          - PATCH
+                                          - DELETE
+                                        type: string
+                                      path:
+                                        maxLength: 1024
+                                        minLength: 1
+                                        type: string
+                                      pattern:
+                                        maxLength: 256
+                                        minLength: 1
+                                        type: string
+                                      unit:
+                                        default: W
+                                        enum:
+                                          - W
+                                          - mW
+                                          - kW
+                                        type: string
+                                    required:
+                                      - path
+                                    type: object
+                                  offEffect:
+                                    enum:
+                                      - shutdown
+                                      - cutPower
+                                    type: string
+                                  powerOff:
+                                    properties:
+                                      body:
+                                        maxLength: 4096
+                                        type: string
+                                      expect:
+                                        maxLength: 256
+                                        minLength: 1
+                                        type: string
+                                      headers:
+                                        additionalProperties:
+                                          maxLength: 1024
+                                          type: string
+                                        maxProperties: 16
+                                        type: object
+                                      method:
+                                        default: GET
+                                        enum:
+                                          - GET
+                                          - POST
+                                          - PUT
+                                          - PATCH
+                                          - DELETE
+                                        type: string
+                                      path:
+                                        maxLength: 1024
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                      - path
+                                    type: object
+                                  powerOn:
+                                    properties:
+                                      body:
+                                        maxLength: 4096
+                                        type: string
+                                      expect:
+                                        maxLength: 256
+                                        minLength: 1
+                                        type: string
+                                      headers:
+                                        additionalProperties:
+                                          maxLength: 1024
+                                          type: string
+                                        maxProperties: 16
+                                        type: object
+                                      method:
+                                        default: GET
+                                        enum:
+                                          - GET
+                                          - POST
+                                          - PUT
+                                          - PATCH
+                                          - DELETE
+                                        type: string
+                                      path:
+                                        maxLength: 1024
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                      - path
+                                    type: object
+                                  secretName:
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                    x-kubernetes-validations:
+                                      - messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                                        rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                                  status:
+                                    properties:
+                                      body:
+                                        maxLength: 4096
+                                        type: string
+                                      field:
+                                        maxLength: 256
+                                        minLength: 1
+                                        type: string
+                                      headers:
+                                        additionalProperties:
+                                          maxLength: 1024
+                                          type: string
+                                        maxProperties: 16
+                                        type: object
+                                      method:
+                                        default: GET
+                                        enum:
+                                          - GET
+                                          - POST
+                                          - PUT
+                                          - PATCH
+                                          - DELETE
+                                        type: string
+                                      offValues:
+                                        items:
+                                          maxLength: 128
+                                          minLength: 1
+                                          type: string
+                                        maxItems: 8
+                                        minItems: 1
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                      onValues:
+                                        items:
+                                          maxLength: 128
+                                          minLength: 1
+                                          type: string
+                                        maxItems: 8
+                                        minItems: 1
+                                        type: array
+                                        x-kubernetes-list-type: atomic
+                                      path:
+                                        maxLength: 1024
+                                        minLength: 1
+                                        type: string
+                                      pattern:
+                                        maxLength: 256
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                      - path
+                                      - onValues
+                                      - offValues
+                                    type: object
+                                  toggle:
+                                    type: boolean
+                                required:
+                                  - address
+                                type: object
+                                x-kubernetes-validations:
+                                  - message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; for http, set none of them'
+                                    rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
+                                  - message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
+                                    rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
+                                  - message: 'set offEffect to shutdown if powerOff asks the operating system to shut down, or else to cutPower'
+                                    rule: '!has(self.powerOff) || has(self.offEffect)'
+                                  - message: 'idleBelowWatts and cutRunning require powerOff and offEffect: cutPower'
+                                    rule: '!(has(self.idleBelowWatts) || has(self.cutRunning) && self.cutRunning) || has(self.powerOff) && has(self.offEffect) && self.offEffect == ''cutPower'''
+                                  - message: 'idleBelowWatts requires status and meter: set both'
+                                    rule: '!has(self.idleBelowWatts) || has(self.status) && has(self.meter)'
+                                  - message: 'a toggle is sent only if the state is known: set status'
+                                    rule: '!has(self.toggle) || !self.toggle || has(self.status)'
+                                  - message: 'auth requires a Secret: set secretName'
+                                    rule: '!has(self.auth) || has(self.secretName)'
                               ipmi:
                                 description: 'Use a BMC with IPMI.'
                                 properties:
@@ -2563,8 +3031,11 @@ spec:
                                 type: integer
                             type: object
                             x-kubernetes-validations:
-                              - message: 'set exactly one of ssh, ipmi, redfish, plug, mqtt, proxmox, talos, snmp'
-                                rule: '[has(self.ssh), has(self.ipmi), has(self.redfish), has(self.plug), has(self.mqtt), has(self.proxmox), has(self.talos), has(self.snmp)].filter(one, one).size() == 1'
+                              - message: 'set exactly one of ssh, ipmi, redfish, plug, mqtt, proxmox, talos, snmp, http'
+                                rule: '[has(self.ssh), has(self.ipmi), has(self.redfish), has(self.plug), has(self.mqtt), has(self.proxmox), has(self.talos), has(self.snmp), has(self.http)].filter(one, one).size() == 1'
+                              - fieldPath: '.http'
+                                message: 'http has no request for this operation: set powerOff'
+                                rule: '!has(self.http) || has(self.http.powerOff)'
                               - fieldPath: '.plug'
                                 message: 'plug could remove power from a running machine: set idleBelowWatts to wait for the shutdown, or set cutRunning: true'
                                 rule: '!has(self.plug) || has(self.plug.idleBelowWatts) || (has(self.plug.cutRunning) && self.plug.cutRunning)'
@@ -2574,6 +3045,9 @@ spec:
                               - fieldPath: '.snmp'
                                 message: 'snmp could remove power from a running machine: set idleBelowWatts to wait for the shutdown, or set cutRunning: true'
                                 rule: '!has(self.snmp) || has(self.snmp.idleBelowWatts) || (has(self.snmp.cutRunning) && self.snmp.cutRunning)'
+                              - fieldPath: '.http'
+                                message: 'http could remove power from a running machine: set idleBelowWatts to wait for the shutdown, or set cutRunning: true'
+                                rule: '!(has(self.http) && (has(self.http.offEffect) && self.http.offEffect == ''cutPower'')) || has(self.http.idleBelowWatts) || (has(self.http.cutRunning) && self.http.cutRunning)'
                           maxItems: 4
                           minItems: 2
                           type: array
@@ -2877,14 +3351,17 @@ spec:
                           x-kubernetes-list-type: atomic
                       type: object
                       x-kubernetes-validations:
-                        - message: 'set exactly one of ssh, ipmi, redfish, plug, mqtt, proxmox, talos, snmp, sequence'
-                          rule: '[has(self.ssh), has(self.ipmi), has(self.redfish), has(self.plug), has(self.mqtt), has(self.proxmox), has(self.talos), has(self.snmp), has(self.sequence)].filter(one, one).size() == 1'
+                        - message: 'set exactly one of ssh, ipmi, redfish, plug, mqtt, proxmox, talos, snmp, http, sequence'
+                          rule: '[has(self.ssh), has(self.ipmi), has(self.redfish), has(self.plug), has(self.mqtt), has(self.proxmox), has(self.talos), has(self.snmp), has(self.http), has(self.sequence)].filter(one, one).size() == 1'
                         - fieldPath: '.timeoutSeconds'
                           message: 'the Job would time out before it forces power off: set timeoutSeconds to at least hardAfterSeconds + 60'
                           rule: '!((has(self.ipmi) && has(self.ipmi.hardAfterSeconds) && self.ipmi.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.redfish) && has(self.redfish.hardAfterSeconds) && self.redfish.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds) && self.proxmox.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)))'
                         - fieldPath: '.timeoutSeconds'
                           message: 'the Job would time out before it forces power off: set timeoutSeconds to at least hardAfterSeconds + 60 for each step of the sequence'
                           rule: '!has(self.sequence) || !self.sequence.exists(one, (has(one.ipmi) && has(one.ipmi.hardAfterSeconds) && one.ipmi.hardAfterSeconds + 60 * self.sequence.size() > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(one.redfish) && has(one.redfish.hardAfterSeconds) && one.redfish.hardAfterSeconds + 60 * self.sequence.size() > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds) && one.proxmox.hardAfterSeconds + 60 * self.sequence.size() > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)))'
+                        - fieldPath: '.http'
+                          message: 'http has no request for this operation: set powerOff'
+                          rule: '!has(self.http) || has(self.http.powerOff)'
                         - fieldPath: '.plug'
                           message: 'plug alone removes power from a running machine: put it last in a sequence after ssh, or set cutRunning: true'
                           rule: '!has(self.plug) || (has(self.plug.cutRunning) && self.plug.cutRunning)'
@@ -2894,6 +3371,9 @@ spec:
                         - fieldPath: '.snmp'
                           message: 'snmp alone removes power from a running machine: put it last in a sequence after ssh, or set cutRunning: true'
                           rule: '!has(self.snmp) || (has(self.snmp.cutRunning) && self.snmp.cutRunning)'
+                        - fieldPath: '.http'
+                          message: 'http alone removes power from a running machine: put it last in a sequence after ssh, or set cutRunning: true'
+                          rule: '!(has(self.http) && (has(self.http.offEffect) && self.http.offEffect == ''cutPower'')) || (has(self.http.cutRunning) && self.http.cutRunning)'
                     sleep:
                       description: |-
                         Set if the shutdown suspends the machine.
@@ -3021,6 +3501,283 @@ spec:
                           x-kubernetes-validations:
                             - message: 'command, args and env are longer than 262144 characters together: mount a ConfigMap instead'
                               rule: '(has(self.command) ? self.command.map(word, word.size()).sum() : 0) + (has(self.args) ? self.args.map(word, word.size()).sum() : 0) + (has(self.env) ? self.env.map(entry, has(entry.value) ? entry.value.size() : 0).sum() : 0) <= 262144'
+                        http:
+                          description: 'Send a request to any HTTP API.'
+                          properties:
+                            address:
+                              description: 'URL of the device, for example `https://10.0.0.21`.'
+                              maxLength: 512
+                              minLength: 8
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'the address must not contain credentials or a query: put the username and password in the Secret'
+                                  rule: '!self.contains(''@'') && !self.contains(''?'')'
+                                - message: 'this is not a valid URL: use https://HOST or http://HOST'
+                                  messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST or http://HOST'''
+                                  rule: 'self.matches(''^https?://[^/ ]+(/[^ ]*)?$'')'
+                            auth:
+                              description: 'Log in with the Secret''s `username` and `password`, or with its `token` for `bearer`.'
+                              enum:
+                                - basic
+                                - digest
+                                - bearer
+                              type: string
+                            caSecretName:
+                              description: 'Secret with the device''s CA in `ca.crt`. HTTPS needs this, `certificateSha256` or `insecureSkipVerify`.'
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                                  messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                                  rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                            certificateSha256:
+                              description: 'SHA-256 fingerprint of the device''s certificate. Use it for a self-signed certificate.'
+                              maxLength: 1024
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'this is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'
+                                  messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'''
+                                  rule: 'self.matches(''^[0-9A-Fa-f]{64}$'')'
+                            cutRunning:
+                              description: 'Power off regardless of power draw. Files that are being written may be lost.'
+                              type: boolean
+                            idleBelowWatts:
+                              description: 'Power off only after every reading for 30 seconds is below this value. Required unless `cutRunning` is set.'
+                              format: int64
+                              maximum: 1000
+                              minimum: 1
+                              type: integer
+                            insecureSkipVerify:
+                              description: 'Accept any certificate. An attacker on the network can then read the password.'
+                              type: boolean
+                              x-kubernetes-validations:
+                                - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
+                                  rule: self
+                            meter:
+                              description: 'Request that reads the power draw. It must change nothing.'
+                              properties:
+                                body:
+                                  description: 'Body. It is JSON unless `headers` has a `Content-Type`.'
+                                  maxLength: 4096
+                                  type: string
+                                field:
+                                  description: 'Dotted path to the value in a JSON response, for example `relays.0.ison`.'
+                                  maxLength: 256
+                                  minLength: 1
+                                  type: string
+                                headers:
+                                  additionalProperties:
+                                    maxLength: 1024
+                                    type: string
+                                  description: 'Additional headers.'
+                                  maxProperties: 16
+                                  type: object
+                                method:
+                                  default: GET
+                                  description: 'HTTP method.'
+                                  enum:
+                                    - GET
+                                    - POST
+                                    - PUT
+                                    - PATCH
+                                    - DELETE
+                                  type: string
+                                path:
+                                  description: 'Path and query, starting with a slash.'
+                                  maxLength: 1024
+                                  minLength: 1
+                                  type: string
+                                pattern:
+                                  description: 'Regular expression that finds the value in the response, or in `field`. Its first group is the value.'
+                                  maxLength: 256
+                                  minLength: 1
+                                  type: string
+                                unit:
+                                  default: W
+                                  description: 'Unit of the value.'
+                                  enum:
+                                    - W
+                                    - mW
+                                    - kW
+                                  type: string
+                              required:
+                                - path
+                              type: object
+                            offEffect:
+                              description: 'Whether `powerOff` asks the operating system to shut down, or removes power like a smart plug.'
+                              enum:
+                                - shutdown
+                                - cutPower
+                              type: string
+                            powerOff:
+                              description: 'Request that powers off. Required for a shutdown.'
+                              properties:
+                                body:
+                                  description: 'Body. It is JSON unless `headers` has a `Content-Type`.'
+                                  maxLength: 4096
+                                  type: string
+                                expect:
+                                  description: 'Regular expression that the response must contain. Use it if the API reports errors with status 200.'
+                                  maxLength: 256
+                                  minLength: 1
+                                  type: string
+                                headers:
+                                  additionalProperties:
+                                    maxLength: 1024
+                                    type: string
+                                  description: 'Additional headers.'
+                                  maxProperties: 16
+                                  type: object
+                                method:
+                                  default: GET
+                                  description: 'HTTP method.'
+                                  enum:
+                                    - GET
+                                    - POST
+                                    - PUT
+                                    - PATCH
+                                    - DELETE
+                                  type: string
+                                path:
+                                  description: 'Path and query, starting with a slash.'
+                                  maxLength: 1024
+                                  minLength: 1
+                                  type: string
+                              required:
+                                - path
+                              type: object
+                            powerOn:
+                              description: 'Request that powers on. Required for a startup.'
+                              properties:
+                                body:
+                                  description: 'Body. It is JSON unless `headers` has a `Content-Type`.'
+                                  maxLength: 4096
+                                  type: string
+                                expect:
+                                  description: 'Regular expression that the response must contain. Use it if the API reports errors with status 200.'
+                                  maxLength: 256
+                                  minLength: 1
+                                  type: string
+                                headers:
+                                  additionalProperties:
+                                    maxLength: 1024
+                                    type: string
+                                  description: 'Additional headers.'
+                                  maxProperties: 16
+                                  type: object
+                                method:
+                                  default: GET
+                                  description: 'HTTP method.'
+                                  enum:
+                                    - GET
+                                    - POST
+                                    - PUT
+                                    - PATCH
+                                    - DELETE
+                                  type: string
+                                path:
+                                  description: 'Path and query, starting with a slash.'
+                                  maxLength: 1024
+                                  minLength: 1
+                                  type: string
+                              required:
+                                - path
+                              type: object
+                            secretName:
+                              description: 'Secret with the credentials for `auth`, and with the values for `$(secret.KEY)`.'
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                                  messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                                  rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                            status:
+                              description: 'Request that reads the state. It must change nothing. Without it, the result of a command is not confirmed.'
+                              properties:
+                                body:
+                                  description: 'Body. It is JSON unless `headers` has a `Content-Type`.'
+                                  maxLength: 4096
+                                  type: string
+                                field:
+                                  description: 'Dotted path to the value in a JSON response, for example `relays.0.ison`.'
+                                  maxLength: 256
+                                  minLength: 1
+                                  type: string
+                                headers:
+                                  additionalProperties:
+                                    maxLength: 1024
+                                    type: string
+                                  description: 'Additional headers.'
+                                  maxProperties: 16
+                                  type: object
+                                method:
+                                  default: GET
+                                  description: 'HTTP method.'
+                                  enum:
+                                    - GET
+                                    - POST
+                                    - PUT
+                                    - PATCH
+                                    - DELETE
+                                  type: string
+                                offValues:
+                                  description: 'Values that mean off. Case is ignored.'
+                                  items:
+                                    maxLength: 128
+                                    minLength: 1
+                                    type: string
+                                  maxItems: 8
+                                  minItems: 1
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                onValues:
+                                  description: 'Values that mean on. Case is ignored.'
+                                  items:
+                                    maxLength: 128
+                                    minLength: 1
+                                    type: string
+                                  maxItems: 8
+                                  minItems: 1
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                path:
+                                  description: 'Path and query, starting with a slash.'
+                                  maxLength: 1024
+                                  minLength: 1
+                                  type: string
+                                pattern:
+                                  description: 'Regular expression that finds the value in the response, or in `field`. Its first group is the value.'
+                                  maxLength: 256
+                                  minLength: 1
+                                  type: string
+                              required:
+                                - path
+                                - onValues
+                                - offValues
+                              type: object
+                            toggle:
+                              description: 'The requests reverse the state, like a power button. They are sent once, and only if `status` shows the need.'
+                              type: boolean
+                          required:
+                            - address
+                          type: object
+                          x-kubernetes-validations:
+                            - message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; for http, set none of them'
+                              rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
+                            - message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
+                              rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
+                            - message: 'set offEffect to shutdown if powerOff asks the operating system to shut down, or else to cutPower'
+                              rule: '!has(self.powerOff) || has(self.offEffect)'
+                            - message: 'idleBelowWatts and cutRunning require powerOff and offEffect: cutPower'
+                              rule: '!(has(self.idleBelowWatts) || has(self.cutRunning) && self.cutRunning) || has(self.powerOff) && has(self.offEffect) && self.offEffect == ''cutPower'''
+                            - message: 'idleBelowWatts requires status and meter: set both'
+                              rule: '!has(self.idleBelowWatts) || has(self.status) && has(self.meter)'
+                            - message: 'a toggle is sent only if the state is known: set status'
+                              rule: '!has(self.toggle) || !self.toggle || has(self.status)'
+                            - message: 'auth requires a Secret: set secretName'
+                              rule: '!has(self.auth) || has(self.secretName)'
                         ipmi:
                           description: 'Use a BMC with IPMI.'
                           properties:
@@ -3730,11 +4487,14 @@ spec:
                           type: object
                       type: object
                       x-kubernetes-validations:
-                        - message: 'set exactly one of wakeOnLan, ssh, ipmi, redfish, plug, mqtt, proxmox, snmp'
-                          rule: '[has(self.wakeOnLan), has(self.ssh), has(self.ipmi), has(self.redfish), has(self.plug), has(self.mqtt), has(self.proxmox), has(self.snmp)].filter(one, one).size() == 1'
+                        - message: 'set exactly one of wakeOnLan, ssh, ipmi, redfish, plug, mqtt, proxmox, snmp, http'
+                          rule: '[has(self.wakeOnLan), has(self.ssh), has(self.ipmi), has(self.redfish), has(self.plug), has(self.mqtt), has(self.proxmox), has(self.snmp), has(self.http)].filter(one, one).size() == 1'
                         - fieldPath: '.ssh'
                           message: 'ssh cannot reach a machine that is off: set host to another host that can power it on, and set otherHost: true'
                           rule: '!has(self.ssh) || (has(self.ssh.otherHost) && self.ssh.otherHost)'
+                        - fieldPath: '.http'
+                          message: 'http has no request for this operation: set powerOn'
+                          rule: '!has(self.http) || has(self.http.powerOn)'
                         - fieldPath: '.after'
                           message: 'custom containers are not allowed with wakeOnLan, whose Job uses hostNetwork: remove the field after'
                           rule: '!has(self.wakeOnLan) || !has(self.after)'
@@ -3755,7 +4515,7 @@ spec:
                       rule: '!((has(self.ipmi) && has(self.ipmi.hardAfterSeconds) && self.ipmi.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.redfish) && has(self.redfish.hardAfterSeconds) && self.redfish.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds) && self.proxmox.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)))'
                     - fieldPath: '.sleep'
                       message: 'a sleeping machine loses its memory if power is removed: remove sleep, or remove hardAfterSeconds, hardIfNoSoft and any plug or PDU'
-                      rule: '!has(self.sleep) || !((has(self.ipmi) && has(self.ipmi.hardAfterSeconds)) || (has(self.redfish) && has(self.redfish.hardAfterSeconds)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds)) || (has(self.ipmi) && has(self.ipmi.hardIfNoSoft) && self.ipmi.hardIfNoSoft) || (has(self.redfish) && has(self.redfish.hardIfNoSoft) && self.redfish.hardIfNoSoft) || (has(self.proxmox) && has(self.proxmox.hardIfNoSoft) && self.proxmox.hardIfNoSoft) || (has(self.shutdown) && (has(self.shutdown.plug) || has(self.shutdown.mqtt) || has(self.shutdown.snmp) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardAfterSeconds)) || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardAfterSeconds)) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardAfterSeconds)) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardIfNoSoft) && self.shutdown.ipmi.hardIfNoSoft) || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardIfNoSoft) && self.shutdown.redfish.hardIfNoSoft) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardIfNoSoft) && self.shutdown.proxmox.hardIfNoSoft) || (has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, has(one.plug) || has(one.mqtt) || has(one.snmp) || (has(one.ipmi) && has(one.ipmi.hardAfterSeconds)) || (has(one.redfish) && has(one.redfish.hardAfterSeconds)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds)) || (has(one.ipmi) && has(one.ipmi.hardIfNoSoft) && one.ipmi.hardIfNoSoft) || (has(one.redfish) && has(one.redfish.hardIfNoSoft) && one.redfish.hardIfNoSoft) || (has(one.proxmox) && has(one.proxmox.hardIfNoSoft) && one.proxmox.hardIfNoSoft))))) || (has(self.startup) && (has(self.startup.plug) || has(self.startup.mqtt) || has(self.startup.snmp))))'
+                      rule: '!has(self.sleep) || !((has(self.ipmi) && has(self.ipmi.hardAfterSeconds)) || (has(self.redfish) && has(self.redfish.hardAfterSeconds)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds)) || (has(self.ipmi) && has(self.ipmi.hardIfNoSoft) && self.ipmi.hardIfNoSoft) || (has(self.redfish) && has(self.redfish.hardIfNoSoft) && self.redfish.hardIfNoSoft) || (has(self.proxmox) && has(self.proxmox.hardIfNoSoft) && self.proxmox.hardIfNoSoft) || (has(self.shutdown) && (has(self.shutdown.plug) || has(self.shutdown.mqtt) || has(self.shutdown.snmp) || (has(self.shutdown.http) && (has(self.shutdown.http.offEffect) && self.shutdown.http.offEffect == ''cutPower'')) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardAfterSeconds)) || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardAfterSeconds)) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardAfterSeconds)) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardIfNoSoft) && self.shutdown.ipmi.hardIfNoSoft) || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardIfNoSoft) && self.shutdown.redfish.hardIfNoSoft) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardIfNoSoft) && self.shutdown.proxmox.hardIfNoSoft) || (has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, has(one.plug) || has(one.mqtt) || has(one.snmp) || (has(one.http) && (has(one.http.offEffect) && one.http.offEffect == ''cutPower'')) || (has(one.ipmi) && has(one.ipmi.hardAfterSeconds)) || (has(one.redfish) && has(one.redfish.hardAfterSeconds)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds)) || (has(one.ipmi) && has(one.ipmi.hardIfNoSoft) && one.ipmi.hardIfNoSoft) || (has(one.redfish) && has(one.redfish.hardIfNoSoft) && one.redfish.hardIfNoSoft) || (has(one.proxmox) && has(one.proxmox.hardIfNoSoft) && one.proxmox.hardIfNoSoft))))) || (has(self.startup) && (has(self.startup.plug) || has(self.startup.mqtt) || has(self.startup.snmp) || (has(self.startup.http) && (has(self.startup.http.offEffect) && self.startup.http.offEffect == ''cutPower'')))))'
                 pricing:
                   description: 'Cost of the machine.'
                   properties:

@@ -1,0 +1,190 @@
+"""Driver for any device with an HTTP API. The slot describes the requests and how to read the responses.
+
+See docs/guides/power/http.md.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple
+from urllib.parse import quote
+from xml.sax.saxutils import escape
+
+import requests
+from requests.structures import CaseInsensitiveDict
+
+from homelab_api.drivers import Http, HttpAuth
+from homelab_autoscaler.power.driver import (
+    CommandFailedError,
+    DeviceState,
+    Driver,
+    DriverContext,
+    NoMeterError,
+    SettingError,
+)
+from homelab_autoscaler.power.http_client import DeviceClient, basic_auth_header, parse_response
+from homelab_autoscaler.power.meter import PowerDraw, parse_number
+from homelab_autoscaler.power.replies import decode_json, json_text
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from homelab_api.http_requests import HttpCommand, HttpQuery, HttpRequest
+
+_PLACEHOLDER: Final = re.compile(r"\$\(secret\.([-.\w]+)\)")
+"""Helm would replace `{{ KEY }}` in a manifest, and Flux would replace `${KEY}`."""
+_HEADER_NAME: Final = re.compile(r"[-!#$%&'*+.^_`|~0-9A-Za-z]+")
+_WATTS_PER_UNIT: Final = {"W": 1, "mW": 0.001, "kW": 1000}
+_escape_for_url: Final = partial(quote, safe="")
+
+
+class _Request(NamedTuple):
+    """A request of the slot with the values of the Secret filled in."""
+
+    method: str
+    path: str
+    headers: CaseInsensitiveDict[str]
+    body: str
+
+
+class HttpDriver(Driver):
+    """Sends the slot's requests to one device."""
+
+    model = Http
+
+    def __init__(self, settings: Http, context: DriverContext) -> None:
+        super().__init__(settings, context)
+        self._settings = settings
+        specs = {
+            "powerOn": settings.power_on,
+            "powerOff": settings.power_off,
+            "status": settings.status,
+            "meter": settings.meter,
+        }
+        # All requests are built first, so that a probe also finds the mistakes in those that it does not send.
+        self._requests = {name: self._build(name, spec) for name, spec in specs.items() if spec}
+        self._reject_ambiguous_settings()
+        headers = {"Accept": "*/*"}
+        login = None
+        if settings.auth is HttpAuth.BEARER:
+            headers["Authorization"] = f"Bearer {self._secret('token')}"
+        elif settings.auth is HttpAuth.BASIC:
+            headers |= basic_auth_header(self._secret("username"), self._secret("password"))
+        elif settings.auth is HttpAuth.DIGEST:
+            login = self._secret("username"), self._secret("password")
+        self._http = DeviceClient(settings, context, headers, login, weak_digest=True)
+
+    def read(self) -> DeviceState:
+        """Return the state that the value in the response stands for."""
+        status = self._settings.status
+        if status is None:
+            return DeviceState.UNKNOWN
+        value = self._query("status", status).casefold()
+        for state, values in ((DeviceState.ON, status.on_values), (DeviceState.OFF, status.off_values)):
+            if value in map(str.casefold, values):
+                return state
+        return DeviceState.UNKNOWN
+
+    def power_on(self) -> None:
+        """Send the `powerOn` request."""
+        self._command("powerOn", self._settings.power_on)
+
+    def power_off(self) -> None:
+        """Send the `powerOff` request."""
+        self._command("powerOff", self._settings.power_off)
+
+    def watts(self) -> PowerDraw | None:
+        """Return the value in the response to the `meter` request."""
+        meter = self._settings.meter
+        if meter is None:
+            raise NoMeterError("the slot has no meter request")
+        value = parse_number(self._query("meter", meter))
+        return None if value is None else PowerDraw(value * _WATTS_PER_UNIT[meter.unit])
+
+    def check(self, state: DeviceState) -> str:
+        """Describe the state. Without a `status` request, the device is not contacted."""
+        if self._settings.status is None:
+            self.context.probe_incomplete = True
+            return "the settings are valid (no request sent, because status is not set)"
+        return super().check(state)
+
+    def close(self) -> None:
+        """Close the connection."""
+        self._http.close()
+
+    def _command(self, name: str, spec: HttpCommand | None) -> None:
+        if spec is None:
+            raise SettingError(f"{name} is not set. Add the request")
+        body = self._send(name, command=True)
+        if spec.expect and not re.search(spec.expect, body.decode("utf-8", "replace")):
+            raise CommandFailedError(f"the response to {name} does not match {name}.expect. See the device's log")
+
+    def _query(self, name: str, spec: HttpQuery) -> str:
+        """Return the value that `field` and `pattern` select in the response, or "" if there is none."""
+        body = self._send(name, command=False)
+        text = json_text(decode_json(body), *spec.field.split(".")) if spec.field else body.decode("utf-8", "replace")
+        if spec.pattern:
+            match = re.search(spec.pattern, text)
+            text = (match and match[1 if match.re.groups else 0]) or ""
+        return text.strip()
+
+    def _send(self, name: str, *, command: bool) -> bytes:
+        """Send a request, and return the body of a successful response."""
+        method, path, headers, body = self._requests[name]
+        response = self._http.exchange(requests.Request(method, path, headers, data=body.encode()), command=command)
+        parse_response(
+            self._settings.address, response.status_code, response.reason or "", response.content, command=command
+        )
+        return response.content
+
+    def _build(self, name: str, spec: HttpRequest) -> _Request:
+        """Check a request and replace its placeholders. `name` is its field in the slot."""
+        if not spec.path.startswith("/") or "#" in spec.path:
+            raise SettingError(f'{name}.path "{spec.path}" is not a path. Start it with a slash, and write # as %23')
+        for field in ("expect", "pattern"):
+            try:
+                re.compile(getattr(spec, field, None) or "")
+            except re.error as error:
+                raise SettingError(f"{name}.{field} is not a regular expression ({error}). Correct it") from error
+        headers = CaseInsensitiveDict({"Content-Type": "application/json"} if spec.body else {})
+        for header, template in spec.headers.items():
+            value = headers[header] = self._fill(template, str).strip()
+            if not (_HEADER_NAME.fullmatch(header) and value.isascii() and value.isprintable()):
+                raise SettingError(
+                    f'header "{header}" of {name} has a line break or another character that is not allowed. Check '
+                    f'"{template}" and the Secret'
+                )
+        body = self._fill(spec.body, partial(_escape_for_body, headers.get("Content-Type", "").lower()))
+        return _Request(spec.method, self._fill(spec.path, _escape_for_url), headers, body)
+
+    def _fill(self, template: str, escape_value: Callable[[str], str]) -> str:
+        return _PLACEHOLDER.sub(lambda match: escape_value(self._secret(match[1])), template)
+
+    def _secret(self, key: str) -> str:
+        if self._settings.secret_name is None:
+            raise SettingError(f'the settings need the key "{key}" of a Secret. Set secretName')
+        return self.context.secret(self._settings.secret_name, key)
+
+    def _reject_ambiguous_settings(self) -> None:
+        """Raise `SettingError` for settings with which the machine could lose power by mistake."""
+        on, off = self._requests.get("powerOn"), self._requests.get("powerOff")
+        if on and on == off and not self._settings.toggle:
+            raise SettingError("powerOn and powerOff are the same request. If it presses a button, set toggle: true")
+        for name in ("status", "meter"):
+            if name in self._requests and self._requests[name] in (on, off):
+                raise SettingError(f"{name} is the same request as powerOn or powerOff. Use one that changes nothing")
+        status = self._settings.status
+        if status and set(map(str.casefold, status.on_values)) & set(map(str.casefold, status.off_values)):
+            raise SettingError("status.onValues and status.offValues have a value in common. Remove it from one list")
+
+
+def _escape_for_body(content_type: str, value: str) -> str:
+    if "json" in content_type:
+        return json.dumps(value)[1:-1]
+    if "x-www-form-urlencoded" in content_type:
+        return _escape_for_url(value)
+    if "xml" in content_type:
+        return escape(value, {'"': "&quot;", "'": "&apos;"})
+    return value
