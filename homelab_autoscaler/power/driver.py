@@ -7,11 +7,13 @@ for all drivers in `switching`.
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from enum import IntEnum, StrEnum
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from homelab_autoscaler.power.meter import MeterReading
+from homelab_autoscaler.power.redaction import Redactor
+from homelab_autoscaler.power.transcript import Transcript
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -50,10 +52,18 @@ class ExitCode(IntEnum):
 class PowerError(Exception):
     """A power operation failed.
 
-    The message is one line with the cause and the fix. It contains no Secret value and no text from a device.
+    The message is one line with the cause and the fix. It contains no Secret value, and a device's text only as the
+    result of `DriverContext.quote`.
+
+    Attributes:
+        device_text: The device's unfiltered explanation, by which a driver can recognize an error. Never show it.
     """
 
     code: ClassVar[ExitCode]
+
+    def __init__(self, message: str, device_text: str = "") -> None:
+        super().__init__(message)
+        self.device_text = device_text
 
 
 class SettingError(PowerError):
@@ -139,6 +149,7 @@ class DriverContext:
         was_already_on: Whether a power-on succeeded without sending a command.
         reported_state: The power state that the last device reported.
         probe_incomplete: Whether a probe had to leave something unchecked.
+        transcript: Drivers record here what they send and receive. It removes secrets itself.
         meter: The latest reading of a power meter.
     """
 
@@ -151,6 +162,15 @@ class DriverContext:
         self.reported_state = DeviceState.UNKNOWN
         self.probe_incomplete = False
         self.meter = MeterReading()
+        self._redactor = Redactor()
+        for path in (path for folder in self._secrets.values() for path in folder.glob("*") if path.is_file()):
+            with suppress(OSError):  # No driver can read that value either.
+                self._redactor.add_secret(path.name, path.read_bytes())
+        self.transcript = Transcript(self._redactor, clock.monotonic)
+
+    def quote(self, *texts: str) -> str:
+        """Return a device's explanation without secrets, as ` (first text; second text)`, or "" if it has none."""
+        return self._redactor.quote(*texts)
 
     def secret(self, name: str, key: str) -> str:
         """Return a value of a Secret without trailing newlines.
@@ -177,7 +197,9 @@ class DriverContext:
         path = self._secrets[name] / key
         if not path.is_file():
             return None
-        return path.read_text(encoding="utf-8").rstrip("\r\n")
+        value = path.read_bytes()
+        self._redactor.add_secret(key, value)  # The kubelet may have updated the Secret since the Job started.
+        return value.decode().rstrip("\r\n")
 
     def secret_file(self, name: str, key: str) -> Path:
         """Return the path of a Secret value, for libraries that read files. Raises the same error as `secret`."""

@@ -9,6 +9,7 @@ import ssl
 import time
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
+from urllib.parse import parse_qsl
 
 import requests
 import urllib3
@@ -29,11 +30,12 @@ from homelab_autoscaler.power.driver import (
 from homelab_autoscaler.power.replies import (
     MAX_REPLY_BYTES,
     ReplyTooLargeError,
+    decode_body,
     decode_json,
     describe_error,
-    known_causes,
+    explanations,
 )
-from homelab_autoscaler.power.tls import context_for_ca, tls_error
+from homelab_autoscaler.power.tls import context_for_ca, describe_tls, tls_error
 
 if TYPE_CHECKING:
     import socket
@@ -41,6 +43,7 @@ if TYPE_CHECKING:
 
     from homelab_api.drivers import HttpDeviceSettings
     from homelab_autoscaler.power.driver import DriverContext
+    from homelab_autoscaler.power.transcript import Transcript
 
 _CONNECT_TIMEOUT: Final = 5.0
 _READ_TIMEOUT: Final = 20.0
@@ -50,6 +53,7 @@ _REDIRECT_STATUSES: Final = frozenset(
     {HTTPStatus.MOVED_PERMANENTLY, HTTPStatus.TEMPORARY_REDIRECT, HTTPStatus.PERMANENT_REDIRECT}
 )
 _BUSY_STATUSES: Final = frozenset({HTTPStatus.CONFLICT, HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.SERVICE_UNAVAILABLE})
+_RECORDED_HEADERS: Final = ("Server", "Content-Type", "Content-Encoding", "Location", "Retry-After", "Allow")
 
 
 class WeakLoginError(CredentialsError):
@@ -131,6 +135,11 @@ class _LimitedHttpConnection(HTTPConnection):
 
 class _LimitedHttpsConnection(HTTPSConnection):
     response_class = _LimitedResponse
+    tls_description = ""
+
+    def connect(self) -> None:
+        super().connect()
+        self.tls_description = describe_tls(self.sock)
 
 
 class _DeviceAdapter(HTTPAdapter):
@@ -139,8 +148,9 @@ class _DeviceAdapter(HTTPAdapter):
     The body is read here because only the adapter sees the response that `HTTPDigestAuth` reads and discards.
     """
 
-    def __init__(self, tls_options: dict[str, Any]) -> None:
+    def __init__(self, tls_options: dict[str, Any], transcript: Transcript) -> None:
         super().__init__()
+        self._transcript = transcript
         self._tls_options = tls_options
         self.reuse_connections = True
 
@@ -159,7 +169,10 @@ class _DeviceAdapter(HTTPAdapter):
     def send(self, request: requests.PreparedRequest, *args: Any, **kwargs: Any) -> requests.Response:
         if not self.reuse_connections:
             self.close()  # Drops the pooled connections, so that this request opens a new one.
+        _record_request(self._transcript, request)
         with super().send(request, *args, **kwargs) as response:
+            if tls := getattr(response.raw.connection, "tls_description", ""):
+                self._transcript.note(tls)
             # No compression is requested, but some BMCs use gzip anyway. Stacked encodings could keep the CPU busy.
             is_gzip = response.headers.get("Content-Encoding", "").lower() == "gzip"
             body = bytearray()
@@ -168,7 +181,29 @@ class _DeviceAdapter(HTTPAdapter):
                 if len(body) > MAX_REPLY_BYTES:
                     raise ReplyTooLargeError
         response.raw = io.BytesIO(body)
+        _record_response(self._transcript, response, bytes(body))
         return response
+
+
+def _record_request(transcript: Transcript, request: requests.PreparedRequest) -> None:
+    path, _, query = request.path_url.partition("?")
+    scheme, has_value, _ = request.headers.get("Authorization", "").replace("=", " ").partition(" ")
+    fields = {"query": dict(parse_qsl(query)), "login": has_value and scheme}
+    transcript.sent(request.method, path, data={name: value for name, value in fields.items() if value} or None)
+
+
+def _record_response(transcript: Transcript, response: requests.Response, body: bytes) -> None:
+    if not transcript.is_recording:
+        return
+    fields: dict[str, object] = {name: response.headers[name] for name in _RECORDED_HEADERS if name in response.headers}
+    if challenge := response.headers.get("WWW-Authenticate"):
+        scheme, _, parameters = challenge.partition(" ")
+        offered = parse_dict_header(parameters)
+        fields["login type"] = [scheme, *filter(None, map(offered.get, ("algorithm", "qop")))]
+    if body:
+        content = decode_body(body)
+        fields |= {"bytes": len(body), "error" if isinstance(content, str) and not response.ok else "body": content}
+    transcript.received("HTTP", response.status_code, response.reason, data=fields)
 
 
 class _DeviceSession(requests.Session):
@@ -200,6 +235,7 @@ class DeviceClient:
         weak_digest: bool = False,
     ) -> None:
         self._address = device.address.rstrip("/")
+        self._context = context
         self._login = login
         self._weak_digest = weak_digest
         if not all(value.isascii() and value.isprintable() for value in headers.values()):
@@ -216,7 +252,7 @@ class DeviceClient:
         elif device.insecure_skip_verify:
             urllib3.disable_warnings()
             tls_options |= {"cert_reqs": ssl.CERT_NONE}
-        self._adapter = _DeviceAdapter(tls_options)
+        self._adapter = _DeviceAdapter(tls_options, context.transcript)
         self._session = _DeviceSession()
         self._session.trust_env = False  # A proxy from the environment would receive the credentials.
         for scheme in ("http://", "https://"):
@@ -252,9 +288,7 @@ class DeviceClient:
             UnconfirmedError: A command was sent and got no response.
         """
         response = self.exchange(requests.Request(method, path, data=form, json=body), command=command)
-        return parse_response(
-            self._address, response.status_code, response.reason or "", response.content, command=command
-        )
+        return parse_response(self._address, response, self._context, command=command)
 
     def exchange(self, request: requests.Request, *, command: bool) -> requests.Response:
         """Send a request whose `url` is a path on the device, and return the response whatever its status is."""
@@ -285,6 +319,7 @@ class DeviceClient:
             raise tls_error(self._address, _root_cause(error), "caSecretName or certificateSha256") from None
         except (OSError, ValueError, HTTPError) as error:
             cause = _root_cause(error)
+            self._context.transcript.note("no response:", describe_error(cause))
             never_connected = isinstance(cause, NewConnectionError | ConnectTimeoutError)
             if not command or never_connected:
                 raise ConnectError(
@@ -306,19 +341,24 @@ def _root_cause(error: Exception) -> BaseException:
     return cause.reason if isinstance(cause, MaxRetryError) and cause.reason else cause
 
 
-def parse_response(address: str, status: int, reason: str, body: bytes, *, command: bool) -> object:
+def parse_response(address: str, response: requests.Response, context: DriverContext, *, command: bool) -> object:
     """Return the decoded JSON of a successful response, or raise the error that `DeviceClient.request` describes."""
+    status = response.status_code
     if status < HTTPStatus.MULTIPLE_CHOICES:
-        return decode_json(body)
+        return decode_json(response.content)
+    texts = explanations(decode_body(response.content))
+    if response.reason and response.reason.lower() != http.client.responses.get(status, "").lower():
+        texts.insert(0, response.reason)  # Proxmox explains an error here.
+    explanation = context.quote(*texts)
     if status in {HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN}:
         raise CredentialsError(
-            f"{address} rejected the credentials (HTTP {status}). Check the Secret and the user's permissions"
+            f"{address} rejected the credentials (HTTP {status}){explanation}. Check the Secret and the user's "
+            "permissions"
         )
     # BusyError is retried. A read is safe to repeat after any server error, but a command may have had an effect.
     is_failed_read = not command and status >= HTTPStatus.INTERNAL_SERVER_ERROR
     error_class = BusyError if status in _BUSY_STATUSES or is_failed_read else CommandRejectedError
-    causes = known_causes(f"{reason} {body.decode('utf-8', 'replace')}")
     fix = (
         "Check address" if status < HTTPStatus.BAD_REQUEST or status == HTTPStatus.NOT_FOUND else "See the device's log"
     )
-    raise error_class(f"{address} returned HTTP {status}{causes}. {fix}")
+    raise error_class(f"{address} returned HTTP {status}{explanation}. {fix}", " ".join(texts))

@@ -1,7 +1,7 @@
 """Reads the replies of devices, which are untrusted.
 
-A device can repeat a credential in any encoding, so a message never quotes a device, or an exception whose text may
-come from one. Use `known_causes` and `describe_error` instead. See docs/design/power-drivers.md.
+A device can repeat a credential in any encoding, so a message shows a device's text only through
+`DriverContext.quote`, and a library's exception only through `describe_error`. See docs/design/power-drivers.md.
 """
 
 from __future__ import annotations
@@ -10,52 +10,31 @@ import json
 import os
 import socket
 import ssl
+from http.client import RemoteDisconnected
 from typing import Final
+from xml.etree import ElementTree as ET
 
 MAX_REPLY_BYTES: Final = 256 * 1024
 """The size limit of one reply, both on the wire and after decompression."""
-_CAUSES: Final = (
-    # HTTP devices
-    "does not exist",
-    "no such",
-    "not found",
-    "not supported",
-    "locked",
-    "in use",
-    "already",
-    "timeout",
-    "timed out",
-    "no quorum",
-    "out of memory",
-    "license",
-    "overrule-shutdown",
-    # The DMTF Base message registry of Redfish
-    "ActionNotSupported",
-    "ActionParameterNotSupported",
-    "InsufficientPrivilege",
-    "ResourceInStandby",
-    "ResourceInUse",
-    "SessionLimitExceeded",
-    # Shells, sudo and systemd
-    "a password is required",
-    "must have a tty",
-    "not allowed",
-    "not in the sudoers file",
-    "permission denied",
-    "access denied",
-    "authentication required",
-    "inhibit",
-    "this key can only power off",
-    # Connections
-    "connection refused",
-    "no route to host",
-    "fingerprints did not match",
-    "closed connection without response",
+_EXPLANATION_FIELDS: Final = (
+    *("MessageId", "Message", "Resolution"),  # Redfish
+    *("message", "error", "errors", "detail"),  # Proxmox, Home Assistant, Shelly and RouterOS
+    *("Reason", "Text"),  # SOAP
 )
+_MAX_EXPLANATION_DEPTH: Final = 8
+_MAX_EXPLANATION_ITEMS: Final = 4
 
 
 class ReplyTooLargeError(OSError):
     """A device sent more data than the limit. Network libraries treat an `OSError` as a lost connection."""
+
+
+_ERROR_TEXTS: Final = {
+    ReplyTooLargeError: "the reply is too large",
+    RemoteDisconnected: "closed connection without response",
+    TimeoutError: "timed out",
+    socket.gaierror: "the name does not resolve",
+}
 
 
 def decode_json(data: bytes) -> object:
@@ -90,26 +69,57 @@ def json_list(value: object, *path: str | int) -> list[object]:
     return field if isinstance(field, list) else []
 
 
-def known_causes(text: str) -> str:
-    """Return the well-known error phrases in a device's text as ` (locked, timeout)`, or "" if it has none."""
-    lowered = text.lower()
-    found = [cause for cause in _CAUSES if cause.lower() in lowered]
-    return f" ({', '.join(found)})" if found else ""
+def decode_body(data: bytes) -> object:
+    """Return JSON or XML as dictionaries and lists, plain text as a string, and None for anything else."""
+    if (value := decode_json(data)) is not None:
+        return value
+    text = data.decode("utf-8", "replace").strip()
+    if not text.startswith("<"):
+        return text or None
+    if "<!" in text or len(data) > MAX_REPLY_BYTES:  # A document type could declare entities that expand.
+        return None
+    try:
+        return _xml_value(ET.fromstring(text))  # noqa: S314 - it has no document type
+    except (ET.ParseError, ValueError, RecursionError):
+        return None
+
+
+def _xml_value(element: ET.Element) -> object:
+    """Return the element's text, or its children by name without the namespace."""
+    children: dict[str, list[object]] = {}
+    for child in element:
+        children.setdefault(child.tag.rpartition("}")[2], []).append(_xml_value(child))
+    return {name: items if items[1:] else items[0] for name, items in children.items()} or (element.text or "").strip()
+
+
+def explanations(reply: object, depth: int = _MAX_EXPLANATION_DEPTH) -> list[str]:
+    """Return the texts with which a decoded reply explains an error. Show them only through `DriverContext.quote`."""
+    if isinstance(reply, str):
+        return [reply]
+    if depth and isinstance(reply, list):
+        return [text for item in reply[:_MAX_EXPLANATION_ITEMS] for text in explanations(item, depth - 1)]
+    if not depth or not isinstance(reply, dict):
+        return []
+    # Next to these details, Redfish has only a general message. Its key may name a property before the @.
+    details = [value for key, value in reply.items() if key.endswith("@Message.ExtendedInfo")]
+    if texts := explanations(details or json_field(reply, "Body", "Fault"), depth - 1):
+        return texts
+    fields = {name: reply.get(name) for name in _EXPLANATION_FIELDS}
+    if isinstance(errors := fields["errors"], dict):  # Proxmox lists them by parameter.
+        fields["errors"] = [f"{name}: {text}" for name, text in errors.items()]
+    texts = [text for value in fields.values() for text in explanations(value, depth - 1)]
+    return [text for text in texts if text.rstrip(".") != "None"]  # Redfish's way to give no resolution.
 
 
 def describe_error(error: BaseException) -> str:
     """Describe a library's exception with the fixed texts of the operating system and OpenSSL, or else by its type."""
     cause: BaseException | None = error
     while cause is not None:
-        if isinstance(cause, ReplyTooLargeError):
-            return "the reply is too large"
-        if isinstance(cause, TimeoutError):
-            return "timed out"
+        if text := next((text for kind, text in _ERROR_TEXTS.items() if isinstance(cause, kind)), ""):
+            return text
         if isinstance(cause, ssl.SSLError):
             return str(getattr(cause, "verify_message", None) or getattr(cause, "reason", None) or "TLS error")
-        if isinstance(cause, socket.gaierror):
-            return "the name does not resolve"
         if isinstance(cause, OSError) and isinstance(cause.errno, int):
             return os.strerror(cause.errno)
         cause = cause.__cause__ or cause.__context__
-    return type(error).__name__ + known_causes(str(error))
+    return "the fingerprints did not match" if str(error).startswith("Fingerprints did not") else type(error).__name__

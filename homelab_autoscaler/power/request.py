@@ -37,6 +37,8 @@ INCOMPLETE_MARKER: Final = " [not fully checked]"
 """Part of the termination message of a probe that found no problem but had to leave something unchecked."""
 ALREADY_ON_MARKER: Final = " [no command needed]"
 """Part of the termination message of a power-on that sent no command, because the device was already on."""
+MAX_MESSAGE_LENGTH: Final = 900
+"""The length limit of a termination message. It has room for the explanation of a device."""
 SECRETS_PATH: Final = "/var/run/homelab/secrets"
 MESSAGE_PATH: Final = "/dev/termination-log"
 _ADDRESS_FIELDS: Final = ("address", "host", "node")

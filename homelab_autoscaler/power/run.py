@@ -43,6 +43,7 @@ from homelab_autoscaler.power.request import (
     ENV_SECRETS,
     ENV_UNSUSPEND_TOKEN,
     INCOMPLETE_MARKER,
+    MAX_MESSAGE_LENGTH,
     Action,
     PowerRequest,
 )
@@ -61,7 +62,6 @@ _STEP_RESERVE: Final = 60.0
 """Seconds that a step leaves for each step after it. A relay needs half of this to watch its power meter."""
 _METER_MARGIN: Final = 45.0
 """The power meter is read only if this many seconds remain, so that a hanging meter cannot fail a finished step."""
-_MAX_MESSAGE_LENGTH: Final = 400
 _MAX_MEMORY_GROWTH: Final = 72 * 2**20
 """Bytes that the drivers may add to about 30 MiB at the start. The container's limit is 128 MiB."""
 _WATCHDOG_INTERVAL: Final = 0.05
@@ -233,7 +233,7 @@ def termination_message(code: ExitCode, text: str, context: DriverContext) -> st
     marker = INCOMPLETE_MARKER if code is ExitCode.DONE and context.probe_incomplete else ""
     marker += ALREADY_ON_MARKER if context.was_already_on else ""
     suffix = marker + context.meter.message_suffix()
-    return line[: _MAX_MESSAGE_LENGTH - len(suffix)] + suffix
+    return line[: MAX_MESSAGE_LENGTH - len(suffix)] + suffix
 
 
 def detach_log() -> TextIO:

@@ -36,6 +36,13 @@ def context_for_ca(ca_pem: str, secret_name: str) -> ssl.SSLContext:
     return context
 
 
+def describe_tls(connection: object) -> str:
+    """Return the TLS version and cipher of a connection, or "" if it does not use TLS."""
+    if not isinstance(connection, ssl.SSLSocket) or not (cipher := connection.cipher()):
+        return ""
+    return f"{connection.version()} with cipher {cipher[0]}"
+
+
 def tls_error(device: str, error: BaseException, trust_fields: str) -> CredentialsError:
     """Describe a failed TLS handshake. `trust_fields` names the settings that decide which certificate is trusted."""
     detail = describe_error(error)

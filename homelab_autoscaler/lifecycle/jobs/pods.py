@@ -22,7 +22,14 @@ from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import CoreNode, Job, Pod
 from homelab_autoscaler.lifecycle.jobs.client import is_controlled_by, job_timeout_start, runs_power_driver
-from homelab_autoscaler.power.request import ALREADY_ON_MARKER, CONTAINER, NOTHING_SENT_CODES, UNREACHABLE_CODE, Action
+from homelab_autoscaler.power.request import (
+    ALREADY_ON_MARKER,
+    CONTAINER,
+    MAX_MESSAGE_LENGTH,
+    NOTHING_SENT_CODES,
+    UNREACHABLE_CODE,
+    Action,
+)
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.runtime.recorder.model import CoreEvent
 
@@ -410,9 +417,6 @@ def _format_problem(reason: str, message: str) -> str:
     return "".join(c for c in one_line if c.isprintable())[:_MAX_PROBLEM_LENGTH]
 
 
-_MAX_DRIVER_MESSAGE_LENGTH: Final = 400
-
-
 @dataclass(frozen=True, slots=True)
 class DriverExit:
     """How a power driver's container exited. See docs/design/power-drivers.md.
@@ -461,4 +465,4 @@ def read_driver_exit(job: Job, pod: Pod) -> DriverExit | None:
     code, message = driver.terminated
     if driver.termination_reason == CONTAINER_STATUS_UNKNOWN:  # The message is the kubelet's, not the driver's.
         return DriverExit(code, message="") if driver.ever_started else None
-    return DriverExit(code, "".join(c for c in message if c.isprintable())[:_MAX_DRIVER_MESSAGE_LENGTH])
+    return DriverExit(code, "".join(c for c in message if c.isprintable())[:MAX_MESSAGE_LENGTH])

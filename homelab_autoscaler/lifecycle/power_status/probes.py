@@ -36,7 +36,7 @@ from homelab_autoscaler.lifecycle.jobs.command import (
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
-from homelab_autoscaler.power.request import INCOMPLETE_MARKER, Action
+from homelab_autoscaler.power.request import INCOMPLETE_MARKER, MAX_MESSAGE_LENGTH, Action
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot import annotation_values
 
@@ -58,7 +58,6 @@ _NO_DEVICE_MESSAGE: Final = "the slot has no power driver to check. Scripts cann
 _MISMATCH_THRESHOLD: Final = 2
 """The number of consecutive contradictions that sets `PowerMismatch`."""
 _MAX_TRIGGER_LENGTH: Final = 256
-_MAX_ANSWER_LENGTH: Final = 400
 _RECENT_CHANGE_FACTOR: Final = 3
 """A power change that is older than this multiple of `Settings.probe_after` is no longer probed."""
 
@@ -262,7 +261,7 @@ def _record_answer(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeReco
         if answer is not None and _contradicts_cluster(snapshot, answer.power):
             contradictions = record.contradictions + 1
         text = deps.power_status.no_answer_reason(job) if answer is None else answer.message
-        message = sanitize_message(text, _MAX_ANSWER_LENGTH)
+        message = sanitize_message(text, MAX_MESSAGE_LENGTH)
         outcome = ProbeOutcome.FAILED if answer is None else answer.outcome
         answered = replace(record, job_uid=job.uid, answer=message, outcome=outcome, contradictions=contradictions)
         _write_record(deps, snapshot.slot, answered)

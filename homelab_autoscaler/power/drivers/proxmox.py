@@ -20,7 +20,7 @@ from homelab_autoscaler.power.driver import (
     SettingError,
 )
 from homelab_autoscaler.power.http_client import DeviceClient
-from homelab_autoscaler.power.replies import json_field, json_text, known_causes
+from homelab_autoscaler.power.replies import json_field, json_text
 
 _STATES: Final = {"running": DeviceState.ON, "stopped": DeviceState.OFF}
 _SHUTDOWN_TIMEOUT: Final = 3600
@@ -50,8 +50,9 @@ class ProxmoxDriver(Driver):
                 self._task_id = ""
                 exit_status = json_text(task, "exitstatus")
                 if exit_status != "OK" and not exit_status.startswith("WARNINGS"):
+                    explanation = self.context.quote(exit_status)
                     raise CommandFailedError(
-                        f"the Proxmox task failed{known_causes(exit_status)}. See the tasks of {self._description}"
+                        f"the Proxmox task failed{explanation}. See the tasks of {self._description}"
                     )
         vm = self._get_data(f"{self._status_path}/current")
         return _STATES.get(json_text(vm, "status"), DeviceState.UNKNOWN)
@@ -69,7 +70,7 @@ class ProxmoxDriver(Driver):
         try:
             self._send_command("stop", {"overrule-shutdown": 1})
         except CommandRejectedError as error:
-            if "overrule" not in str(error):
+            if "overrule" not in error.device_text:
                 raise
             self._send_command("stop", {})  # Proxmox VE before 8.2 does not have this parameter.
 
@@ -85,7 +86,7 @@ class ProxmoxDriver(Driver):
         try:
             body = self._http.get(path)
         except CommandRejectedError as error:
-            if "does not exist" in str(error) or "no such" in str(error):
+            if "does not exist" in error.device_text or "no such" in error.device_text:
                 raise SettingError(f"{self._description} was not found ({error}). Check node and vmid") from error
             raise
         data = json_field(body, "data")

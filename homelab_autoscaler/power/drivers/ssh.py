@@ -26,7 +26,7 @@ from homelab_autoscaler.power.driver import (
     DriverContext,
     SettingError,
 )
-from homelab_autoscaler.power.replies import describe_error, known_causes
+from homelab_autoscaler.power.replies import describe_error
 
 _SELECT_POWER_OFF: Final = (
     "if command -v systemctl >/dev/null; then set -- systemctl poweroff; else set -- poweroff; fi"
@@ -41,6 +41,7 @@ _NOT_RUN_CODES: Final = frozenset({126, 127})
 """Exit codes with which a shell reports that it could not run the command."""
 _NO_RESPONSE_ERRNOS: Final = frozenset({errno.EHOSTUNREACH, errno.ETIMEDOUT, errno.EHOSTDOWN})
 _KEPT_STDERR_BYTES: Final = 4096
+_QUOTED_STDERR_LINES: Final = 4
 
 
 class SshDriver(Driver):
@@ -210,7 +211,7 @@ class SshDriver(Driver):
         detail = f"the command on {self._address} " + (
             "returned no exit code" if status is None else f"exited with code {status}"
         )
-        detail += known_causes(stderr)
+        detail += self.context.quote(*stderr.splitlines()[-_QUOTED_STDERR_LINES:])
         # The default command has no effect if it fails. A custom command may have failed halfway.
         if status in _NOT_RUN_CODES or not self._settings.command:
             self._command_sent = False

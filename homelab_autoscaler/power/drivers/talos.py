@@ -30,7 +30,6 @@ from homelab_autoscaler.power.driver import (
     SettingError,
     UnconfirmedError,
 )
-from homelab_autoscaler.power.replies import known_causes
 from homelab_autoscaler.power.tls import ConnectionLostError, context_for_ca, unary_call
 
 if TYPE_CHECKING:
@@ -146,14 +145,14 @@ class TalosDriver(Driver):
     def _translate_error(self, error: grpc.RpcError, *, is_power_command: bool) -> PowerError:
         status = error.code()
         status_text = status.name.lower().replace("_", " ")
-        detail = status_text + known_causes(error.details() or "")
+        detail = status_text + self.context.quote(error.details() or "")
         if status in _PERMISSION_CODES:
             return CredentialsError(f"Talos denied the request: {detail}. The certificate needs the role os:operator")
         if status is grpc.StatusCode.UNAVAILABLE and self._settings.endpoints:
             message = f"{self._settings.node} does not respond to the endpoint: {detail}"
             if is_power_command:
                 return UnconfirmedError(message)
-            if "connection refused" in detail:
+            if "connection refused" in (error.details() or ""):
                 return ConnectError(message)  # The machine's kernel responded, so the machine is not off.
             return _NoResponseError(message)
         return CommandRejectedError(f"Talos rejected the request: {detail}. See `talosctl dmesg`")

@@ -38,7 +38,7 @@ def test_redfish_error_names_a_standard_message_of_the_bmc(runner, tmp_path):
     with Redfish(tmp_path) as bmc:
         bmc.machine.rejects_commands = True
         runner.switch(bmc, Action.ON)
-        assert "returned HTTP 400 (ResourceInStandby)" in runner.messages[-1]
+        assert "returned HTTP 400 (Base.1.8.ResourceInStandby; Standby)" in runner.messages[-1]
 
 
 def test_redfish_command_with_a_lost_response_is_not_repeated(runner, tmp_path):
@@ -84,7 +84,9 @@ def test_proxmox_reports_a_failed_task_and_an_unknown_vm(runner, tmp_path):
         host.machine.ignores_commands = True
         host.failure = "volume 'local:101/disk.qcow2' does not exist"
         assert runner.switch(host, Action.ON) is ExitCode.UNCONFIRMED
-        assert "the Proxmox task failed (does not exist). See the tasks of virtual machine 101" in runner.messages[-1]
+        assert (
+            "task failed (volume 'local:101/disk.qcow2' does not exist). See the tasks of virt" in runner.messages[-1]
+        )
         assert runner.switch(host, Action.ON, vmid=102) is ExitCode.SETTING
         assert "virtual machine 102 on node pve1 was not found" in runner.messages[-1]
 
@@ -124,7 +126,7 @@ def test_ssh_command_on_another_host_powers_the_machine_on(runner, tmp_path):
         assert host.received_commands == ["virsh start rack-1"]
         host.machine.rejects_commands = True
         assert runner.switch(host, Action.ON, otherHost=True, command="virsh start rack-1") is ExitCode.UNCONFIRMED
-        assert "exited with code 1 (a password is required)" in runner.messages[-1]
+        assert "exited with code 1 (sudo: a password is required)" in runner.messages[-1]
 
 
 @pytest.mark.requirement("SEC-707")

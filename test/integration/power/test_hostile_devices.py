@@ -140,12 +140,12 @@ def test_ssh_output_is_neither_stored_nor_compressed(runner, tmp_path):
             for stream in (process.stdout, process.stderr) * 128:
                 stream.write("x" * 65536)
                 await stream.drain()
-            process.stderr.write("sudo: a password is required")
+            process.stderr.write("\nsudo: a password is required")
             process.exit(1)
 
     with Flooding(tmp_path) as host, allocating_less_than(12 * MIB):
         assert runner.switch(host, Action.OFF) is ExitCode.REJECTED
-    assert "(a password is required)" in runner.messages[-1]
+    assert "(sudo: a password is required)" in runner.messages[-1]
     assert host.compression == "none"
 
 

@@ -1,0 +1,195 @@
+"""The transcript of a probe's exchange with its devices, which `power status --debug` shows.
+
+Users paste it into public bug reports. Everything that a driver records passes through the `Redactor`. A device's
+own secrets, such as its Wi-Fi password, can look like ordinary words, so the name of a field also decides whether its
+value is shown. See docs/design/power-drivers.md.
+"""
+
+from __future__ import annotations
+
+import re
+import threading
+from itertools import islice
+from typing import TYPE_CHECKING, Final
+
+from homelab_autoscaler.power.redaction import REDACTED
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from typing import TextIO
+
+    from homelab_autoscaler.power.redaction import Redactor
+
+MAX_TRANSCRIPT_LENGTH: Final = 48_000
+"""Characters. A GitHub issue holds 65,536."""
+_MAX_ENTRIES: Final = 2000
+"""Limits the work for a device that floods the Job with identical messages."""
+_MAX_VALUES: Final = 500
+"""The names and values of one entry. The deepest levels of a larger reply are left out."""
+_MAX_DEPTH: Final = 8
+_MAX_LIST_ITEMS: Final = 16
+_MAX_FIELDS: Final = 120
+_MAX_VALUE_LENGTH: Final = 300
+_MAX_ENTRY_LENGTH: Final = 10_000
+_SENT, _RECEIVED, _NOTE = ">", "<", "*"
+_SECRET_FIELD: Final = re.compile(
+    r"(?i:pass(?!ed)|pwd|psk|secret(?!name)|token|cookie|credential|community|session|nonce|ssid|wifi|wlan|serial"
+    r"|latitude|longitude|authoriz|private|signature|ticket)"
+    r"|(?i:key|keys|user|username)[0-9]*$|(?i:(?<![a-z])(?:pin|pw|sid|lat|lon|lng|otp|auth)(?![a-z]))|P(?:in|IN)(?![a-z])"
+)
+"""Nothing below a field with such a name is shown."""
+_USEFUL_FIELD: Final = re.compile(
+    r"(?i)stat(?:e|us)$|power|watt|energy|unit|health|allow|type|class|version|firmware|^(?:fw|ver|app|gen)(?:_id)?$"
+    r"|model|vendor|manufacturer|product|hardware|message|error|reason|resolution|severity|warning|fault|^detail$"
+    r"|^(?:text|value|code|result|command|source|lock|target|server|location|retry-after|content-encoding)$"
+    r"|@odata|@redfish|^entity_id$|^last_"
+)
+"""A device's text is shown only in these fields, or if it is a `_STATE_WORD`."""
+_STATE_WORD: Final = re.compile(
+    r"(?i)on|off|true|false|yes|no|up|down|ok|(?:en|dis)abled|o(?:n|ff)line|running|stopped|unknown|unavailable"
+    r"|ResetType|-?[0-9]{1,3}(?:\.[0-9]+)?|"
+)
+
+
+class Transcript:
+    """Writes timed entries to the Job's log at once, so that they survive any end of the process. Thread-safe.
+
+    The recording methods take the parts of a short summary, and optionally `data`: decoded JSON, or any other
+    structure of dictionaries, lists and scalars. They do nothing until `start` is called.
+    """
+
+    def __init__(self, redactor: Redactor, monotonic: Callable[[], float]) -> None:
+        self._redactor = redactor
+        self._monotonic = monotonic
+        self._lock = threading.RLock()
+        self._log: TextIO | None = None
+        self._started_at = 0.0
+        self._characters_left = MAX_TRANSCRIPT_LENGTH
+        self._entries_left = _MAX_ENTRIES
+        self._request = ""
+        self._is_request_omitted = False
+        self._position = 0
+        """The number of entries since the last request."""
+        self._latest: dict[tuple[str, int], str] = {}
+        """The entries that followed each request the last time, by request and position."""
+        self._repeats = 0
+
+    @property
+    def is_recording(self) -> bool:
+        """Whether entries are written. Check this only to avoid expensive preparation."""
+        return self._log is not None
+
+    def start(self, log: TextIO) -> None:
+        """Write all further entries to `log`."""
+        self._log, self._started_at = log, self._monotonic()
+
+    def sent(self, *summary: object, data: object = None) -> None:
+        """Record a request, before it is sent."""
+        self._record(_SENT, summary, data)
+
+    def received(self, *summary: object, data: object = None) -> None:
+        """Record a reply or another message from the device."""
+        self._record(_RECEIVED, summary, data)
+
+    def note(self, *summary: object, data: object = None) -> None:
+        """Record anything else, such as the properties of a connection, or why it failed."""
+        self._record(_NOTE, summary, data)
+
+    def stop(self) -> None:
+        """End the transcript."""
+        with self._lock:
+            self._write_repeats()
+            self._log = None
+
+    def _record(self, mark: str, summary: tuple[object, ...], data: object) -> None:
+        if self._log is None:
+            return
+        entry = f"{mark} {self._render(summary, data, is_from_device=mark == _RECEIVED)}"
+        with self._lock:
+            self._entries_left -= 1
+            self._characters_left -= 0 if self._is_repeated(mark, entry) else self._write_entry(mark, entry)
+            if min(self._characters_left, self._entries_left) <= 0:
+                self._write_repeats()
+                self._write(f"{_NOTE} the transcript has reached its size limit")
+                self._log = None
+
+    def _is_repeated(self, mark: str, entry: str) -> bool:
+        """Count the entry if it is the same as in the previous poll."""
+        if mark == _SENT:
+            self._request, self._position = entry, 0
+        key = (self._request, self._position)
+        is_repeated = entry in {self._latest.get(key), self._latest.get((self._request, self._position - 1))}
+        self._latest[key] = entry
+        self._position += 1
+        self._repeats += is_repeated
+        if mark == _SENT:
+            self._is_request_omitted = is_repeated
+        return is_repeated
+
+    def _write_entry(self, mark: str, entry: str) -> int:
+        """Write a new entry, after the request that it belongs to. Return the number of characters."""
+        request = [self._request] if self._is_request_omitted and mark != _SENT else []
+        self._is_request_omitted = False
+        self._repeats -= len(request)
+        return self._write_repeats() + sum(map(self._write, [*request, entry]))
+
+    def _write_repeats(self) -> int:
+        count, self._repeats = self._repeats, 0
+        return self._write(f"{_NOTE} repeated entries left out: {count}") if count else 0
+
+    def _write(self, entry: str) -> int:
+        line = f"{self._monotonic() - self._started_at:7.3f}s {entry}\n"
+        if self._log is not None:
+            self._log.write(line)
+            self._log.flush()
+        return len(line)
+
+    def _render(self, summary: tuple[object, ...], data: object, *, is_from_device: bool) -> str:
+        pieces: list[_Piece] = []
+        for depth in range(_MAX_DEPTH, 0, -1) if data is not None else ():
+            pieces = list(islice(_pieces(data, depth, shows_text=not is_from_device), 4 * _MAX_VALUES))
+            if sum(kind != _SYNTAX for kind, _ in pieces) <= _MAX_VALUES:
+                break
+        pieces[:0] = [piece for part in summary if part != "" for piece in ((_VALUE, str(part)), (_SYNTAX, " "))]
+        # Names are cleaned apart from values, so that a secret that is split across values is still found.
+        cleaned = {
+            kind: iter(self._redactor.clean([text for other, text in pieces if other == kind]))
+            for kind in (_NAME, _VALUE)
+        }
+        line = "".join(text if kind == _SYNTAX else _shorten(next(cleaned[kind])) for kind, text in pieces)
+        return _shorten(line.rstrip(), _MAX_ENTRY_LENGTH)
+
+
+_Piece = tuple[str, str]
+"""The kind of a piece of an entry, and its text."""
+_SYNTAX, _NAME, _VALUE = "syntax", "name", "value"
+
+
+def _pieces(value: object, depth: int, *, shows_text: bool, field: str = "") -> Iterator[_Piece]:
+    """Yield a value in a notation like JSON. `field` is the name of the field that holds it."""
+    if isinstance(value, dict | list | tuple):
+        is_object = isinstance(value, dict)
+        limit = (_MAX_FIELDS if is_object else _MAX_LIST_ITEMS) if depth else 0
+        items = value.items() if isinstance(value, dict) else ((field, item) for item in value)
+        yield _SYNTAX, "{" if is_object else "["
+        for number, (name, item) in enumerate(islice(items, limit)):
+            yield _SYNTAX, ", " if number else ""
+            if is_object:
+                yield from ((_NAME, str(name)), (_SYNTAX, ": "))
+            if _SECRET_FIELD.search(str(name)[:_MAX_VALUE_LENGTH]):
+                yield _SYNTAX, REDACTED
+            else:
+                yield from _pieces(item, depth - 1, shows_text=shows_text, field=str(name)[:_MAX_VALUE_LENGTH])
+        yield _SYNTAX, (" ..." if len(value) > limit else "") + ("}" if is_object else "]")
+    elif value is None or isinstance(value, bool):
+        yield _SYNTAX, "null" if value is None else str(value).lower()
+    elif isinstance(value, int | float):
+        yield _VALUE, str(value)
+    elif shows_text or _USEFUL_FIELD.search(field) or _STATE_WORD.fullmatch(str(value)):
+        yield from ((_SYNTAX, '"'), (_VALUE, str(value)), (_SYNTAX, '"'))
+    else:
+        yield _SYNTAX, '"..."'
+
+
+def _shorten(text: str, limit: int = _MAX_VALUE_LENGTH) -> str:
+    return text if len(text) <= limit else f"{text[:limit]} ..."
