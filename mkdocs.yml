@@ -65,6 +65,7 @@ nav:
           - guides/power/sleep.md
           - guides/power/power-failure.md
           - guides/power/pod-networks.md
+          - guides/power/shared-devices.md
       - Request machines:
           - guides/cluster-autoscaler.md
           - guides/schedules.md

@@ -9,6 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from homelab_api import device_identity
+
 if TYPE_CHECKING:
     from collections.abc import Callable
 
@@ -32,6 +34,7 @@ class DriverCapabilities:
     """What a power driver can do.
 
     Attributes:
+        devices: Returns what the driver switches, given its settings. No two slots may use the same device.
         powers_on: The driver has a field in `spec.power.startup`.
         powers_off: The driver has a field in `spec.power.shutdown` and in the steps of a shutdown sequence.
         probe_rank: None if the device cannot report whether the machine has power. Otherwise, the order of preference:
@@ -46,6 +49,7 @@ class DriverCapabilities:
             tuple is one way to log in.
     """
 
+    devices: Callable[[JsonObject], list[device_identity.Device]]
     powers_on: bool
     powers_off: bool
     probe_rank: int | None
@@ -57,19 +61,48 @@ class DriverCapabilities:
 
 
 DRIVERS: Final = {
-    "wakeOnLan": DriverCapabilities(powers_on=True, powers_off=False, probe_rank=None, secret_keys=()),
-    "ssh": DriverCapabilities(powers_on=True, powers_off=True, probe_rank=None, secret_keys=(("ssh-privatekey",),)),
-    "ipmi": DriverCapabilities(powers_on=True, powers_off=True, probe_rank=2, two_way=True),
-    "redfish": DriverCapabilities(powers_on=True, powers_off=True, probe_rank=1, two_way=True),
-    "plug": DriverCapabilities(powers_on=True, powers_off=True, probe_rank=4, relay=True, secret_keys=(("password",),)),
-    "mqtt": DriverCapabilities(powers_on=True, powers_off=True, probe_rank=5, relay=True),
+    "wakeOnLan": DriverCapabilities(
+        devices=device_identity.wake_on_lan, powers_on=True, powers_off=False, probe_rank=None, secret_keys=()
+    ),
+    "ssh": DriverCapabilities(
+        devices=device_identity.ssh,
+        powers_on=True,
+        powers_off=True,
+        probe_rank=None,
+        secret_keys=(("ssh-privatekey",),),
+    ),
+    "ipmi": DriverCapabilities(
+        devices=device_identity.ipmi, powers_on=True, powers_off=True, probe_rank=2, two_way=True
+    ),
+    "redfish": DriverCapabilities(
+        devices=device_identity.redfish, powers_on=True, powers_off=True, probe_rank=1, two_way=True
+    ),
+    "plug": DriverCapabilities(
+        devices=device_identity.plug,
+        powers_on=True,
+        powers_off=True,
+        probe_rank=4,
+        relay=True,
+        secret_keys=(("password",),),
+    ),
+    "mqtt": DriverCapabilities(devices=device_identity.mqtt, powers_on=True, powers_off=True, probe_rank=5, relay=True),
     "proxmox": DriverCapabilities(
-        powers_on=True, powers_off=True, probe_rank=3, two_way=True, secret_keys=(("tokenId", "token"),)
+        devices=device_identity.proxmox,
+        powers_on=True,
+        powers_off=True,
+        probe_rank=3,
+        two_way=True,
+        secret_keys=(("tokenId", "token"),),
     ),
     "talos": DriverCapabilities(
-        powers_on=False, powers_off=True, probe_rank=None, secret_keys=(("ca.crt", "tls.crt", "tls.key"),)
+        devices=device_identity.talos,
+        powers_on=False,
+        powers_off=True,
+        probe_rank=None,
+        secret_keys=(("ca.crt", "tls.crt", "tls.key"),),
     ),
     "snmp": DriverCapabilities(
+        devices=device_identity.snmp,
         powers_on=True,
         powers_off=True,
         probe_rank=6,
@@ -77,6 +110,7 @@ DRIVERS: Final = {
         secret_keys=(("community",), ("username", "authPassword", "privPassword")),
     ),
     "http": DriverCapabilities(
+        devices=device_identity.http,
         powers_on=True,
         powers_off=True,
         probe_rank=10,

@@ -117,6 +117,8 @@ ANNOTATION_LOCAL_STORAGE: Final = f"{GROUP}/local-storage"
 """JSON: the sign of node-local storage last found on the machine's node. `nodeObjects: Auto` keeps such a node."""
 ANNOTATION_LAST_ADDRESS: Final = f"{GROUP}/last-address"
 """For Wake-on-LAN slots: the machine's IP address when it was last ready. Packets are sent to that subnet."""
+ANNOTATION_POWER_DEVICES: Final = f"{GROUP}/power-devices"
+"""Digests of the power devices that the slot has been using. It keeps them if another slot refers to them too."""
 ANNOTATION_PROBE: Final = f"{GROUP}/probe"
 """Set by users on a slot. Each new value triggers a query of the power device for the machine's power state."""
 ANNOTATION_PROBE_RESULT: Final = f"{GROUP}/probed"
@@ -137,6 +139,7 @@ OPERATOR_ONLY_ANNOTATIONS: Final = (
     ANNOTATION_PENDING_SHUTDOWN,
     ANNOTATION_SHUTDOWN_RECORD,
     ANNOTATION_LAST_RECLAIM,
+    ANNOTATION_POWER_DEVICES,
 )
 """Slot annotations that an admission policy lets only the operator set or change. Any slot author can remove them."""
 

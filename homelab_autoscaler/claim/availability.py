@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from homelab_api.core import CoreNode, Job
     from homelab_api.v2alpha1 import Group, Node, NodeClaim
     from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.slot.device_conflicts import DeviceConflict
 
 
 class ObstacleKind(StrEnum):
@@ -31,6 +32,7 @@ class ObstacleKind(StrEnum):
     POWER_CYCLE_TEST = "power test"
     PAUSED = "paused"
     SHARED_NODE = "shared-node"
+    SHARED_DEVICE = "shared-device"
     NEWER_SCHEMA = "too-new"
     """The slot uses a setting or driver that only a newer version of the operator knows."""
     EXHAUSTED = "exhausted"
@@ -66,6 +68,7 @@ class AvailabilityInput:
         reclaimed: The machine's owner has reclaimed it.
         conflicting_slots: The names of other slots with the same `kubernetesNodeName`.
         group: The slot's pool. Without it, only the slot's status tells whether the node is kept.
+        lost_device: The conflict in which another slot keeps one of this slot's power devices, if there is one.
     """
 
     slot: Node
@@ -75,6 +78,7 @@ class AvailabilityInput:
     reclaimed: bool
     conflicting_slots: Sequence[str] = ()
     group: Group | None = None
+    lost_device: DeviceConflict | None = None
 
 
 def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings) -> Iterator[Obstacle]:
@@ -98,6 +102,8 @@ def find_obstacles(inputs: AvailabilityInput, now: datetime, settings: Settings)
         yield Obstacle(
             ObstacleKind.SHARED_NODE, f"it has the same node name as slot {', '.join(inputs.conflicting_slots)}"
         )
+    if inputs.lost_device:
+        yield Obstacle(ObstacleKind.SHARED_DEVICE, f"its {inputs.lost_device.problem}")
     if slot.spec.unsupported_reason:
         yield Obstacle(ObstacleKind.NEWER_SCHEMA, f"it needs a newer operator version ({slot.spec.unsupported_reason})")
     if is_exhausted(slot.status.last_claim, now, settings):

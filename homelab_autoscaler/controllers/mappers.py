@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from homelab_autoscaler.claim.attempts import needs_summary
@@ -15,6 +16,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
     slot_of_scheduled_machine,
 )
 from homelab_autoscaler.runtime import Request
+from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, find_device_conflicts
 from homelab_autoscaler.slot.job_identity import job_slot_name
 
 if TYPE_CHECKING:
@@ -46,6 +48,11 @@ class EventMappers:
     def slot(self, slot: Node) -> list[Request]:
         """Map a slot to itself."""
         return [Request(slot.namespace, slot.name)]
+
+    def slots_with_same_device(self, slot: Node) -> list[Request]:
+        """Map a slot to the other slots that use one of its power devices, which is a configuration error."""
+        conflicts = find_device_conflicts(slot, partial(self._slots.by_index, INDEX_POWER_DEVICE))
+        return [Request(conflict.other.namespace, conflict.other.name) for conflict in conflicts]
 
     def slot_of_claim(self, claim: NodeClaim) -> list[Request]:
         """Map a claim to its slot."""

@@ -54,9 +54,7 @@ from homelab_autoscaler.schedule.window import format_window_time
 from homelab_autoscaler.slot.reclaim_request import is_reclaimable
 
 if TYPE_CHECKING:
-    from homelab_api.meta import Condition
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
-    from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.schedule.backend.base import ScheduleBackend
     from homelab_autoscaler.schedule.snapshot import ScheduleSnapshot
 
@@ -271,12 +269,7 @@ def _requeue_result(snapshot: ScheduleSnapshot, outcome: BackendResult) -> Resul
 
 def setup(manager: Manager, deps: ControllerDependencies) -> None:
     """Register the schedule controller."""
-
-    def validate_slot(snapshot: SlotSnapshot) -> Condition | None:
-        node_slots = deps.slots_for_node(snapshot.slot.spec.kubernetes_node_name)
-        return find_config_error(snapshot, node_slots, deps.options.pod_policy, deps.protection)
-
-    slot_backend = SlotBackend(deps, validate_slot)
+    slot_backend = SlotBackend(deps, partial(find_config_error, deps, deps.options.pod_policy))
     reconciler = ScheduledMachineReconciler(deps, slot_backend, _build_cluster_api_backend(deps))
     mappers, namespace = deps.mappers, deps.options.namespace
     controller = (

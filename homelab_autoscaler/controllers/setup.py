@@ -39,6 +39,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
     slot_of_scheduled_machine,
 )
 from homelab_autoscaler.lifecycle.startup.throttle import INDEX_CIRCUIT, circuit_of_slot
+from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, device_index_keys
 
 if TYPE_CHECKING:
     from homelab_autoscaler.runtime import Manager
@@ -76,6 +77,7 @@ def _register_informers(manager: Manager, namespace: str | None, schedule_namesp
     slot_indexers = {
         INDEX_NODE_NAME: node_name_of_slot,
         INDEX_GROUP: group_of_slot,
+        INDEX_POWER_DEVICE: device_index_keys,
         INDEX_CIRCUIT: circuit_of_slot,
         INDEX_RECORDED_IDENTITY: recorded_identity_index_keys,
     }

@@ -35,6 +35,7 @@ from homelab_autoscaler.lifecycle.snapshot_readers import (
 from homelab_autoscaler.lifecycle.startup.cancel import StartupCanceller, UnlaunchedStartups
 from homelab_autoscaler.lifecycle.startup.throttle import StartupThrottle
 from homelab_autoscaler.lifecycle.status import SlotStatusWriter
+from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE
 from homelab_autoscaler.slot.node_protection import NodeProtection
 
 if TYPE_CHECKING:
@@ -114,7 +115,7 @@ class Dependencies:
     ) -> None:
         client, cache, clock, recorder = manager.client, manager.cache, manager.clock, manager.recorder
         self.client, self.cache, self.clock, self.recorder = client, cache, clock, recorder
-        self.settings, self.schedules = settings, schedules
+        self.settings, self.schedules, self.watch_namespace = settings, schedules, options.namespace
         self.started_at = clock.now()
         self.slots, self.claims, self.nodes = cache.lister(Node), cache.lister(NodeClaim), cache.lister(CoreNode)
         self.protection = NodeProtection(
@@ -184,6 +185,10 @@ class Dependencies:
     def slots_for_node(self, node_name: str) -> list[Node]:
         """Return the slots that name this Kubernetes Node."""
         return self.slots.by_index(INDEX_NODE_NAME, node_name)
+
+    def slots_for_device(self, key: str) -> list[Node]:
+        """Return the slots that have this key in `INDEX_POWER_DEVICE`."""
+        return self.slots.by_index(INDEX_POWER_DEVICE, key)
 
     def pool_node_names(self) -> list[str]:
         """Return the nodes that may be powered off, which lifecycle Jobs must avoid.

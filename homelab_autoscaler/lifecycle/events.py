@@ -26,6 +26,7 @@ UNCORDON_DENIED: Final = "UncordonDenied"
 NODE_DELETION_DENIED: Final = "NodeDeletionDenied"
 VOLUMES_ATTACHED: Final = "VolumesAttached"
 NODE_PROTECTED: Final = "NodeProtected"  # A shutdown or reclaim was rejected, because the node is protected.
+DEVICE_SHARED: Final = "DeviceShared"
 NODE_BEING_DELETED: Final = "NodeBeingDeleted"
 NODE_METADATA_NOT_RESTORED: Final = "NodeMetadataNotRestored"
 STALE_NODE_DELETED: Final = "StaleNodeDeleted"

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.startup.in_progress import ThrottleWait
     from homelab_autoscaler.phase import Operation
     from homelab_autoscaler.settings import Settings
+    from homelab_autoscaler.slot.device_conflicts import DeviceConflict
     from homelab_autoscaler.slot.power_on_record import PowerOnRecord
 
 
@@ -94,6 +95,10 @@ class OperatorState:
     def has_slot_for(self, _node_name: str, /) -> bool:
         """Return whether any slot has this name as its `kubernetesNodeName`."""
         return True
+
+    def contested_device(self, _slot: Node, _operation: Operation, /) -> DeviceConflict | None:
+        """Return a conflict over a power device that forbids the operation, or None."""
+        return None
 
     def schedule_request(self, _snapshot: SlotSnapshot, /) -> ClaimRequest | None:
         """Return the claim with which a schedule requests the machine now, or None."""

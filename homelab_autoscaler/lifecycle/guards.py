@@ -78,6 +78,21 @@ def invalid_slot(inputs: GuardInput) -> Blocked | None:
     return Blocked.without_condition("InvalidSlot", message, Effect.CANCEL) if message else None
 
 
+def shared_device(inputs: GuardInput) -> Blocked | None:
+    """Send no command to a power device that could switch another slot's running or reclaimed machine."""
+    conflict = inputs.operator.contested_device(inputs.snapshot.slot, inputs.operation)
+    if conflict is None:
+        return None
+    return Blocked(
+        events.DEVICE_SHARED,
+        f"{conflict.path}: {conflict.problem}, so a power command could reach the wrong machine. {conflict.fix}",
+        inputs.after(inputs.settings.retry_interval),
+        Effect.CANCEL,
+        SlotCondition.NEEDS_HUMAN,
+        warning=events.DEVICE_SHARED,
+    )
+
+
 def no_longer_requested(inputs: GuardInput) -> Blocked | None:
     """The decision table must still request this operation for the same claim."""
     snapshot = inputs.snapshot
@@ -397,6 +412,7 @@ STARTUP_GUARDS: Final[tuple[Guard, ...]] = (
     claim_not_admitted,
     schedule_closed,
     node_renamed,
+    shared_device,
     api_denied,
     locked,
     startup_throttled,
@@ -419,6 +435,7 @@ SHUTDOWN_GUARDS: Final[tuple[Guard, ...]] = (
     api_denied,
     never_booted,
     wrong_machine,
+    shared_device,
     protected_node,
     flapping,
     attempts_exhausted,

@@ -4,22 +4,27 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.guard_types import OperatorState
 from homelab_autoscaler.lifecycle.shutdown.mass_failure import pool_claims
 from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_GROUP
+from homelab_autoscaler.phase import Operation
+from homelab_autoscaler.slot.device_conflicts import devices_of_slot, find_device_conflicts, index_by_device
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
     from datetime import datetime
 
     from homelab_api.core import Job
-    from homelab_api.v2alpha1 import Node, NodeClaim
+    from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.claim.create import ClaimRequest
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.lock import LockHeldError
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
+    from homelab_autoscaler.lifecycle.snapshot_readers import SnapshotReader
     from homelab_autoscaler.lifecycle.startup.in_progress import ThrottleWait
+    from homelab_autoscaler.slot.device_conflicts import DeviceConflict, SlotsByDevice
 
 
 class RunningOperatorState(OperatorState):
@@ -27,7 +32,7 @@ class RunningOperatorState(OperatorState):
 
     Args:
         deps: The lifecycle's dependencies.
-        uncached: Ask the API server instead of the caches about other startups.
+        uncached: Ask the API server instead of the caches about other startups and other slots.
     """
 
     def __init__(self, deps: Dependencies, *, uncached: bool = False) -> None:
@@ -42,6 +47,26 @@ class RunningOperatorState(OperatorState):
     def has_slot_for(self, node_name: str, /) -> bool:
         """Look the Node name up in the cache."""
         return bool(self._deps.slots_for_node(node_name))
+
+    def contested_device(self, slot: Node, operation: Operation, /) -> DeviceConflict | None:
+        """Compare the slot's devices with those of all other slots.
+
+        The slot that keeps a device may still be the one with the wrong address. So it must not send a command that
+        would harm the other slot's machine.
+        """
+        deps = self._deps
+        slots_by_device: SlotsByDevice = deps.slots_for_device
+        snapshots: SnapshotReader = deps.snapshots
+        if self._uncached and any(devices_of_slot(slot)):
+            slots_by_device = index_by_device(deps.client.list(Node, deps.watch_namespace).items)
+            snapshots = deps.uncached_snapshots
+        for conflict in find_device_conflicts(slot, slots_by_device):
+            if not conflict.keeps_device:
+                return conflict
+            other = snapshots.read(conflict.other.namespace, conflict.other.name)
+            if other and (other.is_reclaimed or (operation is Operation.SHUTDOWN_NODE and other.may_be_running)):
+                return conflict
+        return None
 
     def schedule_request(self, snapshot: SlotSnapshot, /) -> ClaimRequest | None:
         """Evaluate the snapshot's schedules."""

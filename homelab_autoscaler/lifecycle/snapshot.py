@@ -205,6 +205,14 @@ class SlotSnapshot:
         return not self.has_pending_shutdown
 
     @property
+    def may_be_running(self) -> bool:
+        """Whether the kubelet runs, a shutdown is pending, or the Node exists and is not confirmed off."""
+        if self.slot.spec.unsupported_reason:
+            return True  # The spec needs a newer operator version, so assume that the machine is on.
+        inputs = self.decision_input()
+        return inputs.counts_as_on or (self.node is not None and not inputs.off_confirmed)
+
+    @property
     def heartbeat_lost(self) -> bool | None:
         """Whether the heartbeat of a claimed machine has stopped. A missing Node counts as stopped.
 

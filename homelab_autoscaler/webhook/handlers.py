@@ -8,6 +8,7 @@ result is final.
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from homelab_api.fivespot.v1alpha1 import ScheduledMachine
@@ -25,6 +26,7 @@ from homelab_autoscaler.runtime import ApiError, NotFoundError
 from homelab_autoscaler.runtime.webhook import NotReadyError, allow
 from homelab_autoscaler.schedule.evaluation import ScheduleStateCache
 from homelab_autoscaler.schedule.slot_schedule import SlotSchedules
+from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, index_by_device
 from homelab_autoscaler.webhook.claims import ClaimValidator
 from homelab_autoscaler.webhook.reclaims import ReclaimValidator
 from homelab_autoscaler.webhook.scheduled_machines import ScheduledMachineValidator
@@ -38,6 +40,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.runtime.cache import Cache
     from homelab_autoscaler.runtime.webhook import AdmissionHandler, AdmissionRequest, Decision
     from homelab_autoscaler.schedule.slot_schedule import ClosedSchedule
+    from homelab_autoscaler.slot.device_conflicts import SlotsByDevice
 
 T = TypeVar("T", bound=KubeObject)
 
@@ -84,6 +87,7 @@ def build_handlers(
                 policy,
                 uncached.is_reclaimed,
                 allowed_nodes=allowed_nodes,
+                device_index=reader.device_index,
             ),
             PATH_GROUPS: GroupValidator(reader.slots_of_group),
             PATH_RECLAIMS: ReclaimValidator(reader.get_slot),
@@ -118,6 +122,9 @@ class _CachedReader:
     def slots_of_node(self, node_name: str) -> Iterable[Node]:
         return self._slots.by_index(INDEX_NODE_NAME, node_name)
 
+    def device_index(self) -> SlotsByDevice:
+        return partial(self._slots.by_index, INDEX_POWER_DEVICE)
+
     def slots_of_group(self, namespace: str, group_name: str) -> Iterable[Node]:
         return self._slots.by_index(INDEX_GROUP, f"{namespace}/{group_name}")
 
@@ -147,6 +154,9 @@ class _UncachedReader:
     def slots_of_node(self, node_name: str) -> Iterable[Node]:
         slots = self._client.list(Node, self._watch_namespace).items
         return [slot for slot in slots if slot.spec.kubernetes_node_name == node_name]
+
+    def device_index(self) -> SlotsByDevice:
+        return index_by_device(self._client.list(Node, self._watch_namespace).items)
 
     def slots_of_group(self, namespace: str, group_name: str) -> Iterable[Node]:
         return [slot for slot in self._client.list(Node, namespace).items if slot.group == group_name]

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
+from homelab_api.driver_catalog import DRIVERS
 from homelab_api.v2alpha1 import Group, Node
 from homelab_autoscaler.pool_policy import conflicting_taints
 from homelab_autoscaler.provider.template import missing_capacity_message
 from homelab_autoscaler.runtime.webhook import AdmissionRequest, Decision, FieldCause, allow
 from homelab_autoscaler.schedule.validation import pattern_warnings, validate_patterns
+from homelab_autoscaler.slot.device_conflicts import devices_of_slot, find_device_conflicts, index_by_device
 from homelab_autoscaler.slot.node_protection import NodeProtection
 from homelab_autoscaler.webhook.rejection import reject
 
@@ -17,12 +19,22 @@ if TYPE_CHECKING:
 
     from homelab_api.v2alpha1 import NodeClaim
     from homelab_autoscaler.pod_policy import PodPolicy
+    from homelab_autoscaler.slot.device_conflicts import DeviceConflict, SlotsByDevice
 
 _NODE_NAME_PATH = "spec.kubernetesNodeName"
+_RISKY_SETTINGS: Final = {
+    "cutRunning": "removes power even if the machine is still running, which can lose data. If the device measures "
+    "power, shut the machine down first and set idleBelowWatts instead",
+    "hardAfterSeconds": "forces power off if the shutdown takes longer, which can lose data. Allow enough time",
+    "hardIfNoSoft": "forces power off without a shutdown if the device offers none, which can lose data",
+    "insecureSkipVerify": "accepts any certificate, so others on the network can read the credentials. Set "
+    "certificateSha256 or caSecretName instead",
+    "legacyTls": "allows outdated TLS versions and ciphers. Remove it after you update the device's firmware",
+}
 
 
 class SlotValidator:
-    """Checks a slot's node name, taints, pod specs and process patterns (`spec.killIfCommands`).
+    """Checks a slot's node name, power devices, taints, pod specs and process patterns (`spec.killIfCommands`).
 
     Args:
         get_group: Returns a Group by namespace and name, or None.
@@ -31,6 +43,7 @@ class SlotValidator:
         policy: Restricts what a slot's Job pods may use, such as ServiceAccounts and Secrets.
         is_reclaimed: Returns whether a slot has a NodeReclaim, given its namespace and name.
         allowed_nodes: Shell patterns of the nodes that slots may name. Empty allows all.
+        device_index: Returns a function that looks up slots by power device.
     """
 
     def __init__(
@@ -42,7 +55,9 @@ class SlotValidator:
         is_reclaimed: Callable[[str, str], bool],
         *,
         allowed_nodes: tuple[str, ...] = (),
+        device_index: Callable[[], SlotsByDevice] = lambda: index_by_device(()),
     ) -> None:
+        self._device_index = device_index
         self._protection = NodeProtection(allowed_nodes=allowed_nodes)
         self._get_group = get_group
         self._slots_of_node = slots_of_node
@@ -58,13 +73,19 @@ class SlotValidator:
         if slot.deleting:
             return allow()
         old = request.decode_old(Node) if request.operation == "UPDATE" else None
+        conflicts = find_device_conflicts(slot, self._device_index())
         causes = [
             *self._validate_node_name(slot, old),
+            *_validate_devices(conflicts, old),
             *self._validate_taints(slot, old),
             *self._validate_pod_specs(slot, old),
             *self._validate_process_patterns(slot, old),
         ]
         warnings = list(self._warnings(slot))
+        if old is None or old.spec.power != slot.spec.power:
+            warnings += _power_warnings(slot)
+        if conflicts and not causes:
+            warnings.append(str(conflicts[0]))
         if causes:
             return reject(causes, warnings)
         return allow(*warnings)
@@ -145,6 +166,26 @@ class SlotValidator:
             )
         for path, text in self._policy.tokens_not_mounted(slot):
             yield f"{path}: {text}"
+
+
+def _validate_devices(conflicts: Iterable[DeviceConflict], old: Node | None) -> Iterable[FieldCause]:
+    """Reject only devices that are new to the slot, so that a slot with a conflict can still be edited."""
+    old_devices = {device for _, device in devices_of_slot(old)} if old else set()
+    first_by_path: dict[str, DeviceConflict] = {}
+    for conflict in conflicts:
+        if conflict.device not in old_devices:
+            first_by_path.setdefault(conflict.path, conflict)
+    for path, conflict in first_by_path.items():
+        yield FieldCause(path, f"Duplicate value: {conflict.problem}. {conflict.fix}", "FieldValueDuplicate")
+
+
+def _power_warnings(slot: Node) -> Iterable[str]:
+    """Warn about driver settings that can lose data or expose credentials."""
+    for path, driver, settings in slot.spec.power.drivers() if slot.spec.power else ():
+        yield from (f"{path}.{field} {risk}" for field, risk in _RISKY_SETTINGS.items() if settings.get(field))
+        # Most smart plugs have no HTTPS, so their owners could not act on this warning.
+        if DRIVERS[driver].two_way and str(settings.get("address")).startswith("http:"):
+            yield f"{path}.address is not encrypted, so others on the network can take over the device. Use https://"
 
 
 class GroupValidator:

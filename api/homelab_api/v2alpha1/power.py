@@ -11,7 +11,7 @@ directly in `spec.power` to handle both startup and shutdown. A relay is a smart
 from __future__ import annotations
 
 from enum import StrEnum
-from typing import Annotated, ClassVar, Final
+from typing import TYPE_CHECKING, Annotated, ClassVar, Final
 
 from pydantic import Field
 from pydantic.alias_generators import to_snake
@@ -27,6 +27,9 @@ from homelab_api.driver_catalog import (
 from homelab_api.meta import JsonObject, KubeModel
 from homelab_api.schema import Bounds, CelRule, Labels, ListType, SchemaFrom
 from homelab_api.v2alpha1.pod import ContainerSpec, Toleration
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
 
 _DRIVERS_MODULE: Final = "homelab_api.drivers"
 DEFAULT_TIMEOUT: Final = 300
@@ -271,11 +274,11 @@ _SHUTDOWN_FORCES_OFF = f"has(self.shutdown) && ({_forces_off('self.shutdown')} |
 _STARTUP_RELAYS = " || ".join(has_relay_cel("self.startup", name) for name in RELAY_DRIVERS)
 _STARTUP_HAS_RELAY = f"(has(self.startup) && ({_STARTUP_RELAYS}))"
 """A relay starts a machine that draws little power by removing power first."""
-_DRIVER_FIELDS: Final = tuple(to_snake(name) for name in DRIVERS)
+_DRIVER_FIELDS: Final = {name: to_snake(name) for name in DRIVERS}
 
 
 def _has_driver(model: KubeModel) -> bool:
-    return any(vars(model).get(name) is not None for name in _DRIVER_FIELDS)
+    return any(vars(model).get(name) is not None for name in _DRIVER_FIELDS.values())
 
 
 class SlotPower(KubeModel):
@@ -316,6 +319,16 @@ class SlotPower(KubeModel):
     """How to power the machine on. Set exactly one driver."""
     shutdown: PowerOff | None = None
     """How to power the machine off. Set exactly one driver, or `sequence`. A plug or PDU alone needs `cutRunning`."""
+
+    def drivers(self) -> Iterator[tuple[str, str, JsonObject]]:
+        """Yield the field path, the name and the settings of every configured driver."""
+        holders: dict[str, KubeModel | None] = {"": self, ".startup": self.startup, ".shutdown": self.shutdown}
+        for index, step in enumerate(self.shutdown.sequence or () if self.shutdown else ()):
+            holders[f".shutdown.sequence[{index}]"] = step
+        for path, holder in holders.items():
+            for name, field in _DRIVER_FIELDS.items():
+                if holder is not None and (settings := vars(holder).get(field)) is not None:
+                    yield f"spec.power{path}.{name}", name, settings
 
     def has_known_driver(self, operation: PowerOn | PowerOff | None) -> bool:
         """Return whether every step of the operation has a driver that this version supports.

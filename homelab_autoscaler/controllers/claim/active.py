@@ -37,7 +37,6 @@ from homelab_autoscaler.controllers.slot import conditions
 from homelab_autoscaler.controllers.slot.next_claim import hand_over, record_manual_request
 from homelab_autoscaler.lifecycle.api_denials import DenialKey
 from homelab_autoscaler.lifecycle.pause import ClaimPause, found_machine_running, updated_claim_pause
-from homelab_autoscaler.lifecycle.snapshot_readers import INDEX_NODE_NAME
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot.pending_shutdown import PendingShutdown
@@ -216,10 +215,7 @@ def _find_immediate_failure(deps: ControllerDependencies, snapshot: SlotSnapshot
     if snapshot.slot.deleting and not claim.deleting:
         return Failure(Reason.SLOT_DELETED, f"slot {claim.slot_name} is being deleted")
     if claim.phase is ClaimPhase.PENDING and not claim.committed:
-        slots_with_same_node = deps.slots.by_index(INDEX_NODE_NAME, snapshot.slot.spec.kubernetes_node_name)
-        config_error = conditions.find_config_error(
-            snapshot, slots_with_same_node, deps.options.pod_policy, deps.protection
-        )
+        config_error = conditions.find_config_error(deps, deps.options.pod_policy, snapshot)
         if config_error is not None and config_error.type == SlotCondition.INVALID_SLOT:
             # A failed claim would get a running machine powered off as soon as the slot is corrected.
             keeps_machine_on = found_machine_running(snapshot) and config_error.reason != conditions.NODE_NAME_TAKEN

@@ -28,6 +28,7 @@ from homelab_autoscaler.lifecycle.status import patch_slot_metadata
 from homelab_autoscaler.phase import RuleName, matching_rule
 from homelab_autoscaler.runtime import ConflictError, NotFoundError
 from homelab_autoscaler.schedule.slot_schedule import has_lost_schedule
+from homelab_autoscaler.slot.device_conflicts import device_record
 
 if TYPE_CHECKING:
     from homelab_autoscaler.controllers.dependencies import ControllerDependencies
@@ -176,6 +177,15 @@ def clear_stale_lock(deps: ControllerDependencies, snapshot: SlotSnapshot) -> St
     if conflict is not None and not was_cleared:
         result |= StepResult(requeue_at=conflict.until)
     return result
+
+
+def record_power_devices(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
+    """Record the power devices of a valid slot, so that it keeps them if another slot refers to them later."""
+    slot, record = snapshot.slot, device_record(snapshot.slot)
+    if record == slot.metadata.annotations.get(names.ANNOTATION_POWER_DEVICES, ""):
+        return CONTINUE
+    patch_slot_metadata(deps.client, slot, {"annotations": {names.ANNOTATION_POWER_DEVICES: record or None}})
+    return stop_and_requeue(deps, snapshot)
 
 
 def record_machine_identity(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:

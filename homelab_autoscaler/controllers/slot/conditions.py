@@ -6,7 +6,6 @@ been down, or a related object such as the Group may have been applied after the
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
 from homelab_api import names
@@ -21,6 +20,7 @@ from homelab_autoscaler.lifecycle.snapshot import job_ended_at
 from homelab_autoscaler.phase import describe_deletion
 from homelab_autoscaler.phase.energy import power_unknown_since
 from homelab_autoscaler.pool_policy import conflicting_taints, reserved_node_keys
+from homelab_autoscaler.slot.device_conflicts import creation_order, find_lost_device
 from homelab_autoscaler.slot.job_identity import job_type
 
 if TYPE_CHECKING:
@@ -28,30 +28,20 @@ if TYPE_CHECKING:
 
     from homelab_api.meta import Condition
     from homelab_api.v2alpha1 import Group, Node
+    from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.pod_policy import PodPolicy
     from homelab_autoscaler.runtime import Client, Clock, EventRecorder
     from homelab_autoscaler.settings import Settings
-    from homelab_autoscaler.slot.node_protection import NodeProtection
 
 NODE_NAME_TAKEN: Final = "NodeNameTaken"
 """The reason of the InvalidSlot condition if the Node belongs to another slot."""
-_NO_CREATION_TIME: Final = datetime.min.replace(tzinfo=UTC)
 
 
-def find_config_error(
-    snapshot: SlotSnapshot, node_slots: Iterable[Node], policy: PodPolicy, protection: NodeProtection
-) -> Condition | None:
-    """Return the condition that explains why no operation may run for the slot, or None if it is valid.
-
-    Args:
-        snapshot: The slot's snapshot.
-        node_slots: All slots with the same `kubernetesNodeName`.
-        policy: The restrictions on the pods of a slot's Jobs.
-        protection: The restrictions on node names.
-    """
+def find_config_error(deps: Dependencies, policy: PodPolicy, snapshot: SlotSnapshot) -> Condition | None:
+    """Return the condition that explains why no operation may run for the slot, or None if it is valid."""
     slot = snapshot.slot
-    if name_violation := protection.name_violation(snapshot.node_name):
+    if name_violation := deps.protection.name_violation(snapshot.node_name):
         message = f"spec.kubernetesNodeName: {name_violation}. Change the name, or add a pattern"
         return new_condition(SlotCondition.INVALID_SLOT, True, "NodeNotAllowed", message)
     # A slot that is being deleted must still be shut down, so the slot controller gives it a default Group.
@@ -71,11 +61,11 @@ def find_config_error(
             f'Group "{slot.group}" does not exist in namespace "{slot.namespace}". Create it, or correct the '
             'slot\'s label "infra.homecluster.dev/group"',
         )
-    return _invalid_slot_condition(snapshot, snapshot.group, node_slots, policy)
+    return _invalid_slot_condition(deps, policy, snapshot, snapshot.group)
 
 
 def _invalid_slot_condition(
-    snapshot: SlotSnapshot, group: Group, node_slots: Iterable[Node], policy: PodPolicy
+    deps: Dependencies, policy: PodPolicy, snapshot: SlotSnapshot, group: Group
 ) -> Condition | None:
     slot = snapshot.slot
     if snapshot.unsupported_spec:
@@ -85,7 +75,7 @@ def _invalid_slot_condition(
             f"{snapshot.unsupported_spec}, so the machine {consequence}. Upgrade the operator, or change the field"
         )
         return new_condition(SlotCondition.INVALID_SLOT, True, "NewerSchema", message)
-    older_slot = find_older_slot(slot, node_slots)
+    older_slot = find_older_slot(slot, deps.slots_for_node(slot.spec.kubernetes_node_name))
     if older_slot is not None:
         return new_condition(
             SlotCondition.INVALID_SLOT,
@@ -101,6 +91,8 @@ def _invalid_slot_condition(
             f"{names.LABEL_NAMESPACE}-`"
         )
         return new_condition(SlotCondition.INVALID_SLOT, True, NODE_NAME_TAKEN, message)
+    if conflict := find_lost_device(slot, deps.slots_for_device):
+        return new_condition(SlotCondition.INVALID_SLOT, True, "DeviceTaken", str(conflict))
     return _invalid_field_condition(slot, group, policy)
 
 
@@ -143,12 +135,8 @@ def find_older_slot(slot: Node, node_slots: Iterable[Node]) -> Node | None:
 
     The oldest slot owns the machine, so None means that this slot does.
     """
-    older = [other for other in node_slots if other.uid != slot.uid and _creation_order(other) < _creation_order(slot)]
-    return min(older, key=_creation_order, default=None)
-
-
-def _creation_order(slot: Node) -> tuple[datetime, str]:
-    return (slot.metadata.creation_timestamp or _NO_CREATION_TIME, slot.uid)
+    older = [other for other in node_slots if other.uid != slot.uid and creation_order(other) < creation_order(slot)]
+    return min(older, key=creation_order, default=None)
 
 
 def autoscaler_condition(snapshot: SlotSnapshot) -> Condition:

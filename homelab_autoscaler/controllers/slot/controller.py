@@ -62,6 +62,7 @@ A step that changes something stops the reconcile and requeues the slot.
 POWER_STEPS: Final[tuple[Step, ...]] = (
     status.report_last_job_failure,
     cleanup.repair_annotations,
+    cleanup.record_power_devices,
     cleanup.record_foreign_lock,
     cleanup.release_orphaned_schedule_claim,
     cleanup.record_local_storage,
@@ -173,6 +174,7 @@ def setup(manager: Manager, deps: ControllerDependencies, monitor: JobMonitorRec
     (
         ControllerBuilder(manager, "slot")
         .for_(Node, namespace=namespace)
+        .watches(Node, mappers.slots_with_same_device, namespace=namespace, in_informer_thread=True)
         .watches(NodeClaim, mappers.slot_of_claim, namespace=namespace, in_informer_thread=True)
         .watches(NodeClaim, deps.startup_throttle.slots_to_requeue, namespace=namespace, in_informer_thread=True)
         .watches(CoreNode, mappers.slots_affected_by_node, in_informer_thread=True)

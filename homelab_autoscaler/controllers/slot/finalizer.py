@@ -23,7 +23,9 @@ from homelab_autoscaler.controllers.slot.result import MIN_REQUEUE_SECONDS
 from homelab_autoscaler.lifecycle import events
 from homelab_autoscaler.lifecycle.node.patches import cleanup_patch
 from homelab_autoscaler.lifecycle.node.powered_off import clear_suspended
+from homelab_autoscaler.lifecycle.operator_state import RunningOperatorState
 from homelab_autoscaler.lifecycle.status import patch_slot_metadata
+from homelab_autoscaler.phase import Operation
 from homelab_autoscaler.phase.energy import power_unknown_since
 from homelab_autoscaler.reclaim.request import clear_request
 from homelab_autoscaler.runtime import ConflictError, MergePatch, NotFoundError, Result
@@ -33,6 +35,7 @@ if TYPE_CHECKING:
     from homelab_autoscaler.lifecycle.dependencies import Dependencies
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
     from homelab_autoscaler.runtime import Request
+    from homelab_autoscaler.slot.device_conflicts import DeviceConflict
 
 log = structlog.get_logger(__name__)
 
@@ -44,7 +47,10 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
     if names.FINALIZER_SLOT not in slot.metadata.finalizers:
         # The finalizer is already gone, for example removed by a user. Keep managing a machine that may be on.
         return not (claim_holds_machine or snapshot.has_pending_shutdown)
-    if conditions.is_abandoned(slot):
+    conflict = None if snapshot.reclaim else RunningOperatorState(deps).contested_device(slot, Operation.SHUTDOWN_NODE)
+    if conflict is not None:
+        _give_up_shutdown(deps, snapshot, conflict)
+    if conflict is not None or conditions.is_abandoned(slot):
         _abandon_claims(deps, snapshot)
         _remove_finalizer(deps, slot)
         return True
@@ -54,7 +60,7 @@ def finalize(deps: Dependencies, snapshot: SlotSnapshot) -> bool:
         return False
     if not _belongs_to_other_slot(deps, snapshot):
         # The operator never powers off a node whose name is not allowed, so there is nothing to wait for.
-        if _may_be_running(snapshot) and not deps.protection.name_violation(snapshot.node_name):
+        if snapshot.may_be_running and not deps.protection.name_violation(snapshot.node_name):
             return False
         _clean_up_node(deps, snapshot)
     _remove_finalizer(deps, slot)
@@ -70,12 +76,15 @@ def _abandon_claims(deps: Dependencies, snapshot: SlotSnapshot) -> None:
                 deps.client.patch(NodeClaim, claim.name, claim.namespace, patch)
 
 
-def _may_be_running(snapshot: SlotSnapshot) -> bool:
-    """Return whether the kubelet runs, a shutdown is pending, or the node exists and is not confirmed off."""
-    inputs = snapshot.decision_input()
-    if snapshot.slot.spec.unsupported_reason:
-        return True  # The spec needs a newer operator version, so assume that the machine is on.
-    return inputs.counts_as_on or (snapshot.node is not None and not inputs.off_confirmed)
+def _give_up_shutdown(deps: Dependencies, snapshot: SlotSnapshot, conflict: DeviceConflict) -> None:
+    """Leave the machine of a deleted slot as it is, because its power device may belong to another machine."""
+    for job in snapshot.unfinished_jobs():
+        deps.jobs.delete(job)
+    if snapshot.may_be_running:
+        message = f"{conflict.path}: {conflict.problem}, so the slot is deleted without powering off its machine"
+        deps.recorder.event(snapshot.slot, "Warning", events.DEVICE_SHARED, message)
+    if not _belongs_to_other_slot(deps, snapshot):
+        _clean_up_node(deps, snapshot)
 
 
 def _belongs_to_other_slot(deps: Dependencies, snapshot: SlotSnapshot) -> bool:

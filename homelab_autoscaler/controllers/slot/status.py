@@ -51,8 +51,7 @@ _MANAGED_CONDITIONS: Final = (
 
 def check_config(deps: ControllerDependencies, snapshot: SlotSnapshot) -> StepResult:
     """Report a misconfigured slot and skip the remaining steps, so that no operation runs for it."""
-    node_slots = deps.slots_for_node(snapshot.slot.spec.kubernetes_node_name)
-    error = conditions.find_config_error(snapshot, node_slots, deps.options.pod_policy, deps.protection)
+    error = conditions.find_config_error(deps, deps.options.pod_policy, snapshot)
     if error is None and deps.options.namespace is None and not deps.jobs.is_permitted_in(snapshot.slot.namespace):
         error = conditions.namespace_not_prepared_condition(snapshot.slot)  # The denied request causes the retries.
     if error is None:

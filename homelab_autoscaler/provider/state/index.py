@@ -23,6 +23,7 @@ from homelab_autoscaler.phase import has_foreign_cordon
 from homelab_autoscaler.provider.state.store import ObjectKey, OverlayStore, WatchPosition, key_of
 from homelab_autoscaler.runtime.cache import is_older
 from homelab_autoscaler.runtime.cache.event import CreateEvent, DeleteEvent, UpdateEvent
+from homelab_autoscaler.slot.device_conflicts import INDEX_POWER_DEVICE, device_index_keys, find_device_conflicts
 from homelab_autoscaler.slot.job_identity import job_slot_name
 from homelab_autoscaler.slot.reclaim_request import pending_reclaim_request, read_reclaim_request
 
@@ -81,7 +82,11 @@ class PoolIndex:
         self.lock = threading.RLock()
         self.groups: OverlayStore[Group] = OverlayStore({})
         self.slots: OverlayStore[Node] = OverlayStore(
-            {"group": _slot_group, "node": lambda slot: [slot.spec.kubernetes_node_name]}
+            {
+                "group": _slot_group,
+                "node": lambda slot: [slot.spec.kubernetes_node_name],
+                INDEX_POWER_DEVICE: device_index_keys,
+            }
         )
         self.claims: OverlayStore[NodeClaim] = OverlayStore({"slot": _claim_slot, "node": _claim_node})
         self.reclaims: OverlayStore[NodeReclaim] = OverlayStore({"slot": _reclaim_slot})
@@ -182,6 +187,10 @@ class PoolIndex:
         """Return the slots that have the group's label, sorted by name."""
         return list(self.slots.by_index("group", group))
 
+    def slots_of_device(self, key: str) -> Iterable[Node]:
+        """Return the slots that have this key in `INDEX_POWER_DEVICE`."""
+        return self.slots.by_index(INDEX_POWER_DEVICE, key)
+
     def claims_of(self, slot: ObjectKey) -> list[NodeClaim]:
         """Return all claims for the slot, including finished ones."""
         return list(self.claims.by_index("slot", slot))
@@ -245,9 +254,10 @@ class PoolIndex:
         if isinstance(obj, Group):
             return {key_of(obj)}
         if isinstance(obj, Node):
-            # Two slots with the same node make each other unavailable, even across groups.
+            # Two slots with the same node or power device affect each other, even across groups.
             same_node = self.slots.by_index("node", obj.spec.kubernetes_node_name)
-            return {group for slot in (obj, *same_node) for group in _slot_group(slot)}
+            same_device = (conflict.other for conflict in find_device_conflicts(obj, self.slots_of_device))
+            return {group for slot in (obj, *same_node, *same_device) for group in _slot_group(slot)}
         if isinstance(obj, CoreNode):
             return {group for slot in self.slots_of_node(obj.name) for group in _slot_group(slot)}
         slot_keys: list[ObjectKey] = []

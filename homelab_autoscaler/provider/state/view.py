@@ -18,6 +18,7 @@ from homelab_autoscaler.claim.transitions import can_hand_over
 from homelab_autoscaler.phase import find_owning_claim, has_foreign_cordon, observed_power, unusable_reason
 from homelab_autoscaler.provider.state.ranking import SlotRank, exhaustion_ends_at, lock_expiry_times, slot_rank
 from homelab_autoscaler.provider.state.store import ObjectKey, key_of
+from homelab_autoscaler.slot.device_conflicts import find_lost_device
 from homelab_autoscaler.slot.freeze import FreezeCause, find_active_freeze
 
 if TYPE_CHECKING:
@@ -284,6 +285,7 @@ def availability_input(index: PoolIndex, slot: Node, claims: Sequence[NodeClaim]
         reclaimed=index.is_reclaimed(key),
         conflicting_slots=conflicting_slots,
         group=index.groups.objects.get(ObjectKey(slot.namespace, slot.group)),
+        lost_device=find_lost_device(slot, index.slots_of_device),
     )
 
 

@@ -19,7 +19,7 @@ from virtual.request_hooks import RequestHook, is_job_creation
 from homelab_api import names
 from homelab_api.core import CoreNode
 from homelab_api.meta import format_time
-from homelab_api.v2alpha1 import Call, Group, NodeClaim, NodeReclaim
+from homelab_api.v2alpha1 import Call, Group, Node, NodeClaim, NodeReclaim
 from homelab_autoscaler.cli.cluster import Cluster
 from homelab_autoscaler.cli.commands import explain as cli_explain
 from homelab_autoscaler.lifecycle import guards
@@ -134,6 +134,20 @@ def check_invalid_slot(cluster, operation):
 
     trigger = prepare_operation(cluster, operation)
     expect_uncached_check_to_block(cluster, operation, trigger, give_node_to_another_namespace)
+
+
+def check_shared_device(cluster, operation):
+    """No Job runs for a slot that turns out to use the power device of an older slot."""
+    cluster.add_machine("other", slot=redfish_slot_spec("other"))
+    cluster.run(2)
+
+    def copy_device_to_older_slot():
+        patch = {"spec": redfish_slot_spec("m")}
+        cluster.client.patch(Node, "other", NAMESPACE, MergePatch(patch))
+        cluster.annotate(cluster.slot(), {names.ANNOTATION_POWER_DEVICES: None})
+
+    trigger = prepare_operation(cluster, operation, slot=redfish_slot_spec("m"))
+    expect_uncached_check_to_block(cluster, operation, trigger, copy_device_to_older_slot)
 
 
 def check_no_longer_requested(cluster, operation):
@@ -415,6 +429,7 @@ def check_attempts_exhausted(cluster, operation):
 SCENARIOS = {
     guards.reclaimed: check_reclaimed,
     guards.invalid_slot: check_invalid_slot,
+    guards.shared_device: check_shared_device,
     guards.no_longer_requested: check_no_longer_requested,
     guards.frozen: check_frozen,
     guards.api_denied: check_api_denied,

@@ -17,7 +17,15 @@ pytestmark = [pytest.mark.any_control_plane, pytest.mark.requirement("NODEMETA-1
 
 RECORDS = {
     f"{names.GROUP}/{name}": "from the operator"
-    for name in ("manual-request", "remembered-node", "powered-on", "power-debt", "shutdown-ledger", "last-reclaim")
+    for name in (
+        "manual-request",
+        "remembered-node",
+        "powered-on",
+        "power-debt",
+        "shutdown-ledger",
+        "last-reclaim",
+        "power-devices",
+    )
 }
 DENIAL = "only the operator can set or change the annotation"
 

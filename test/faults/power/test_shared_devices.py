@@ -1,0 +1,118 @@
+"""Two slots that refer to one power device, as if the webhook had been down. The real Redfish driver runs."""
+
+import pytest
+from virtual.cluster import NAMESPACE
+from virtual.drivers import redfish_slot_spec
+from virtual.queries import job_commands
+
+from homelab_api import names
+from homelab_api.v2alpha1 import Call, Node
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = [pytest.mark.faults, pytest.mark.requirement("FAULT-145")]
+
+FAST = {"boot_seconds": 2, "stop_seconds": 1}
+
+
+def add(cluster, name, device=None):
+    cluster.add_machine(name, slot=redfish_slot_spec(device or name), **FAST)
+    cluster.run(2)
+
+
+def boot(cluster, name):
+    claim = cluster.create_claim(name)
+    cluster.until("ready", lambda: cluster.phase(claim) == "ready", within=120)
+    return claim
+
+
+def point_at(cluster, name, device):
+    cluster.client.patch(Node, name, NAMESPACE, MergePatch({"spec": redfish_slot_spec(device)}))
+
+
+def slot_names(cluster):
+    return {slot.name for slot in cluster.client.list(Node, NAMESPACE).items}
+
+
+def invalid(cluster, name):
+    return cluster.condition(cluster.slot(name), "InvalidSlot")
+
+
+def contest_between_running_machines(cluster, *, recorded):
+    """Boot `old` and `new`, then give `old` the device of `new` while the operator is down. Return their claims."""
+    add(cluster, "old")
+    add(cluster, "new")
+    claims = {name: boot(cluster, name) for name in ("old", "new")}
+    cluster.kill_operator()
+    point_at(cluster, "old", "new")
+    if not recorded:
+        cluster.annotate(cluster.slot("new"), {names.ANNOTATION_POWER_DEVICES: None})
+    cluster.start()
+    cluster.run(2)
+    return claims
+
+
+def test_copied_slot_is_invalid_until_corrected_and_the_original_keeps_working(cluster):
+    add(cluster, "m")
+    add(cluster, "copy", device="m")
+    original = boot(cluster, "m")
+
+    claim = cluster.create_claim("copy", Call.MANUAL)
+    cluster.run(5)
+
+    assert cluster.reason(claim) == "InvalidSlot"
+    condition = invalid(cluster, "copy")
+    assert condition.reason == "DeviceTaken"
+    assert condition.message.startswith("spec.power.redfish: BMC bmc (system m) is also used by slot m. ")
+    assert condition.message in [event.message for event in cluster.reported]
+    cluster.delete_claim(original)
+    cluster.until("off", lambda: cluster.power() == "off", within=60)
+
+    point_at(cluster, "copy", "copy")
+    cluster.run(2)
+    assert invalid(cluster, "copy") is None
+
+
+def test_slot_recovers_when_the_other_slot_is_changed(cluster):
+    add(cluster, "m", device="copy")
+    add(cluster, "copy")
+    assert invalid(cluster, "copy")
+
+    point_at(cluster, "m", "m")
+    cluster.run(2)
+
+    assert invalid(cluster, "copy") is None
+
+
+@pytest.mark.matrix(short=1)
+@pytest.mark.parametrize("recorded", [False, True])
+def test_edited_older_slot_does_not_power_off_the_other_machine(cluster, recorded):
+    claims = contest_between_running_machines(cluster, recorded=recorded)
+    assert [name for name in ("old", "new") if invalid(cluster, name)] == ["old" if recorded else "new"]
+
+    cluster.delete_claim(claims["old"])
+    cluster.run(120)
+
+    assert (cluster.power("old"), cluster.power("new")) == ("up", "up")
+    if not recorded:
+        assert "also used by slot new" in cluster.condition(cluster.slot("old"), "NeedsHuman").message
+
+    point_at(cluster, "old", "old")
+    cluster.until("off", lambda: cluster.power("old") == "off", within=120)
+    assert cluster.power("new") == "up"
+
+
+@pytest.mark.matrix(short=1)
+@pytest.mark.parametrize("deleted", ["old", "new"])
+@pytest.mark.parametrize("recorded", [False, True])
+def test_contested_slot_is_deleted_without_a_shutdown(cluster, recorded, deleted):
+    claims = contest_between_running_machines(cluster, recorded=recorded)
+
+    cluster.client.delete(Node, deleted, NAMESPACE)
+    cluster.until("the slot is gone", lambda: deleted not in slot_names(cluster), within=30)
+    cluster.run(60)
+
+    assert job_commands(cluster, "old") == job_commands(cluster, "new") == ["on"]
+    assert any("without powering off" in event.message for event in cluster.reported)
+    (remaining,) = slot_names(cluster)
+    assert invalid(cluster, remaining) is None
+    assert [claim.uid for claim in cluster.claims() if claim.holds_machine] == [claims[remaining].uid]
