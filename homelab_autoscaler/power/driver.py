@@ -9,18 +9,25 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from contextlib import contextmanager, suppress
 from enum import IntEnum, StrEnum
-from typing import TYPE_CHECKING, Any, ClassVar, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol, TypeVar
 
 from homelab_autoscaler.power.meter import MeterReading
 from homelab_autoscaler.power.redaction import Redactor
 from homelab_autoscaler.power.transcript import Transcript
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Callable, Iterable, Iterator
     from pathlib import Path
 
     from homelab_api.meta import KubeModel
     from homelab_autoscaler.power.meter import PowerDraw
+
+_Parsed = TypeVar("_Parsed")
+_REQUEST_SHARE: Final = 0.75
+"""The part of the remaining time that one request may take. The rest is for reading the state if it gets no reply."""
+_MIN_REQUEST_TIMEOUT: Final = 2.0
+_DEFAULT_TIMEOUT: Final = 60.0
+"""Seconds for a driver that is used without a `PowerSwitcher`, which sets the deadline."""
 
 
 class DeviceState(StrEnum):
@@ -28,10 +35,16 @@ class DeviceState(StrEnum):
 
     ON = "on"
     OFF = "off"
+    PAUSED = "paused"
+    """The machine has power but does not run, for example a paused guest. It is neither on nor off."""
+    POWERING_ON = "powering on"
+    POWERING_OFF = "powering off"
     NO_RESPONSE = "no response"
     """The driver contacts the machine itself instead of a separate device, and the machine did not respond."""
     UNKNOWN = "unknown"
-    """The device cannot report the state, or does not know it."""
+    """The device does not know the state right now, or its answer is not understood."""
+    NOT_REPORTED = "not reported"
+    """The device can never report the state with these settings, so waiting does not help."""
 
 
 class ExitCode(IntEnum):
@@ -99,7 +112,17 @@ class NotSupportedError(CommandRejectedError):
 
 
 class BusyError(CommandRejectedError):
-    """The device is busy. It may accept the same command later."""
+    """The device is busy. The request is repeated while the Job has time.
+
+    Attributes:
+        retry_after: Seconds for which the device asked not to be contacted.
+    """
+
+    retry_after = 0.0
+
+
+class UnavailableError(BusyError):
+    """Like `BusyError`, but the answer does not prove that the command had no effect. A proxy may have sent it."""
 
 
 class UnconfirmedError(PowerError):
@@ -145,6 +168,7 @@ class DriverContext:
         job_name: Sent to devices that log their clients.
 
     Attributes:
+        deadline: The monotonic time by which the current step must have a result.
         command_sent: Whether a command may have reached a device.
         was_already_on: Whether a power-on succeeded without sending a command.
         reported_state: The power state that the last device reported.
@@ -157,7 +181,9 @@ class DriverContext:
         self._secrets = {path.name: path for path in secrets}
         self.job_name = job_name
         self.clock = clock
+        self.deadline = clock.monotonic() + _DEFAULT_TIMEOUT
         self.command_sent = False
+        self._command_delivered = False
         self.was_already_on = False
         self.reported_state = DeviceState.UNKNOWN
         self.probe_incomplete = False
@@ -172,64 +198,119 @@ class DriverContext:
         """Return a device's explanation without secrets, as ` (first text; second text)`, or "" if it has none."""
         return self._redactor.quote(*texts)
 
-    def secret(self, name: str, key: str) -> str:
-        """Return a value of a Secret without trailing newlines.
+    def request_timeout(self) -> float:
+        """Return the seconds that a driver may wait for the next answer of its device. Call it for each request."""
+        return max(_MIN_REQUEST_TIMEOUT, (self.deadline - self.clock.monotonic()) * _REQUEST_SHARE)
 
-        Raises:
-            SettingError: The Secret has no such key.
-        """
-        value = self.optional_secret(name, key)
-        if value is None:
-            files = self._secrets[name].glob("*") if name in self._secrets else ()
-            present = sorted(path.name for path in files if path.is_file())
-            if not present:  # A probe mounts a missing Secret as an empty directory.
-                raise SettingError(
-                    f'Secret "{name}" does not exist or is empty. Create it in the namespace of the slot, with the '
-                    f'key "{key}"'
-                )
-            raise SettingError(f'Secret "{name}" has no key "{key}", only {", ".join(present)}. Add the key')
-        return value
+    def secret(self, name: str, key: str) -> str:
+        """Return a value of a Secret that is one line of text. Raises the errors of `parse_secret`."""
+        return self.parse_secret(name, key, _single_line, "one line without control characters")
 
     def optional_secret(self, name: str, key: str) -> str | None:
-        """Return a value of a Secret without trailing newlines, or None if the key is missing."""
-        if name not in self._secrets:
-            return None
-        path = self._secrets[name] / key
-        if not path.is_file():
-            return None
-        value = path.read_bytes()
-        self._redactor.add_secret(key, value)  # The kubelet may have updated the Secret since the Job started.
-        return value.decode().rstrip("\r\n")
+        """Return the same as `secret`, or None if the key is missing or its value is blank."""
+        return self.secret(name, key) if (self._read_secret(name, key) or b"").strip() else None
+
+    def header_secret(self, name: str, key: str) -> str:
+        """Return a value of a Secret for an HTTP header, without surrounding spaces."""
+        return self.parse_secret(name, key, _header_value, "one line of ASCII characters")
+
+    def parse_secret(self, name: str, key: str, parse: Callable[[str], _Parsed], expected: str) -> _Parsed:
+        """Return a parsed value of a Secret.
+
+        Args:
+            name: The Secret's name.
+            key: The key in the Secret.
+            parse: Receives the text without trailing newlines, and raises any exception if the text is malformed.
+            expected: Completes the message "... is not", for example "a PEM certificate".
+
+        Raises:
+            SettingError: The value is missing, blank, not UTF-8 or malformed. The message never contains the value.
+        """
+        data = self._read_secret(name, key)
+        if data is None:
+            raise self._missing_key_error(name, key)
+        problem = "is not UTF-8 text"
+        with suppress(Exception):  # The text of the exception may contain the value.
+            text = data.decode("utf-8-sig").rstrip("\r\n")  # Some editors start a file with a byte order mark.
+            problem = f"is not {expected}" if text.strip() else "is empty"
+            if text.strip():
+                return parse(text)
+        raise SettingError(f'{key} of Secret "{name}" {problem}. Correct the value')
 
     def secret_file(self, name: str, key: str) -> Path:
-        """Return the path of a Secret value, for libraries that read files. Raises the same error as `secret`."""
-        self.secret(name, key)  # Checks that the key exists.
+        """Return the path of a Secret value, for libraries that read files. Raises the errors of `parse_secret`."""
+        self.parse_secret(name, key, str, "text")
         return self._secrets[name] / key
+
+    def _read_secret(self, name: str, key: str) -> bytes | None:
+        if name not in self._secrets or not (self._secrets[name] / key).is_file():
+            return None
+        value = (self._secrets[name] / key).read_bytes()
+        self._redactor.add_secret(key, value)  # The kubelet may have updated the Secret since the Job started.
+        return value
+
+    def _missing_key_error(self, name: str, key: str) -> SettingError:
+        files = self._secrets[name].glob("*") if name in self._secrets else ()
+        present = sorted(path.name for path in files if path.is_file())
+        if present:
+            return SettingError(f'Secret "{name}" has no key "{key}", only {", ".join(present)}. Add the key')
+        # A probe mounts a missing Secret as an empty directory.
+        return SettingError(
+            f'Secret "{name}" does not exist or is empty. Create it in the namespace of the slot, with the key "{key}"'
+        )
+
+    def raise_if_stopped(self) -> None:
+        """Raise `StoppedError` if the Job was asked to terminate. Call it between a slow login and the command."""
+        self.clock.wait(0)
+
+    def mark_command_delivered(self) -> None:
+        """Record that the command has left, so that a later `SettingError` or `ConnectError` means "unknown"."""
+        self._command_delivered = True
 
     @contextmanager
     def sending_command(self) -> Iterator[None]:
         """Set `command_sent` for the command that the `with` block sends, unless an error proves that it had no effect.
 
-        Use this only for commands that can change the power state.
-
         Raises:
             StoppedError: The Job was asked to terminate, so the command must not be sent.
+            UnconfirmedError: The command may have had an effect. This replaces any unexpected exception.
         """
-        self.clock.wait(0)  # Raises StoppedError if the Job was asked to terminate.
         sent_before = self.command_sent
-        self.command_sent = True
+        self.command_sent, self._command_delivered = True, False
         try:
-            yield
-        except (SettingError, CredentialsError, ConnectError, CommandRejectedError):
+            self.raise_if_stopped()  # This comes second, so that the watchdog cannot miss a command that is leaving.
+        except StoppedError:
             self.command_sent = sent_before
             raise
+        try:
+            yield
+        except (StoppedError, UnconfirmedError, UnavailableError):
+            raise
+        except PowerError as error:
+            if self._command_delivered and isinstance(error, SettingError | ConnectError):
+                raise UnconfirmedError(str(error)) from error
+            self.command_sent = sent_before
+            raise
+        except Exception as error:
+            raise UnconfirmedError(f"the command ended with an unexpected {type(error).__name__}") from error
+
+
+def _single_line(text: str) -> str:
+    if any(character < " " or character == "\x7f" for character in text):
+        raise ValueError
+    return text
+
+
+def _header_value(text: str) -> str:
+    return _single_line(text.strip()).encode("ascii").decode()
 
 
 class Driver(ABC):
     """Controls one device for the duration of one Job.
 
     A driver raises `ConnectError` if a request did not reach the device, and another `PowerError` if it knows the
-    cause. Any other exception counts as an unconfirmed result once a command was sent.
+    cause. Once a command has left, only an explicit refusal is a `CommandRejectedError` or a `CredentialsError`. Any
+    other result is an `UnconfirmedError`. No wait for an answer is longer than `context.request_timeout()`.
 
     Args:
         settings: The driver's settings from the slot, already validated by the API server.
@@ -274,6 +355,13 @@ class Driver(ABC):
         """Remove power without shutting down the operating system."""
         raise NotSupportedError("this driver cannot force power off")
 
+    def is_toggle(self, command: Callable[[], None]) -> bool:  # noqa: ARG002 - for subclasses
+        """Return whether a command, such as `self.power_off`, reverses the power state as a button does.
+
+        A toggle is sent only in a settled state, and never again if it may have arrived. This is called after `read`.
+        """
+        return False
+
     def watts(self) -> PowerDraw | None:
         """Return the meter's latest value, or None if the meter has no value right now.
 
@@ -294,12 +382,12 @@ class Driver(ABC):
         Raises:
             PowerError: A power command would fail.
         """
-        if state is DeviceState.UNKNOWN:
+        if state in {DeviceState.UNKNOWN, DeviceState.NOT_REPORTED}:
             return "the device responds, but cannot report whether the machine is on"
         return f"the machine is {state}"
 
     def explain_unknown_state(self) -> str:
-        """Return the explanation for the user when `read` returns UNKNOWN."""
+        """Return the explanation for the user when `read` returns NOT_REPORTED."""
         return "this driver cannot confirm the result"
 
     def close(self) -> None:  # noqa: B027 - overriding is optional

@@ -5,8 +5,10 @@ from __future__ import annotations
 import base64
 import http.client
 import io
+import socket
 import ssl
 import time
+from contextlib import suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import parse_qsl
@@ -18,13 +20,15 @@ from requests.auth import HTTPDigestAuth
 from requests.utils import parse_dict_header
 from urllib3.connection import HTTPConnection, HTTPSConnection
 from urllib3.exceptions import ConnectTimeoutError, HTTPError, MaxRetryError, NewConnectionError
+from urllib3.util import Retry
 
 from homelab_autoscaler.power.driver import (
     BusyError,
     CommandRejectedError,
     ConnectError,
     CredentialsError,
-    SettingError,
+    PowerError,
+    UnavailableError,
     UnconfirmedError,
 )
 from homelab_autoscaler.power.replies import (
@@ -38,21 +42,23 @@ from homelab_autoscaler.power.replies import (
 from homelab_autoscaler.power.tls import context_for_ca, describe_tls, tls_error
 
 if TYPE_CHECKING:
-    import socket
     from collections.abc import Mapping
 
     from homelab_api.drivers import HttpDeviceSettings
     from homelab_autoscaler.power.driver import DriverContext
     from homelab_autoscaler.power.transcript import Transcript
 
-_CONNECT_TIMEOUT: Final = 5.0
-_READ_TIMEOUT: Final = 20.0
-"""Seconds for a whole response, however slowly it arrives."""
+_SOCKET_OPTIONS: Final = [
+    *HTTPConnection.default_socket_options,
+    *([(socket.IPPROTO_TCP, socket.TCP_SYNCNT, 2)] if hasattr(socket, "TCP_SYNCNT") else []),
+]
+"""Linux gives up connecting after about 7 seconds. A short connect timeout would also limit a slow TLS handshake."""
 _MAX_HEADER_BYTES: Final = 32 * 1024
 _REDIRECT_STATUSES: Final = frozenset(
     {HTTPStatus.MOVED_PERMANENTLY, HTTPStatus.TEMPORARY_REDIRECT, HTTPStatus.PERMANENT_REDIRECT}
 )
-_BUSY_STATUSES: Final = frozenset({HTTPStatus.CONFLICT, HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.SERVICE_UNAVAILABLE})
+_BUSY_STATUSES: Final = frozenset({HTTPStatus.CONFLICT, HTTPStatus.LOCKED, HTTPStatus.TOO_MANY_REQUESTS})
+_UNAVAILABLE_STATUSES: Final = frozenset({HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.SERVICE_UNAVAILABLE})
 _RECORDED_HEADERS: Final = ("Server", "Content-Type", "Content-Encoding", "Location", "Retry-After", "Allow")
 
 
@@ -91,7 +97,7 @@ class _LimitedReader(io.RawIOBase):
     def __init__(self, connection: socket.socket) -> None:
         self._connection = connection
         self._stream = connection.makefile("rb", buffering=0)
-        self._deadline = time.monotonic() + _READ_TIMEOUT
+        self._deadline = time.monotonic() + (connection.gettimeout() or 0)  # For the whole response.
         self.bytes_left = _MAX_HEADER_BYTES
 
     def readable(self) -> bool:
@@ -157,6 +163,7 @@ class _DeviceAdapter(HTTPAdapter):
     def get_connection_with_tls_context(self, *args: Any, **kwargs: Any) -> Any:
         pool: Any = super().get_connection_with_tls_context(*args, **kwargs)
         pool.ConnectionCls = _LimitedHttpsConnection if pool.scheme == "https" else _LimitedHttpConnection
+        pool.conn_kw["socket_options"] = _SOCKET_OPTIONS
         return pool
 
     def build_connection_pool_key_attributes(self, request: Any, verify: Any, cert: Any = None) -> tuple[Any, Any]:
@@ -217,12 +224,12 @@ class DeviceClient:
     Args:
         device: The device's address and TLS settings.
         context: Provides the Secret with the device's CA.
-        headers: Sent with every request, for example credentials.
+        headers: Sent with every request, for example credentials from `context.header_secret`.
         login: User and password for a device that responds with a Digest challenge.
         weak_digest: Also answer Digest challenges that are weaker than SHA-256, for a device that only has MD5.
 
     Raises:
-        SettingError: The Secret has no valid CA certificate, or a value that cannot be sent in a header.
+        SettingError: The Secret has no valid CA certificate.
     """
 
     def __init__(
@@ -238,15 +245,11 @@ class DeviceClient:
         self._context = context
         self._login = login
         self._weak_digest = weak_digest
-        if not all(value.isascii() and value.isprintable() for value in headers.values()):
-            raise SettingError("the token has a line break or a character that is not ASCII. Check the Secret")
         user_agent = f"homelab-autoscaler ({context.job_name or 'power'})"
         self._headers = {"Accept": "application/json", "User-Agent": user_agent, **headers}
         tls_options: dict[str, Any] = {}
         if device.ca_secret_name:
-            tls_options["ssl_context"] = context_for_ca(
-                context.secret(device.ca_secret_name, "ca.crt"), device.ca_secret_name
-            )
+            tls_options["ssl_context"] = context_for_ca(context, device.ca_secret_name)
         elif device.certificate_sha256:
             tls_options |= {"cert_reqs": ssl.CERT_NONE, "assert_fingerprint": device.certificate_sha256}
         elif device.insecure_skip_verify:
@@ -285,7 +288,7 @@ class DeviceClient:
             CredentialsError: The device rejected the credentials, or its certificate is not trusted.
             BusyError: The device is temporarily unavailable.
             CommandRejectedError: The device returned another error.
-            UnconfirmedError: A command was sent and got no response.
+            UnconfirmedError: A command was sent, and the response is missing or is no explicit refusal.
         """
         response = self.exchange(requests.Request(method, path, data=form, json=body), command=command)
         return parse_response(self._address, response, self._context, command=command)
@@ -312,9 +315,10 @@ class DeviceClient:
         request.url = self._address + path
         # If a reused connection turned out to be closed, it would be unknown whether the command arrived.
         self._adapter.reuse_connections = not command
+        self._context.raise_if_stopped()
         # The handlers raise `from None`, because errors from `requests` contain the URL, which may contain a password.
         try:
-            return self._session.send(request.prepare(), timeout=(_CONNECT_TIMEOUT, _READ_TIMEOUT))
+            response = self._session.send(request.prepare(), timeout=self._context.request_timeout())
         except requests.exceptions.SSLError as error:
             raise tls_error(self._address, _root_cause(error), "caSecretName or certificateSha256") from None
         except (OSError, ValueError, HTTPError) as error:
@@ -329,6 +333,9 @@ class DeviceClient:
             raise UnconfirmedError(
                 f"{self._address} did not respond to the command ({describe_error(cause)})"
             ) from None
+        if command and response.ok:
+            self._context.mark_command_delivered()
+        return response
 
     def close(self) -> None:
         """Close the connection."""
@@ -355,10 +362,24 @@ def parse_response(address: str, response: requests.Response, context: DriverCon
             f"{address} rejected the credentials (HTTP {status}){explanation}. Check the Secret and the user's "
             "permissions"
         )
-    # BusyError is retried. A read is safe to repeat after any server error, but a command may have had an effect.
-    is_failed_read = not command and status >= HTTPStatus.INTERNAL_SERVER_ERROR
-    error_class = BusyError if status in _BUSY_STATUSES or is_failed_read else CommandRejectedError
     fix = (
         "Check address" if status < HTTPStatus.BAD_REQUEST or status == HTTPStatus.NOT_FOUND else "See the device's log"
     )
-    raise error_class(f"{address} returned HTTP {status}{explanation}. {fix}", " ".join(texts))
+    error = _error_class(status, command=command)(
+        f"{address} returned HTTP {status}{explanation}. {fix}", " ".join(texts)
+    )
+    if isinstance(error, BusyError):
+        with suppress(HTTPError, ValueError, OverflowError):  # The header is missing or malformed.
+            error.retry_after = Retry().parse_retry_after(response.headers.get("Retry-After", ""))
+    raise error
+
+
+def _error_class(status: int, *, command: bool) -> type[PowerError]:
+    """Return the error for an HTTP status. Only a client error proves that a command had no effect."""
+    if status in _BUSY_STATUSES:
+        return BusyError
+    if status in _UNAVAILABLE_STATUSES:
+        return UnavailableError if command else BusyError
+    if status >= HTTPStatus.INTERNAL_SERVER_ERROR:
+        return UnconfirmedError if command else BusyError
+    return UnconfirmedError if command and status < HTTPStatus.BAD_REQUEST else CommandRejectedError

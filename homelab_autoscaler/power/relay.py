@@ -53,7 +53,7 @@ class RelaySwitcher(PowerSwitcher):
 
     def read_state(self, policy: ForceOffPolicy) -> DeviceState:
         """Return OFF if the relay is off. Otherwise use the meter, or return UNKNOWN without a meter or a threshold."""
-        if self._initial_state() is DeviceState.OFF:
+        if super().read_state(policy) is DeviceState.OFF:
             return DeviceState.OFF
         if policy.idle_below_watts is None:
             return DeviceState.UNKNOWN

@@ -62,6 +62,9 @@ _STEP_RESERVE: Final = 60.0
 """Seconds that a step leaves for each step after it. A relay needs half of this to watch its power meter."""
 _METER_MARGIN: Final = 45.0
 """The power meter is read only if this many seconds remain, so that a hanging meter cannot fail a finished step."""
+_METER_TIMEOUT: Final = 20.0
+_STOP_GRACE: Final = 0.5
+"""Seconds for the drivers to log out after SIGTERM. The kubelet kills the process after one second."""
 _MAX_MEMORY_GROWTH: Final = 72 * 2**20
 """Bytes that the drivers may add to about 30 MiB at the start. The container's limit is 128 MiB."""
 _WATCHDOG_INTERVAL: Final = 0.05
@@ -87,6 +90,11 @@ class JobClock:
         """Handle a termination signal."""
         self._terminating.set()
 
+    @property
+    def is_terminating(self) -> bool:
+        """Whether the Job was asked to terminate."""
+        return self._terminating.is_set()
+
     def monotonic(self) -> float:
         """Return monotonic time in seconds."""
         return time.monotonic()
@@ -108,9 +116,7 @@ def execute_request(request: PowerRequest, context: DriverContext) -> tuple[Exit
     try:
         text = run_steps(request, context, deadline)
     except StoppedError:
-        if context.command_sent:
-            return ExitCode.UNCONFIRMED, "the Job was stopped after it sent a command, so the result is unknown"
-        return ExitCode.REJECTED, "the Job was stopped before it sent a command"
+        return _stopped_result(context)
     except PowerError as error:
         if context.command_sent:
             # An earlier step may have changed the power state, whatever the error of this step is.
@@ -118,6 +124,12 @@ def execute_request(request: PowerRequest, context: DriverContext) -> tuple[Exit
         return error.code, str(error)
     context.was_already_on = request.action is Action.ON and not context.command_sent
     return ExitCode.DONE, text
+
+
+def _stopped_result(context: DriverContext) -> tuple[ExitCode, str]:
+    if context.command_sent:
+        return ExitCode.UNCONFIRMED, "the Job was stopped after it sent a command, so the result is unknown"
+    return ExitCode.REJECTED, "the Job was stopped before it sent a command"
 
 
 def _change_power(request: PowerRequest, context: DriverContext, deadline: float) -> str:
@@ -185,6 +197,7 @@ def _run_step(action: Action, step: DriverStep, context: DriverContext, deadline
         )
         context.reported_state, text = _perform_action(action, driver, switcher, policy)
         if context.clock.monotonic() + _METER_MARGIN < deadline:
+            context.deadline = context.clock.monotonic() + _METER_TIMEOUT
             with suppress(Exception):  # A meter failure must not fail a successful operation.
                 watts = plausible_watts(driver.watts()) if action is Action.QUERY else None
                 context.meter = MeterReading(watts, driver.watt_hours())
@@ -275,31 +288,37 @@ def main(environment: Mapping[str, str], log: TextIO, *, query_only: bool = Fals
         return report(ExitCode.SETTING, "a probe cannot change the power state, so no command was sent")
     # The watchdog fires after the drivers' deadline and before the Job's timeout.
     deadline, finished = time.monotonic() + request.timeout - _REPORT_MARGIN / 2, threading.Event()
-    memory_limit = _resident_bytes() + _MAX_MEMORY_GROWTH
-    threading.Thread(target=_watchdog, args=(context, report, deadline, memory_limit, finished), daemon=True).start()
+    watchdog = threading.Thread(target=_watchdog, args=(clock, context, report, deadline, finished), daemon=True)
+    watchdog.start()
     try:
         code, text = execute_request(request, context)
     except Exception as error:  # noqa: BLE001 - the Job must always report whether it sent a command
         code = ExitCode.UNCONFIRMED if context.command_sent else ExitCode.SETTING
         text = f"the driver failed with an unexpected {type(error).__name__}"
     finished.set()
+    watchdog.join(_STOP_GRACE)  # It may be reporting already.
     return report(code, text)
 
 
 def _watchdog(
+    clock: JobClock,
     context: DriverContext,
     report: Callable[[ExitCode, str], int],
     deadline: float,
-    memory_limit: int,
     finished: threading.Event,
 ) -> None:
-    """Report and exit before the Job's timeout or its memory limit kills the process without a message.
+    """Report and exit before SIGKILL, the Job's timeout or its memory limit ends the process without a message.
 
-    Each reply has a size limit, but some libraries queue any number of small packets.
+    A driver does not notice SIGTERM while it waits for an answer. Each reply has a size limit, but some libraries queue
+    any number of small packets.
     """
+    memory_limit = _resident_bytes() + _MAX_MEMORY_GROWTH
     while not finished.wait(_WATCHDOG_INTERVAL):
+        if clock.is_terminating and not finished.wait(_STOP_GRACE):
+            os._exit(report(*_stopped_result(context)))
         is_late = time.monotonic() >= deadline
         if is_late or _resident_bytes() > memory_limit:
+            clock.terminate()  # No command may leave after the report.
             problem = "the device timed out" if is_late else "the device sent too much data"
             if context.command_sent:
                 os._exit(report(ExitCode.UNCONFIRMED, f"{problem} after a command was sent"))

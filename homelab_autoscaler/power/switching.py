@@ -3,13 +3,14 @@
 This code runs in the pod of a Job. No command is sent after the Job was asked to terminate. Power-off is forced only
 under the conditions of the slot's `ForceOffPolicy`.
 
-Success means that this Job observed the new state, or that the machine stopped responding after it accepted a shutdown.
-If the device cannot report the state, an accepted command counts as success, with `PowerSwitcher.confirmed` set to
-False. See docs/design/power-drivers.md.
+Success means that the new state was settled, or that the machine stopped responding after a shutdown command. If the
+device can never report the state, an accepted command counts as success, with `PowerSwitcher.confirmed` set to False.
+See docs/design/power-drivers.md.
 """
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
@@ -21,12 +22,16 @@ from homelab_autoscaler.power.driver import (
     CredentialsError,
     DeviceState,
     NotSupportedError,
+    PowerError,
+    SettingError,
+    StoppedError,
+    UnavailableError,
     UnconfirmedError,
     UnreachableError,
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
     from homelab_autoscaler.power.driver import Driver
 
@@ -34,13 +39,19 @@ POLL_INTERVAL: Final = 3.0
 """Maximum number of seconds between two polls. The first polls are faster."""
 _FIRST_POLL_INTERVAL: Final = 0.5
 INITIAL_READ_TIMEOUT: Final = 30.0
-"""Seconds for which the initial read is retried if the device is unreachable or busy."""
-COMMAND_RETRY_TIMEOUT: Final = 60.0
-"""Seconds for which a command is retried if the device is unreachable or busy."""
+"""Seconds for which the initial read is retried if the device is unreachable or does not know the state."""
+SETTLE_PERIOD: Final = 1.5
+"""Seconds for which all readings must agree before a state is settled. A fast device is read three times in it."""
+REFUSAL_PERIOD: Final = 5.0
+"""Seconds for which the state is read after a refusal, because some devices execute a command that they refuse."""
+REPEAT_PERIOD: Final = 15.0
+"""Seconds without a change after which a command with an unknown result is repeated. It doubles each time."""
 NO_RESPONSE_PERIOD: Final = 10.0
 """Seconds without a response after which a machine that accepted a shutdown counts as off."""
 IDLE_PERIOD: Final = 30.0
 """Seconds for which every meter reading must be below `idle_below_watts` before a relay removes power."""
+_STEADY_STATES: Final = frozenset({DeviceState.ON, DeviceState.OFF, DeviceState.PAUSED})
+_TRANSITIONS: Final = {DeviceState.ON: DeviceState.POWERING_ON, DeviceState.OFF: DeviceState.POWERING_OFF}
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,20 +83,27 @@ class PowerSwitcher:
     def __init__(self, driver: Driver, deadline: float) -> None:
         self._driver = driver
         self._clock = driver.context.clock
-        self._deadline = deadline
+        self._deadline = driver.context.deadline = deadline
         self._poll_interval = _FIRST_POLL_INTERVAL
+        self._quiet_until = -math.inf
+        """The time before which the device asked not to be contacted."""
+        self._state: DeviceState | None = None
+        """The latest reading since the last command."""
+        self._state_since = self._state_read_at = 0.0
+        self._may_have_effect = False
+        """Whether any attempt of the current command may have been executed."""
         self.confirmed = True
         """False if a command was accepted but the device could not confirm its effect."""
 
     def read_state(self, policy: ForceOffPolicy) -> DeviceState:
-        """Return the power state without sending a command. Retry for a while if the device does not respond.
+        """Return the settled power state without sending a command.
 
         Raises:
-            PowerError: The state could not be read.
+            PowerError: The state could not be read, or did not settle.
             StoppedError: The Job was asked to terminate.
         """
         del policy  # Only the relay subclass uses it.
-        return self._initial_state(no_response_timeout=NO_RESPONSE_PERIOD)
+        return self._initial_state({DeviceState.NO_RESPONSE: NO_RESPONSE_PERIOD, DeviceState.UNKNOWN: math.inf})
 
     def power_on(self, policy: ForceOffPolicy) -> str:  # noqa: ARG002 - the relay subclass uses the policy
         """Power the machine on.
@@ -106,7 +124,11 @@ class PowerSwitcher:
 
     def power_off(self, policy: ForceOffPolicy) -> str:
         """Power the machine off. The result and the errors are the same as for powering on."""
-        initial = self._initial_state()
+        force_after = math.inf if policy.after_seconds is None else policy.after_seconds
+        if self._driver.is_toggle(self._driver.force_off):
+            initial = self._initial_state()
+        else:
+            initial = self._initial_state({DeviceState.POWERING_OFF: max(force_after, SETTLE_PERIOD)})
         if initial is DeviceState.OFF:
             return _already_in_state_message(DeviceState.OFF)
         if initial is DeviceState.NO_RESPONSE:
@@ -114,145 +136,240 @@ class PowerSwitcher:
                 f"the machine did not respond for {INITIAL_READ_TIMEOUT:.0f}s. It is off or unreachable. If it is on, "
                 "check its address and the Helm value networkPolicy.jobEgress"
             )
+        if initial is DeviceState.POWERING_OFF:  # A shutdown that began before this Job is stuck.
+            return self._wait_for_state(DeviceState.OFF, force_after=0)
         try:
-            sent = self._send_command(self._driver.power_off, DeviceState.OFF)
+            self._send_command(self._driver.power_off, DeviceState.OFF)
         except NotSupportedError:
             if not policy.if_unsupported:
                 raise
-            sent = self._send_command(self._driver.force_off, DeviceState.OFF)
-        if not sent:
-            return _already_in_state_message(DeviceState.OFF)
-        return self._wait_for_state(DeviceState.OFF, policy)
+            return self._switch(self._driver.force_off, DeviceState.OFF)
+        return self._wait_for_state(DeviceState.OFF, force_after)
 
     def _switch(
         self, command: Callable[[], None], target: DeviceState, before_retry: Callable[[], None] = lambda: None
     ) -> str:
         """Send a command and wait for the target state, without ever forcing power off. Return the user's message."""
-        sent = self._send_command(command, target, before_retry)
-        if not sent:
-            return _already_in_state_message(target)
-        return self._wait_for_state(target, ForceOffPolicy())
+        self._send_command(command, target, before_retry)
+        return self._wait_for_state(target)
 
-    def _pause(self) -> None:
-        """Wait before the next poll, with exponential backoff."""
-        self._clock.wait(self._poll_interval)
-        self._poll_interval = min(POLL_INTERVAL, self._poll_interval * 2)
-
-    def _initial_state(self, no_response_timeout: float = INITIAL_READ_TIMEOUT) -> DeviceState:
-        """Read the state before any command is sent. Retry for a while if the device does not respond."""
-        started_at = self._clock.monotonic()
-        deadline = min(self._deadline, started_at + INITIAL_READ_TIMEOUT)
-        no_response_deadline = min(deadline, started_at + no_response_timeout)
+    def _initial_state(self, periods: Mapping[DeviceState, float] | None = None) -> DeviceState:
+        """Wait until a state has lasted long enough to act on it. `periods` replaces the seconds for some states."""
+        time_left = self._deadline - self._clock.monotonic()
+        required = {
+            **dict.fromkeys(_STEADY_STATES, SETTLE_PERIOD),
+            DeviceState.NOT_REPORTED: 0,
+            DeviceState.NO_RESPONSE: INITIAL_READ_TIMEOUT,
+            DeviceState.UNKNOWN: min(INITIAL_READ_TIMEOUT, time_left / 2),  # Some devices learn it from a command.
+            **(periods or {}),
+        }
+        unreachable_since = math.inf
+        last_error: Exception | None = None
         while True:
             try:
-                state = self._driver.read()
-            except (ConnectError, BusyError):
-                if self._clock.monotonic() >= deadline:
+                state = self._read()
+            except (StoppedError, CredentialsError):  # More failed logins could lock the user out.
+                raise
+            except Exception as error:
+                now = self._clock.monotonic()
+                unreachable_since = min(unreachable_since, now) if isinstance(error, ConnectError) else math.inf
+                # Any other error gets a second attempt, because a single answer may be garbled.
+                is_final = not _is_temporary(error) and type(error) is type(last_error)
+                if is_final or now - unreachable_since >= INITIAL_READ_TIMEOUT or self._is_out_of_time():
                     raise
+                last_error = error
             else:
-                if state is not DeviceState.NO_RESPONSE or self._clock.monotonic() >= no_response_deadline:
+                unreachable_since, last_error = math.inf, None
+                if self._has_lasted(required.get(state, math.inf)):
                     return state
+                if self._is_out_of_time():
+                    if state is DeviceState.NO_RESPONSE:
+                        return state
+                    raise BusyError(f"{self._describe(state)}. Check the machine, or increase timeoutSeconds")
             self._pause()
 
     def _send_command(
         self, command: Callable[[], None], target: DeviceState, before_retry: Callable[[], None] = lambda: None
-    ) -> bool:
-        """Send a command, with retries. `before_retry` raises an error if the command is no longer safe.
+    ) -> None:
+        """Return when the device has accepted a command, or when the state shows that it did.
 
-        Returns:
-            True if the command was accepted or may have arrived. False if it was rejected and the machine is already in
-            the target state.
+        After any error, the state is read back before the command is repeated or the error is raised.
+
+        Args:
+            command: A method of the driver.
+            target: The state that the command leads to.
+            before_retry: Raises an error if the command is no longer safe.
         """
-        deadline = min(self._deadline, self._clock.monotonic() + COMMAND_RETRY_TIMEOUT)
-        while True:
-            try:
-                with self._driver.context.sending_command():
-                    command()
-                break
-            except NotSupportedError:
-                raise  # A subclass of CommandRejectedError. `power_off` may force power off instead.
-            except CommandRejectedError as error:
-                # Many devices reject a command if the machine is already in the target state.
-                if self._try_read() is target:
-                    return False
-                if not isinstance(error, BusyError) or self._clock.monotonic() >= deadline:
-                    raise
-            except ConnectError:
-                if self._clock.monotonic() >= deadline:
-                    raise
-            except CommandFailedError:
-                raise  # A subclass of UnconfirmedError. The device reported the failure, so polling will not help.
-            except UnconfirmedError:
-                break  # The command may have arrived without a response. Polling will show its effect.
-            self._pause()
+        if self._driver.is_toggle(command) and not self._is_settled():
+            raise CommandRejectedError(
+                "the power button was not pressed, because the power state is unknown. Check what reports the state"
+            )
+        repeat_period = REPEAT_PERIOD
+        self._may_have_effect = False
+        while (error := self._try_command(command)) is not None:
+            if isinstance(error, UnconfirmedError):
+                period, repeat_period = repeat_period, repeat_period * 2
+            else:
+                period = 0.0 if _is_temporary(error) and not self._driver.is_toggle(command) else REFUSAL_PERIOD
+            if self._took_effect(command, target, error, period):
+                return
             before_retry()
-        return True
 
-    def _wait_for_state(self, target: DeviceState, policy: ForceOffPolicy) -> str:
-        """Poll until the machine reaches the target state. Force power off if the policy allows it."""
+    def _took_effect(self, command: Callable[[], None], target: DeviceState, error: PowerError, period: float) -> bool:
+        """Read the state back after a command ended with `error`. Return False if the command should be repeated.
+
+        Raises:
+            PowerError: `error`, if it is final and nothing changed for `period` seconds, or if time has run out.
+        """
         sent_at = self._clock.monotonic()
-        self._poll_interval = _FIRST_POLL_INTERVAL
-        no_response_since: float | None = None
+        is_final = not _is_temporary(error) and not isinstance(error, UnconfirmedError)
+        self._may_have_effect |= isinstance(error, UnconfirmedError | UnavailableError)
+        while not self._is_out_of_time():
+            self._pause()
+            state = self._read_back(target)
+            if state in {target, _TRANSITIONS[target]} or self._is_silent(0):
+                self._driver.context.command_sent = self._may_have_effect = True
+            if self._shows_effect(command, target, error):
+                return True
+            if state is DeviceState.NOT_REPORTED and not _is_temporary(error):
+                break
+            can_only_wait = self._may_have_effect and (is_final or self._driver.is_toggle(command))
+            if can_only_wait or self._clock.monotonic() - sent_at < period:
+                continue
+            if is_final:
+                break
+            if self._can_send(command, target, state):
+                return False
+        raise error
+
+    def _try_command(self, command: Callable[[], None]) -> PowerError | None:
+        """Send a command once. Return the error if reading the state back can add anything to it."""
+        self._state = None  # Readings from before the command do not confirm it.
+        try:
+            with self._driver.context.sending_command():
+                command()
+        except (CommandFailedError, SettingError):
+            raise
+        except PowerError as error:
+            self._note_retry_after(error)
+            return error
+        return None
+
+    def _shows_effect(self, command: Callable[[], None], target: DeviceState, error: PowerError) -> bool:
+        """Return whether the readings show that a command took effect although it ended with `error`."""
+        if self._state is target:
+            return self._is_settled()
+        if self._state is DeviceState.POWERING_OFF:
+            return command == self._driver.power_off and self._has_lasted(SETTLE_PERIOD)
+        # After a refusal, a network failure is the more likely cause of silence.
+        return isinstance(error, UnconfirmedError) and self._is_silent(NO_RESPONSE_PERIOD)
+
+    def _can_send(self, command: Callable[[], None], target: DeviceState, state: DeviceState | None) -> bool:
+        """Return whether a command is needed and safe in the state that was just read."""
+        if state in {None, target, DeviceState.NO_RESPONSE}:
+            return False
+        if self._driver.is_toggle(command):
+            return self._is_settled()
+        return command == self._driver.force_off or state not in _TRANSITIONS.values()
+
+    def _wait_for_state(self, target: DeviceState, force_after: float = math.inf) -> str:
+        """Poll until the target state is settled. Force power off after `force_after` seconds."""
+        sent_at = self._clock.monotonic()
         forced = False
         while True:
-            can_still_force = policy.after_seconds is not None and not forced
-            state = self._read_after_command(target, can_still_force=can_still_force)
-            now = self._clock.monotonic()
-            if state is target:
+            can_force = math.isfinite(force_after) and not forced
+            state = self._read_back(target, can_force=can_force)
+            elapsed, changed_after = self._clock.monotonic() - sent_at, max(0, self._state_since - sent_at)
+            if state is target and self._is_settled():
                 change = "was forced off" if forced else f"powered {target}"
-                return f"the machine {change} after {now - sent_at:.0f}s"
-            if state is DeviceState.UNKNOWN:
+                return f"the machine {change} after {changed_after:.0f}s"
+            if state is DeviceState.NOT_REPORTED:
                 self.confirmed = False
                 return f"sent the power-{target} command; {self._driver.explain_unknown_state()}"
-            if state is not DeviceState.NO_RESPONSE:
-                no_response_since = None
-            elif no_response_since is None:
-                no_response_since = now
-            stopped_responding = no_response_since is not None and now - no_response_since >= NO_RESPONSE_PERIOD
-            if target is DeviceState.OFF and self._driver.no_response_means_off and stopped_responding:
-                return f"the machine stopped responding {now - sent_at - NO_RESPONSE_PERIOD:.0f}s after the command"
-            force_is_due = policy.after_seconds is not None and now - sent_at >= policy.after_seconds
-            if state is DeviceState.ON and force_is_due and not forced:
-                with self._driver.context.sending_command():
-                    self._driver.force_off()
+            if target is DeviceState.OFF and self._is_silent(NO_RESPONSE_PERIOD):
+                return f"the machine stopped responding {changed_after:.0f}s after the command"
+            if can_force and elapsed >= force_after and self._can_send(self._driver.force_off, target, state):
+                self._send_command(self._driver.force_off, target)
                 forced = True
-            if now >= self._deadline:
-                raise UnconfirmedError(self._timeout_message(target, state, now - sent_at, forced=forced))
+            elif self._is_out_of_time():
+                action = "forced power-off" if forced else f"power-{target}"
+                raise UnconfirmedError(
+                    f"{self._describe(state)} {elapsed:.0f}s after the {action} command. Check the machine, or "
+                    "increase timeoutSeconds"
+                )
             self._pause()
 
-    def _read_after_command(self, target: DeviceState, *, can_still_force: bool) -> DeviceState | None:
-        """Return the current state, or None if it cannot be read.
+    def _read_back(self, target: DeviceState, *, can_force: bool = False) -> DeviceState | None:
+        """Return the state after a command, or None if it cannot be read, which is common during a power change.
+
+        Even a credential error is ignored. A restarting device or a system that is shutting down may reject a login.
 
         Raises:
             CommandFailedError: The device reports that the command failed. This is ignored if the machine reached the
                 target state anyway, or if power can still be forced off.
         """
         try:
-            return self._try_read()
+            return self._read()
         except CommandFailedError:
-            state = self._try_read()  # The driver raises the error only once.
-            if state is target or can_still_force:
+            state = self._read_back(target)  # The driver raises the error only once.
+            if state is target or can_force:
                 return state
             raise
-
-    def _timeout_message(self, target: DeviceState, state: DeviceState | None, seconds: float, *, forced: bool) -> str:
-        action = "forced power-off" if forced else f"power-{target}"
-        if state in {DeviceState.ON, DeviceState.OFF}:
-            observed = f"the machine is still {state}"
-        else:
-            observed = "the device is not responding"
-        return f"{observed} {seconds:.0f}s after the {action} command. Check the machine, or increase timeoutSeconds"
-
-    def _try_read(self) -> DeviceState | None:
-        """Return the current state, or None if it cannot be read, which is common during a power change.
-
-        Credential errors are ignored too. A restarting device or a system that is shutting down may reject valid
-        credentials.
-        """
-        try:
-            return self._driver.read()
-        except (ConnectError, CommandRejectedError, CredentialsError):
+        except StoppedError:
+            raise
+        except Exception:  # noqa: BLE001 - only a later reading can tell the result of the command
             return None
+
+    def _read(self) -> DeviceState:
+        """Read the state once, and keep track of how long it has lasted."""
+        try:
+            state = self._driver.read()
+        except Exception as error:
+            self._note_retry_after(error)
+            if self._state is DeviceState.NO_RESPONSE:
+                self._state = None  # An error, such as a refused connection, is a response.
+            raise
+        self._state_read_at = self._clock.monotonic()
+        if state is not self._state:
+            self._state, self._state_since = state, self._state_read_at
+            self._poll_interval = _FIRST_POLL_INTERVAL
+        return state
+
+    def _has_lasted(self, seconds: float) -> bool:
+        return self._state_read_at - self._state_since >= seconds
+
+    def _is_settled(self) -> bool:
+        return self._state in _STEADY_STATES and self._has_lasted(SETTLE_PERIOD)
+
+    def _is_silent(self, seconds: float) -> bool:
+        """Return whether the machine itself has not responded for `seconds`."""
+        is_direct = self._driver.no_response_means_off
+        return is_direct and self._state is DeviceState.NO_RESPONSE and self._has_lasted(seconds)
+
+    def _describe(self, state: DeviceState | None) -> str:
+        if state in {None, DeviceState.NO_RESPONSE}:
+            return "the device is not responding"
+        if state is DeviceState.UNKNOWN:
+            return "the device does not know the power state"
+        if state in _STEADY_STATES and not self._is_settled():
+            return "the power state has not settled"
+        return f"the machine is still {state}"
+
+    def _note_retry_after(self, error: Exception) -> None:
+        if isinstance(error, BusyError):
+            self._quiet_until = self._clock.monotonic() + error.retry_after
+
+    def _is_out_of_time(self) -> bool:
+        return max(self._clock.monotonic(), self._quiet_until) >= self._deadline
+
+    def _pause(self) -> None:
+        """Wait before the next poll, with exponential backoff."""
+        self._clock.wait(max(self._poll_interval, self._quiet_until - self._clock.monotonic()))
+        self._poll_interval = min(POLL_INTERVAL, self._poll_interval * 2)
+
+
+def _is_temporary(error: Exception) -> bool:
+    return isinstance(error, BusyError | ConnectError)
 
 
 def _already_in_state_message(state: DeviceState) -> str:

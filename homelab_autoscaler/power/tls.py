@@ -9,10 +9,13 @@ import socket
 import ssl
 import struct
 from contextlib import ExitStack, suppress
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.power.driver import CredentialsError, SettingError
+from homelab_autoscaler.power.driver import CredentialsError
 from homelab_autoscaler.power.replies import MAX_REPLY_BYTES, describe_error
+
+if TYPE_CHECKING:
+    from homelab_autoscaler.power.driver import DriverContext
 
 _POLL_INTERVAL: Final = 0.005
 _BUFFER_SIZE: Final = 65536
@@ -21,19 +24,18 @@ _UCRED: Final = struct.Struct("iII")
 """The pid, uid and gid of the process at the other end of a Unix socket. See SO_PEERCRED in unix(7)."""
 
 
-def context_for_ca(ca_pem: str, secret_name: str) -> ssl.SSLContext:
-    """Return a TLS context that trusts only the given PEM CA. `secret_name` names its Secret in error messages.
+def context_for_ca(context: DriverContext, secret_name: str) -> ssl.SSLContext:
+    """Return a TLS context that trusts only the CA in `ca.crt` of a Secret.
 
     Raises:
-        SettingError: The text is not a PEM certificate.
+        SettingError: The value is missing or is not a PEM certificate.
     """
-    try:
-        context = ssl.create_default_context(cadata=ca_pem)
-    except (ssl.SSLError, ValueError) as error:
-        raise SettingError(f'ca.crt of Secret "{secret_name}" is not a PEM certificate') from error
+    tls = context.parse_secret(
+        secret_name, "ca.crt", lambda pem: ssl.create_default_context(cadata=pem), "a PEM certificate"
+    )
     # Self-made CAs often lack the extensions that Python 3.13 and later require by default.
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    return context
+    tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    return tls
 
 
 def describe_tls(connection: object) -> str:

@@ -80,7 +80,7 @@ class HttpDriver(Driver):
         """Return the state that the value in the response stands for."""
         status = self._settings.status
         if status is None:
-            return DeviceState.UNKNOWN
+            return DeviceState.NOT_REPORTED
         value = self._query("status", status).casefold()
         for state, values in ((DeviceState.ON, status.on_values), (DeviceState.OFF, status.off_values)):
             if value in map(str.casefold, values):

@@ -76,11 +76,7 @@ class MqttDriver(Driver):
         self._tls = None
         if self._broker.scheme == "mqtts":
             ca_secret = settings.ca_secret_name
-            self._tls = (
-                context_for_ca(context.secret(ca_secret, "ca.crt"), ca_secret)
-                if ca_secret
-                else ssl.create_default_context()
-            )
+            self._tls = context_for_ca(context, ca_secret) if ca_secret else ssl.create_default_context()
         self._client = self._new_client()
         self._updated = Condition()
         """Notified by the `_on_*` callbacks, which run in the network thread of paho, the MQTT library."""
@@ -108,7 +104,7 @@ class MqttDriver(Driver):
         except _NoStateError:
             if self._settings.query_topic or self._command_sent:
                 raise  # The plug should have responded to the query or the command.
-            return DeviceState.UNKNOWN  # Many plugs publish nothing until they are switched.
+            return DeviceState.NOT_REPORTED  # Many plugs publish nothing until they are switched.
 
     def watts(self) -> PowerDraw | None:
         """Return the power draw that the plug publishes."""

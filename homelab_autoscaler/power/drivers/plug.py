@@ -197,7 +197,7 @@ class _HomeAssistant(_Relay):
 
     def __init__(self, settings: Plug, context: DriverContext) -> None:
         super().__init__(settings, context)
-        token = context.secret(settings.secret_name or "", "token")
+        token = context.header_secret(settings.secret_name or "", "token")
         self._http = DeviceClient(settings, context, {"Authorization": f"Bearer {token}"})
         self._entity = settings.entity or ""
         if "." not in self._entity:

@@ -34,7 +34,7 @@ class ProxmoxDriver(Driver):
 
     def __init__(self, settings: Proxmox, context: DriverContext) -> None:
         super().__init__(settings, context)
-        token_id, token = (context.secret(settings.secret_name, key) for key in ("tokenId", "token"))
+        token_id, token = (context.header_secret(settings.secret_name, key) for key in ("tokenId", "token"))
         self._http = DeviceClient(settings, context, {"Authorization": f"PVEAPIToken={token_id}={token}"})
         self._node_path = f"/api2/json/nodes/{quote(settings.node, safe='')}"
         self._status_path = f"{self._node_path}/qemu/{settings.vmid}/status"

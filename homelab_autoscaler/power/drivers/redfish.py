@@ -28,11 +28,10 @@ _SYSTEMS: Final = "/redfish/v1/Systems"
 _MAX_PAGES: Final = 16
 _STATES: Final = {
     "On": DeviceState.ON,
-    "PoweringOff": DeviceState.ON,
+    "PoweringOff": DeviceState.POWERING_OFF,
     "Off": DeviceState.OFF,
-    "PoweringOn": DeviceState.OFF,
+    "PoweringOn": DeviceState.POWERING_ON,
 }
-"""A transition counts as the state that it started from, until it has finished."""
 _POWER_ON_TYPES: Final = ("On", "ForceOn")
 _PUSH_BUTTON: Final = "PushPowerButton"
 """The only graceful shutdown on some BMCs. It toggles the power, so it is only sent to a machine that is on."""

@@ -93,8 +93,7 @@ _PROFILES: Final[Mapping[SnmpProfile, _OutletOids]] = {
     ),
     SnmpProfile.EATON: _OutletOids(
         state=f"{_EATON_PREFIX}.6.1.2.0.{{}}",
-        # 2 is pendingOff, so the outlet is still on. 3 is pendingOn.
-        states={0: DeviceState.OFF, 1: DeviceState.ON, 2: DeviceState.ON, 3: DeviceState.OFF},
+        states={0: DeviceState.OFF, 1: DeviceState.ON, 2: DeviceState.POWERING_OFF, 3: DeviceState.POWERING_ON},
         # Each command has its own OID. The value is a delay in seconds.
         on=(f"{_EATON_PREFIX}.6.1.4.0.{{}}", 0),
         off=(f"{_EATON_PREFIX}.6.1.3.0.{{}}", 0),

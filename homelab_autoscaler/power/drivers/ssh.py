@@ -11,6 +11,7 @@ import errno
 import os
 import socket
 from contextlib import suppress
+from functools import partial
 from typing import ClassVar, Final
 
 import asyncssh
@@ -55,14 +56,12 @@ class SshDriver(Driver):
         self._settings = settings
         self._address = f"{settings.host}:{settings.port}"
         secret_name = settings.secret_name
-        try:
-            self._key = asyncssh.import_private_key(
-                context.secret(secret_name, "ssh-privatekey"), context.optional_secret(secret_name, "passphrase")
-            )
-        except (asyncssh.KeyImportError, asyncssh.KeyEncryptionError):
-            raise SettingError(
-                f'ssh-privatekey of Secret "{secret_name}" is not a private key, or its passphrase is wrong'
-            ) from None
+        self._key = context.parse_secret(
+            secret_name,
+            "ssh-privatekey",
+            partial(asyncssh.import_private_key, passphrase=context.optional_secret(secret_name, "passphrase")),
+            "a private key, or its passphrase is wrong",
+        )
         try:
             self._host_key = asyncssh.import_public_key(settings.host_key)
         except asyncssh.KeyImportError as error:
@@ -78,12 +77,12 @@ class SshDriver(Driver):
         """Return ON if the machine's SSH server answers, or NO_RESPONSE if the machine does not respond at all.
 
         Until the command is sent, this also tests the login. Afterwards it checks only the port, because a system that
-        is shutting down rejects logins. With `otherHost`, the server is not the machine, so the state is UNKNOWN.
+        is shutting down rejects logins. With `otherHost`, the server is not the machine, so it is NOT_REPORTED.
         """
         if self._settings.other_host:
             if not self._command_sent:
                 self._log_in()
-            return DeviceState.UNKNOWN
+            return DeviceState.NOT_REPORTED
         try:
             if self._command_sent:
                 return self._probe_port()

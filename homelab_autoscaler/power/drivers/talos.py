@@ -74,7 +74,7 @@ class TalosDriver(Driver):
     def check(self, state: DeviceState) -> str:
         """Check that the client certificate has a role that may shut down. Talos reads roles from its organization."""
         del state
-        pem = self.context.secret(self._settings.secret_name, "tls.crt").encode()
+        pem = self.context.secret_file(self._settings.secret_name, "tls.crt").read_bytes()
         subject = x509.load_pem_x509_certificate(pem).subject
         roles = {attribute.value for attribute in subject.get_attributes_for_oid(x509.NameOID.ORGANIZATION_NAME)}
         if not roles & _SHUTDOWN_ROLES:
@@ -168,11 +168,13 @@ class _NoResponseError(ConnectError):
 
 def _mutual_tls_context(secret_name: str, context: DriverContext) -> ssl.SSLContext:
     """Return a TLS context with the cluster's CA and the client certificate from the Secret."""
-    tls = context_for_ca(context.secret(secret_name, "ca.crt"), secret_name)
+    tls = context_for_ca(context, secret_name)
     tls.set_alpn_protocols(["h2"])
     certificate = context.secret_file(secret_name, "tls.crt")
     # talosctl writes a PKCS #8 key under a PEM label that OpenSSL does not know.
-    key = context.secret(secret_name, "tls.key").replace("ED25519 PRIVATE KEY-----", "PRIVATE KEY-----")
+    key = context.parse_secret(secret_name, "tls.key", str, "text").replace(
+        "ED25519 PRIVATE KEY-----", "PRIVATE KEY-----"
+    )
     try:
         with _in_memory_file(f"{key}\n".encode()) as path:
             # The empty password makes an encrypted key fail instead of prompting on the terminal.

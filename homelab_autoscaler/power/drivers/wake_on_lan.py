@@ -64,8 +64,8 @@ class WakeOnLanDriver(Driver):
         self._packet = magic_packet(settings.mac, self._read_password(settings.secure_on_secret_name))
 
     def read(self) -> DeviceState:
-        """Return UNKNOWN, because Wake-on-LAN cannot report the power state."""
-        return DeviceState.UNKNOWN
+        """Return NOT_REPORTED, because Wake-on-LAN cannot report the power state."""
+        return DeviceState.NOT_REPORTED
 
     def check(self, state: DeviceState) -> str:
         """Look up the MAC address of the machine's last IP address, if the request has one.

@@ -80,6 +80,12 @@ class JobRunner:
 
 
 @pytest.fixture
+def limit_requests(monkeypatch):
+    """Return a function that limits the real seconds of each request, because the clock cannot skip those."""
+    return lambda seconds: monkeypatch.setattr(DriverContext, "request_timeout", lambda _: seconds)
+
+
+@pytest.fixture
 def runner(tmp_path, monkeypatch):
     job_runner = JobRunner(tmp_path)
     # A short timeout is safe, because the kernel accepts connections even when the host is under load.

@@ -21,7 +21,7 @@ from devices.snmp import Pdu
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
 
-from homelab_autoscaler.power import http_client, tls
+from homelab_autoscaler.power import tls
 from homelab_autoscaler.power.driver import ConnectError, CredentialsError, ExitCode, PowerError, UnconfirmedError
 from homelab_autoscaler.power.drivers import driver_class, snmp, talos
 from homelab_autoscaler.power.replies import MAX_REPLY_BYTES
@@ -97,8 +97,8 @@ def test_large_http_response_is_dropped_before_it_fills_memory(open_driver, resp
 
 @pytest.mark.requirement("SEC-702")
 @pytest.mark.parametrize("start", [OK + b"A: ", OK + b"\r\n"], ids=["header", "body"])
-def test_response_that_arrives_byte_by_byte_times_out(open_driver, monkeypatch, start):
-    monkeypatch.setattr(http_client, "_READ_TIMEOUT", 0.1)
+def test_response_that_arrives_byte_by_byte_times_out(open_driver, limit_requests, start):
+    limit_requests(0.1)
     with sending(start, b"x", pause=0.01) as port, pytest.raises(ConnectError, match="timed out"):
         open_driver("proxmox", {"address": f"http://127.0.0.1:{port}", **VM}).read()
 

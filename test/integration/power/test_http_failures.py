@@ -9,14 +9,13 @@ import pytest
 from devices.http import HomeAssistant, Proxmox, Redfish, Shelly
 from devices.sushy import SushyBmc
 
-from homelab_autoscaler.power import http_client
 from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.request import Action
 
 
 @pytest.mark.parametrize("kind", [Redfish, Proxmox, Shelly])
-def test_device_that_never_responds_times_out(runner, tmp_path, monkeypatch, kind):
-    monkeypatch.setattr(http_client, "_READ_TIMEOUT", 0.02)
+def test_device_that_never_responds_times_out(runner, tmp_path, limit_requests, kind):
+    limit_requests(0.02)
     release = threading.Event()
     with kind(tmp_path) as device:
         device.serve = lambda *_: release.wait(60)

@@ -37,14 +37,15 @@ def test_implausible_values_are_omitted(nonsense):
 
 def test_meter_is_not_read_when_less_than_45_seconds_remain(runner, tmp_path):
     with Shelly(tmp_path) as plug:
-        # The clock stands still. The deadline is 10 s before the timeout, so a timeout of 55 s leaves 45 s.
-        runner.clock.monotonic = lambda: 100
+        # Only waits advance the clock. The state takes 1.5 s to settle, and the deadline is 10 s before the timeout.
+        waits = []
+        runner.clock.monotonic, runner.clock.wait = lambda: sum(waits), waits.append
         assert (
-            run_and_read_meter(runner, plug, Action.QUERY, timeout=54)
-            == run_and_read_meter(runner, plug, Action.QUERY, timeout=55)
+            run_and_read_meter(runner, plug, Action.QUERY, timeout=55)
+            == run_and_read_meter(runner, plug, Action.QUERY, timeout=56)
             == MeterReading()
         )
-        assert run_and_read_meter(runner, plug, Action.QUERY, timeout=56) == MeterReading(0, 1.5)
+        assert run_and_read_meter(runner, plug, Action.QUERY, timeout=57) == MeterReading(0, 1.5)
 
 
 def test_termination_message_is_cut_to_400_printable_characters_and_keeps_the_reading(runner):

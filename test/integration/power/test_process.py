@@ -136,17 +136,17 @@ def test_job_reports_an_invalid_request_or_secret_as_a_setting_error(bmc, main):
     (bmc.folder / "device" / "ca.crt").write_text("not-a-certificate")
     assert main(request) == (
         ExitCode.SETTING,
-        'invalid settings: redfish: ca.crt of Secret "device" is not a PEM certificate',
+        'invalid settings: redfish: ca.crt of Secret "device" is not a PEM certificate. Correct the value',
     )
     (bmc.folder / "device" / "ca.crt").write_bytes(b"\xff")
     assert main(request) == (
         ExitCode.SETTING,
-        "invalid settings: the driver failed with an unexpected UnicodeDecodeError",
+        'invalid settings: redfish: ca.crt of Secret "device" is not UTF-8 text. Correct the value',
     )
 
 
 @pytest.mark.parametrize(
-    ("timeout", "command_times", "end_time"), [(40, [0, 16.5, 28], 31.5), (210, [0, 85.5, 145], 202.5)]
+    ("timeout", "command_times", "end_time"), [(40, [1.5, 16.5, 26.5], 30), (210, [1.5, 85.5, 146.5], 201)]
 )
 def test_steps_share_the_timeout_and_continue_after_an_unconfirmed_result(bmc, timeout, command_times, end_time):
     """The deadline is 10 s before the timeout. Each later step gets an equal share, at most 60 s."""

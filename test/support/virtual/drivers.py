@@ -101,8 +101,8 @@ class _BridgedDeviceClient(DeviceClient):
 
 
 class _FakeSecretContext(DriverContext):
-    def optional_secret(self, name: str, key: str) -> str | None:
-        return f"{key} of {name}"
+    def _read_secret(self, name: str, key: str) -> bytes | None:
+        return f"{key} of {name}".encode()
 
 
 class DriverRun:

@@ -142,19 +142,19 @@ def test_power_cycle_waits_30_seconds_for_idle_10_without_power_and_60_for_the_b
     plug.delays = {"on": 0, "off": 0}
     with pytest.raises(UnconfirmedError, match="draws only 2 W"):
         power_on(plug, idle_below_watts=IDLE_WATTS)
-    assert plug.command_log == [("off", 130), ("on", 140)]
-    assert plug.time.now == 200.5
+    assert plug.command_log == [("off", 131.5), ("on", 143)]
+    assert plug.time.now == 206.5
 
 
 @pytest.mark.parametrize(
     ("draws", "failure", "deadline", "message", "gives_up_at"),
     [
-        (60.0, None, 51, "still draws 60 W", 21),
-        (60.0, None, 50, "still draws 60 W", 21),
-        (2.0, None, 21, "was low for less than 30s", 21),
-        (2.0, None, 20, "was low for less than 30s", 21),
-        (2.0, BusyError("busy"), 21, "busy", 21),
-        (2.0, BusyError("busy"), 20, "busy", 21),
+        (60.0, None, 51, "still draws 60 W", 22.5),
+        (60.0, None, 50, "still draws 60 W", 22.5),
+        (2.0, None, 21, "was low for less than 30s", 22.5),
+        (2.0, None, 20, "was low for less than 30s", 22.5),
+        (2.0, BusyError("busy"), 21, "busy", 22.5),
+        (2.0, BusyError("busy"), 20, "busy", 22.5),
     ],
 )
 def test_relay_stays_on_if_idle_cannot_be_confirmed_before_the_deadline(
@@ -173,12 +173,12 @@ def test_open_relay_must_show_less_than_five_watts_before_the_deadline(plug):
     plug.draws = lambda _: 5.0
     with pytest.raises(UnconfirmedError, match="still reads 5 W"):
         RelaySwitcher(plug, 9.5).power_off(ForceOffPolicy(while_running=True))
-    assert plug.time.now == 9.5
+    assert plug.time.now == 11
     plug.power = DeviceState.ON
     plug.draws = lambda _: 4.9
-    plug.errors["watts"] = [BusyError(), ConnectError()]
+    plug.errors["watts"] = [BusyError("busy"), ConnectError("lost")]
     assert "powered off" in power_off(plug, while_running=True)
-    assert plug.time.now == 11
+    assert plug.time.now == 19
     plug.power = DeviceState.ON
     plug.draws = None
     assert "powered off" in power_off(plug, while_running=True)

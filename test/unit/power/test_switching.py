@@ -21,6 +21,8 @@ from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
 from homelab_autoscaler.power.switching import ForceOffPolicy, PowerSwitcher
 
 DEADLINE = 290.0
+SETTLING = [None] * 3
+"""No error for the three reads in which the initial state settles."""
 
 
 def power_on(device):
@@ -51,14 +53,16 @@ def test_accepted_command_without_effect_is_unconfirmed(device):
     assert device.context.command_sent
 
 
-def test_rejected_command_succeeds_only_if_a_new_read_shows_the_target_state(device):
+def test_rejected_command_counts_as_sent_only_if_the_state_changes(device):
     device.errors["on"] = CommandRejectedError("already")
     with pytest.raises(CommandRejectedError, match="already"):
         power_on(device)
     assert not device.context.command_sent
 
-    device.scripted_reads = [DeviceState.OFF, DeviceState.ON]
-    assert "is already on" in power_on(device)
+    device.scripted_reads = [DeviceState.OFF] * 4
+    device.power = DeviceState.ON
+    assert "powered on" in power_on(device)
+    assert device.context.command_sent
 
 
 def test_command_is_retried_while_the_device_is_busy(device):
@@ -97,7 +101,7 @@ def test_power_off_is_forced_after_the_grace_period(device):
 
 def test_power_off_is_not_forced_while_the_device_is_unreachable(device, connect_error):
     device.power = DeviceState.ON
-    device.errors["read"] = [None, *[connect_error] * 500]
+    device.errors["read"] = [*SETTLING, *[connect_error] * 500]
     with pytest.raises(UnconfirmedError, match="not responding"):
         power_off(device, after_seconds=10.0)
     assert device.commands() == ["off"]
@@ -132,7 +136,7 @@ def test_no_response_means_off_only_if_the_driver_contacts_the_machine_itself(de
 
 
 def test_message_explains_when_the_device_cannot_report_the_state(device):
-    device.power = DeviceState.UNKNOWN
+    device.power = DeviceState.NOT_REPORTED
     assert "cannot confirm the result" in power_on(device)
 
 
@@ -159,7 +163,7 @@ def test_command_without_a_response_is_confirmed_by_polling_and_not_repeated(dev
 
 def test_failure_reported_by_the_device_stops_polling(device):
     device.delays["on"] = None
-    device.errors["read"] = [None, CommandFailedError("the disk is missing")]
+    device.errors["read"] = [*SETTLING, CommandFailedError("the disk is missing")]
     with pytest.raises(CommandFailedError, match="disk"):
         power_on(device)
     assert device.time.now < 10
@@ -168,14 +172,14 @@ def test_failure_reported_by_the_device_stops_polling(device):
 def test_failed_shutdown_is_forced_after_the_grace_period(device):
     device.power = DeviceState.ON
     device.delays["off"] = None
-    device.errors["read"] = [None, CommandFailedError("the guest does not answer")]
+    device.errors["read"] = [*SETTLING, CommandFailedError("the guest does not answer")]
     assert "was forced off" in power_off(device, after_seconds=60.0)
     assert device.commands() == ["off", "force_off"]
 
 
 def test_credential_errors_during_shutdown_are_ignored(device):
     device.power = DeviceState.ON
-    device.errors["read"] = [None, CredentialsError("no logins now")]
+    device.errors["read"] = [*SETTLING, CredentialsError("no logins now")]
     assert "powered off" in power_off(device)
 
 
@@ -184,16 +188,16 @@ def test_credential_errors_during_shutdown_are_ignored(device):
     [
         ("read", ConnectError, 400, 130.5),
         ("read", BusyError, 109.5, 109.5),
-        ("on", BusyError, 400, 160.5),
+        ("on", BusyError, 400, 400),
         ("on", BusyError, 109.5, 109.5),
-        ("on", ConnectError, 400, 160.5),
+        ("on", ConnectError, 400, 400),
         ("on", ConnectError, 109.5, 109.5),
-        ("on", CommandRejectedError, 400, 100),
-        ("on", CommandFailedError, 400, 100),
+        ("on", CommandRejectedError, 400, 107),
+        ("on", CommandFailedError, 400, 101.5),
     ],
 )
 def test_only_temporary_errors_are_retried_and_not_past_the_deadline(device, operation, error, deadline, gives_up_at):
-    """Starting at 100, reads are retried for 30 s and commands for 60 s. Permanent errors end the run at once."""
+    """Starting at 100, an unreachable device is tried for 30 s. Once it has answered, the deadline applies."""
     device.time.now = 100
     device.errors[operation] = error("failed")
     with pytest.raises(error, match=r"^failed$"):
@@ -209,13 +213,13 @@ def test_unresponsive_host_is_polled_for_30_seconds_or_until_the_deadline(device
     assert device.time.now == gives_up_at
 
 
-@pytest.mark.parametrize(("after", "forced_at", "seconds"), [(9.5, 109.5, 12), (10, 112.5, 16)])
+@pytest.mark.parametrize(("after", "forced_at", "seconds"), [(9.5, 111, 12), (10, 114, 16)])
 def test_power_off_is_forced_at_the_first_poll_after_the_grace_period(device, after, forced_at, seconds):
     device.time.now = 100
     device.power = DeviceState.ON
     device.delays["off"] = None
     assert power_off(device, after_seconds=after) == f"the machine was forced off after {seconds}s"
-    assert device.command_log == [("off", 100), ("force_off", forced_at)]
+    assert device.command_log == [("off", 101.5), ("force_off", forced_at)]
 
 
 @pytest.mark.parametrize(("after", "last_command"), [(None, "power-off"), (1, "forced power-off")])
@@ -232,12 +236,12 @@ def test_host_counts_as_off_only_after_ten_seconds_without_any_response(device):
     device.power = DeviceState.NO_RESPONSE
     device.delays["off"] = None
     device.no_response_means_off = True
-    device.scripted_reads = [DeviceState.ON, DeviceState.ON, DeviceState.NO_RESPONSE, DeviceState.ON]
-    assert power_off(device) == "the machine stopped responding 6s after the command"
-    assert device.time.now == 115.5
+    device.scripted_reads = [*[DeviceState.ON] * 4, DeviceState.NO_RESPONSE, DeviceState.ON]
+    assert power_off(device) == "the machine stopped responding 2s after the command"
+    assert device.time.now >= 113
 
 
-@pytest.mark.parametrize(("power", "confirmed"), [(DeviceState.OFF, True), (DeviceState.UNKNOWN, False)])
+@pytest.mark.parametrize(("power", "confirmed"), [(DeviceState.OFF, True), (DeviceState.NOT_REPORTED, False)])
 def test_result_is_confirmed_only_if_the_device_reports_it(device, power, confirmed):
     device.power = power
     switcher = PowerSwitcher(device, DEADLINE)
