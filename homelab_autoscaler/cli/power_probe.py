@@ -12,7 +12,13 @@ from homelab_api import names
 from homelab_api.conditions import Severity
 from homelab_api.v2alpha1 import Group, Node, SlotCondition, SlotPhase
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
-from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX, ProbeRecord, ProbeResult
+from homelab_autoscaler.lifecycle.power_status.probes import (
+    MAC_PROBE_PREFIX,
+    ProbeRecord,
+    ProbeResult,
+    is_debug_request,
+    probe_job_name,
+)
 from homelab_autoscaler.runtime import ForbiddenError, MergePatch
 from homelab_autoscaler.views.snapshot import is_pool_in_dry_run
 
@@ -42,7 +48,7 @@ def probe_devices(
         slots: The slots to probe concurrently. They must be in the same namespace.
         timeout: Seconds to wait for all results.
         request_prefix: Selects the type of probe: "" to check the drivers and the power state, or `MAC_PROBE_PREFIX`
-            to look up the machine's MAC address.
+            to look up the machine's MAC address. Add `DEBUG_PROBE_PREFIX` for a transcript.
 
     Returns:
         A result for every slot, by name. If a probe did not run or finish, the message explains why.
@@ -87,9 +93,18 @@ def _wait_for_results(
             elif clock.monotonic() >= requested_at + _START_TIMEOUT:
                 result = _blocked_result(slot)
             if result is not None:
-                results[slot.name] = result
+                results[slot.name] = _with_job_name(result, slot, request_id)
                 del waiting[slot.name]
-    return results | {name: _timeout_result(slot, request_id, timeout) for name, slot in waiting.items()}
+    for name, slot in waiting.items():
+        results[name] = _with_job_name(_timeout_result(slot, request_id, timeout), slot, request_id)
+    return results
+
+
+def _with_job_name(result: ProbeResult, slot: Node, request_id: str) -> ProbeResult:
+    started_at = ProbeRecord.read(slot).started_at
+    if started_at is None or not _has_started(slot, request_id):
+        return result
+    return result._replace(job_name=probe_job_name(slot, started_at))
 
 
 def _current_request(slot: Node, request_id: str) -> str | None:
@@ -98,7 +113,8 @@ def _current_request(slot: Node, request_id: str) -> str | None:
     A slot holds one request. If a concurrent command replaces ours with the same type of probe, both use its result.
     """
     current = slot.metadata.annotations.get(names.ANNOTATION_PROBE, request_id)
-    return current if current.startswith(MAC_PROBE_PREFIX) == request_id.startswith(MAC_PROBE_PREFIX) else None
+    is_same_type = current.startswith(MAC_PROBE_PREFIX) == request_id.startswith(MAC_PROBE_PREFIX)
+    return current if is_same_type and (is_debug_request(current) or not is_debug_request(request_id)) else None
 
 
 def _has_started(slot: Node, request_id: str) -> bool:

@@ -91,16 +91,19 @@ class PowerRequest:
         action: Power on, power off or query.
         steps: The devices to use, in order. The last one confirms the result.
         timeout: Seconds from the Job's start until it is terminated.
+        debug: Whether a query writes a transcript to the pod's log.
     """
 
     action: Action
     steps: tuple[DriverStep, ...]
     timeout: int
+    debug: bool = False
 
     def to_json(self) -> str:
         """Serialize the request as one line of JSON. Equal requests produce equal text."""
         steps = [{"driver": step.driver, "settings": step.settings, "thenWait": step.then_wait} for step in self.steps]
-        return json.dumps({"way": self.action, "steps": steps, "timeout": self.timeout}, sort_keys=True)
+        debug = {"debug": True} if self.debug else {}
+        return json.dumps({"way": self.action, "steps": steps, "timeout": self.timeout, **debug}, sort_keys=True)
 
     @classmethod
     def from_json(cls, text: str) -> PowerRequest:
@@ -112,6 +115,6 @@ class PowerRequest:
         try:
             data: JsonObject = json.loads(text)
             steps = tuple(DriverStep(step["driver"], step["settings"], int(step["thenWait"])) for step in data["steps"])
-            return cls(Action(data["way"]), steps, int(data["timeout"]))
+            return cls(Action(data["way"]), steps, int(data["timeout"]), data.get("debug") is True)
         except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError) as error:
             raise ValueError(f"invalid power request: {error!r:.100} in {text[:200]!r}") from error

@@ -12,6 +12,7 @@ import os
 import signal
 import threading
 import time
+import traceback
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -163,6 +164,7 @@ def _probe(request: PowerRequest, context: DriverContext, deadline: float) -> st
     messages = []
     unreachable = None
     for step in request.steps:
+        context.transcript.note("driver", step.driver, data=step.settings)
         try:
             messages.append(_run_step(Action.QUERY, step, context, deadline))
         except UnreachableError as error:
@@ -267,7 +269,7 @@ def main(environment: Mapping[str, str], log: TextIO, *, query_only: bool = Fals
 
     Args:
         environment: The process's environment variables.
-        log: Receives the termination message.
+        log: Receives the termination message, and the transcript if the request asks for one.
         query_only: Allow only a query of the power state, as for a probe. Any other Job needs the token in
             `ENV_UNSUSPEND_TOKEN`, which shows that the operator unsuspended it.
     """
@@ -286,6 +288,8 @@ def main(environment: Mapping[str, str], log: TextIO, *, query_only: bool = Fals
         return report(ExitCode.SETTING, str(error))
     if query_only and request.action is not Action.QUERY:
         return report(ExitCode.SETTING, "a probe cannot change the power state, so no command was sent")
+    if request.debug and query_only:
+        context.transcript.start(log)
     # The watchdog fires after the drivers' deadline and before the Job's timeout.
     deadline, finished = time.monotonic() + request.timeout - _REPORT_MARGIN / 2, threading.Event()
     watchdog = threading.Thread(target=_watchdog, args=(clock, context, report, deadline, finished), daemon=True)
@@ -295,6 +299,8 @@ def main(environment: Mapping[str, str], log: TextIO, *, query_only: bool = Fals
     except Exception as error:  # noqa: BLE001 - the Job must always report whether it sent a command
         code = ExitCode.UNCONFIRMED if context.command_sent else ExitCode.SETTING
         text = f"the driver failed with an unexpected {type(error).__name__}"
+        frames = traceback.extract_tb(error.__traceback__)
+        context.transcript.note("raised at", data=[f"{Path(at.filename).name}:{at.lineno}" for at in reversed(frames)])
     finished.set()
     watchdog.join(_STOP_GRACE)  # It may be reporting already.
     return report(code, text)
@@ -336,6 +342,7 @@ def _resident_bytes() -> int:
 def _report(context: DriverContext, log: TextIO, message_path: str, code: ExitCode, text: str) -> int:
     """Write the result to the log and to the termination message file. Return the exit code."""
     line = termination_message(code, text, context)
+    context.transcript.stop()
     log.write(f"{line}\n")
     log.flush()
     if message_path:

@@ -7,12 +7,14 @@ value is shown. See docs/design/power-drivers.md.
 
 from __future__ import annotations
 
+import platform
 import re
 import threading
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.power.redaction import REDACTED
+from homelab_autoscaler import package_version
+from homelab_autoscaler.power.redaction import REDACTED, WITHHELD
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -41,7 +43,7 @@ _SECRET_FIELD: Final = re.compile(
 _USEFUL_FIELD: Final = re.compile(
     r"(?i)stat(?:e|us)$|power|watt|energy|unit|health|allow|type|class|version|firmware|^(?:fw|ver|app|gen)(?:_id)?$"
     r"|model|vendor|manufacturer|product|hardware|message|error|reason|resolution|severity|warning|fault|^detail$"
-    r"|^(?:text|value|code|result|command|source|lock|target|server|location|retry-after|content-encoding)$"
+    r"|^(?:text|value|code|result|(?-i:Command)|source|lock|target|server|location|retry-after|content-encoding)$"
     r"|@odata|@redfish|^entity_id$|^last_"
 )
 """A device's text is shown only in these fields, or if it is a `_STATE_WORD`."""
@@ -49,6 +51,10 @@ _STATE_WORD: Final = re.compile(
     r"(?i)on|off|true|false|yes|no|up|down|ok|(?:en|dis)abled|o(?:n|ff)line|running|stopped|unknown|unavailable"
     r"|ResetType|-?[0-9]{1,3}(?:\.[0-9]+)?|"
 )
+_FREE_TEXT_SETTINGS: Final = frozenset({"command", "headers", "body"})
+"""Users sometimes write a password into these settings instead of a Secret, so they are treated like a reply."""
+_URL: Final = re.compile(r"((?:https?|mqtts?)://)(?:.*@)?(.*)")
+"""The scheme, and what follows the login."""
 
 
 class Transcript:
@@ -80,7 +86,9 @@ class Transcript:
         return self._log is not None
 
     def start(self, log: TextIO) -> None:
-        """Write all further entries to `log`."""
+        """Write a header, and all further entries, to `log`."""
+        log.write(f"homelab-autoscaler {package_version()}, Python {platform.python_version()}, {platform.machine()}\n")
+        log.write(f'{_SENT} sent, {_RECEIVED} received, {_NOTE} note. Left out: "...", {REDACTED} and {WITHHELD}\n')
         self._log, self._started_at = log, self._monotonic()
 
     def sent(self, *summary: object, data: object = None) -> None:
@@ -179,14 +187,17 @@ def _pieces(value: object, depth: int, *, shows_text: bool, field: str = "") -> 
             if _SECRET_FIELD.search(str(name)[:_MAX_VALUE_LENGTH]):
                 yield _SYNTAX, REDACTED
             else:
-                yield from _pieces(item, depth - 1, shows_text=shows_text, field=str(name)[:_MAX_VALUE_LENGTH])
+                shows_item = shows_text and name not in _FREE_TEXT_SETTINGS
+                yield from _pieces(item, depth - 1, shows_text=shows_item, field=str(name)[:_MAX_VALUE_LENGTH])
         yield _SYNTAX, (" ..." if len(value) > limit else "") + ("}" if is_object else "]")
     elif value is None or isinstance(value, bool):
         yield _SYNTAX, "null" if value is None else str(value).lower()
     elif isinstance(value, int | float):
         yield _VALUE, str(value)
     elif shows_text or _USEFUL_FIELD.search(field) or _STATE_WORD.fullmatch(str(value)):
-        yield from ((_SYNTAX, '"'), (_VALUE, str(value)), (_SYNTAX, '"'))
+        url = _URL.fullmatch(str(value))
+        prefix, text = url.groups() if url else ("", str(value))
+        yield from ((_SYNTAX, f'"{prefix}'), (_VALUE, text), (_SYNTAX, '"'))
     else:
         yield _SYNTAX, '"..."'
 

@@ -12,7 +12,7 @@ from installed.cluster import OPERATOR_NAMESPACE, ROOT, kubectl
 from installed.helm import CHART
 
 from homelab_api.names import LABEL_MANAGER
-from homelab_autoscaler.cli.commands.version import package_version
+from homelab_autoscaler import package_version
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_objects
 from homelab_autoscaler.install.roles import AUTOSCALER, MANAGER, POOLS_NAMESPACE, InstallNamespaces
 

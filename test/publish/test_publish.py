@@ -14,7 +14,7 @@ import pytest
 import yaml
 from installed.cluster import ROOT
 
-from homelab_autoscaler.cli.commands.version import package_version
+from homelab_autoscaler import package_version
 
 pytestmark = [pytest.mark.image, pytest.mark.timeout(3600)]
 

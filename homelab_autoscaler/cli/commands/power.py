@@ -21,10 +21,11 @@ from homelab_autoscaler.cli.connection import (
     NamespaceOption,
     open_cluster,
 )
-from homelab_autoscaler.cli.errors import CommandError, ExitCode
+from homelab_autoscaler.cli.errors import CommandError, ExitCode, UsageError
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data, print_table
 from homelab_autoscaler.cli.power_probe import PROBE_TIMEOUT, probe_in_all_namespaces
 from homelab_autoscaler.cli.power_test import PowerCycleRunner
+from homelab_autoscaler.cli.power_transcript import ProbeTranscript, probe_with_transcripts
 from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.cli.settings_flags import read_settings
 from homelab_autoscaler.doctor.devices import CHECK_OUTCOMES
@@ -63,6 +64,9 @@ def status(
     probe: Annotated[
         bool, typer.Option(help="Check now. With --no-probe, show the last power state that a device reported.")
     ] = True,
+    debug: Annotated[
+        bool, typer.Option("--debug", help="Also print the exchange with each device, without secrets.")
+    ] = False,
     timeout: Annotated[float, typer.Option(min=0, metavar="SECONDS", help="How long to wait.")] = PROBE_TIMEOUT,
     output: DataFormatOption = None,
     kubeconfig: KubeconfigOption = None,
@@ -74,7 +78,7 @@ def status(
 
     A Job in the cluster reads the Secrets and logs in to each device or SSH server. No machine is powered on or off.
 
-    Exit codes: 0 if no check failed, 1 if a check failed.
+    Exit codes: 0 if no check failed, 1 if a check failed or a transcript cannot be read.
 
     Examples:
         # Check all machines
@@ -82,13 +86,21 @@ def status(
 
         # Check two machines and print JSON
         homelab-autoscaler power status mini-1 mini-2 -o json
+
+        # Print a transcript for a bug report
+        homelab-autoscaler power status mini-1 --debug
     """
+    if debug and not probe:
+        raise UsageError("--debug records a new check, so it cannot be used with --no-probe.")
+    transcripts: list[ProbeTranscript] = []
     with open_cluster(kubeconfig, context, namespace, all_namespaces) as cluster:
         if machines:
             slots = [cluster.find(Node, name) for name in dict.fromkeys(machines)]
         else:
             slots = [slot for name in cluster.namespaces() for slot in cluster.client.list(Node, name).items]
-        if probe:
+        if debug:
+            results, transcripts = probe_with_transcripts(cluster.client, cluster.clock, slots, timeout)
+        elif probe:
             results = probe_in_all_namespaces(cluster.client, cluster.clock, slots, timeout)
         else:
             results = [(slot, _last_known_power(slot)) for slot in slots]
@@ -103,6 +115,8 @@ def status(
         for slot, result in results
     ]
     if output:
+        for row, transcript in zip(rows, transcripts, strict=False):
+            row["transcript"] = transcript.text
         print_data(rows, output)
     elif not rows:
         typer.echo(as_invoked("No machines found. Run `homelab-autoscaler init` to add some."), err=True)
@@ -113,6 +127,10 @@ def status(
         for row in rows:
             table.add_row(*(Text(row[column]) for column in columns))
         print_table(table)
+        for transcript in transcripts:
+            typer.echo(f"\n{transcript.text}" if transcript.text else "", nl=False)
+    if problems := dict.fromkeys(transcript.problem for transcript in transcripts if transcript.problem):
+        raise CommandError("\n".join(problems))
     if any(result.outcome is ProbeOutcome.FAILED for _, result in results):
         raise typer.Exit(ExitCode.FAILED)
 

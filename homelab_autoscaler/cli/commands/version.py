@@ -2,22 +2,14 @@
 
 from __future__ import annotations
 
-import importlib.metadata
 import platform
 
 import typer
 import tzdata
 
+from homelab_autoscaler import package_version
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.output.formats import DataFormatOption, print_data
-
-
-def package_version() -> str:
-    """Return the installed version, or "unknown" when running from a source tree that is not installed."""
-    try:
-        return importlib.metadata.version("homelab-autoscaler")
-    except importlib.metadata.PackageNotFoundError:
-        return "unknown"
 
 
 def version(*, output: DataFormatOption = None) -> None:

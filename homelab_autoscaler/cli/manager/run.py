@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import structlog
 
 from homelab_api.v2alpha1 import Group
-from homelab_autoscaler.cli.commands.version import package_version
+from homelab_autoscaler import package_version
 from homelab_autoscaler.cli.connection import check_cluster, cluster_config, parse_autoscaler_flag
 from homelab_autoscaler.cli.errors import CommandError, UsageError
 from homelab_autoscaler.cli.manager.notifications import NotificationFlags, add_notifications

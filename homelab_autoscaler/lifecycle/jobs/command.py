@@ -9,10 +9,8 @@ the host network of a Node that the user has labelled as being on the machine's 
 from __future__ import annotations
 
 import hashlib
-import importlib.metadata
 import json
 from dataclasses import dataclass, replace
-from functools import cache
 from itertools import count
 from typing import TYPE_CHECKING, Final
 
@@ -27,6 +25,7 @@ from homelab_api.driver_catalog import (
 )
 from homelab_api.v2alpha1 import MinimalPodSpec
 from homelab_api.v2alpha1.power import Placement, PowerOn
+from homelab_autoscaler import package_version
 from homelab_autoscaler.power.request import (
     COMMAND,
     ENV_MESSAGE,
@@ -76,16 +75,8 @@ class PowerCommand:
         """Return a hash of the command and the operator version, used to detect outdated Jobs."""
         containers = [spec.to_json() if spec else None for spec in (self.pod, self.before, self.after)]
         request = self.request.to_json() if self.request else ""
-        text = json.dumps([_operator_version(), containers, request], sort_keys=True)
+        text = json.dumps([package_version(), containers, request], sort_keys=True)
         return hashlib.sha256(text.encode()).hexdigest()[:16]
-
-
-@cache
-def _operator_version() -> str:
-    try:
-        return importlib.metadata.version("homelab-autoscaler")
-    except importlib.metadata.PackageNotFoundError:
-        return ""
 
 
 def build_power_command(slot: Node, action: Action, image: str) -> PowerCommand:
@@ -166,6 +157,15 @@ def build_mac_lookup_command(slot: Node, image: str) -> PowerCommand | None:
         return None
     steps = [_with_last_address(driver_steps(power, Action.ON)[0], slot)]
     return replace(_probe_command(steps, power.startup, image), lan=lan_of_steps(steps))
+
+
+def with_transcript(probe: PowerCommand) -> PowerCommand:
+    """Return the probe with a transcript in its pod's log."""
+    assert probe.request is not None
+    steps = probe.request.steps
+    if probe.lan:
+        steps = tuple(replace(step, settings={**step.settings, "listInterfaces": True}) for step in steps)
+    return replace(probe, request=replace(probe.request, steps=steps, debug=True))
 
 
 def _probe_command(steps: Iterable[DriverStep], action_spec: Placement | None, image: str) -> PowerCommand:

@@ -28,15 +28,17 @@ from homelab_api.meta import abbreviate, format_time
 from homelab_api.v2alpha1 import ClaimPhase, Node, PowerState, SlotCondition
 from homelab_autoscaler.claim.names import job_name
 from homelab_autoscaler.lifecycle import events
+from homelab_autoscaler.lifecycle.jobs.client import template_annotations
 from homelab_autoscaler.lifecycle.jobs.command import (
     build_access_check_command,
     build_mac_lookup_command,
     build_power_probe_command,
+    with_transcript,
 )
 from homelab_autoscaler.lifecycle.jobs.spec import build_job
 from homelab_autoscaler.lifecycle.lock import read_lock
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
-from homelab_autoscaler.power.request import INCOMPLETE_MARKER, MAX_MESSAGE_LENGTH, Action
+from homelab_autoscaler.power.request import INCOMPLETE_MARKER, MAX_MESSAGE_LENGTH, Action, PowerRequest
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.slot import annotation_values
 
@@ -54,6 +56,8 @@ INDEX_PROBE_SLOT: Final = "probed"
 """Index of probe Jobs by `<namespace>/<slot>`."""
 MAC_PROBE_PREFIX: Final = "mac-"
 """A `probe` annotation value with this prefix looks for the machine's MAC address instead of its power state."""
+DEBUG_PROBE_PREFIX: Final = "debug-"
+"""A value with this prefix, which may follow `MAC_PROBE_PREFIX`, also writes a transcript to the log of the pod."""
 _NO_DEVICE_MESSAGE: Final = "the slot has no power driver to check. Scripts cannot be checked without running them"
 _MISMATCH_THRESHOLD: Final = 2
 """The number of consecutive contradictions that sets `PowerMismatch`."""
@@ -71,17 +75,29 @@ def slot_of_probe(job: Job) -> Iterable[str]:
     return ()
 
 
+def is_debug_request(trigger: str) -> bool:
+    """Return whether a value of the `probe` annotation requests a transcript."""
+    return trigger.removeprefix(MAC_PROBE_PREFIX).startswith(DEBUG_PROBE_PREFIX)
+
+
+def probe_job_name(slot: Node, started_at: datetime) -> str:
+    """Return the name of the slot's probe Job that was created at this time."""
+    return job_name(slot.name, f"probe-{int(started_at.timestamp())}", slot.uid)
+
+
 class ProbeResult(NamedTuple):
     """The result of a probe that a user requested.
 
     Attributes:
         message: What was checked. For a failure, it includes the fix.
         power: The power state that a driver reported, or None.
+        job_name: The Job that the operator started for the request, or "".
     """
 
     outcome: ProbeOutcome
     message: str
     power: Action | None = None
+    job_name: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -174,16 +190,28 @@ def probe_power(deps: Dependencies, snapshot: SlotSnapshot) -> datetime | None:
     deps.power_status.catch_up(snapshot, record.started_at)
     probe_jobs = deps.cache.lister(Job).by_index(INDEX_PROBE_SLOT, f"{slot.namespace}/{slot.name}")
     job = next(iter(probe_jobs), None)
-    if job is None:
-        return _start_probe_if_due(deps, snapshot, record)
+    if job is None or (job.uid == record.job_uid and _has_transcript(job)):
+        return _start_probe_if_due(deps, snapshot, record, job)
     if not job.finished:
         return deps.power_status.check_pending_probe(snapshot, job)  # Reports a pod that cannot start.
     _record_answer(deps, snapshot, record, job)
     return None
 
 
-def _start_probe_if_due(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeRecord) -> datetime | None:
-    """Start a probe that a user requested or that is scheduled for now. Return the time of a later probe, or None."""
+def _has_transcript(job: Job) -> bool:
+    try:
+        return PowerRequest.from_json(template_annotations(job).get(names.ANNOTATION_POWER_REQUEST, "")).debug
+    except ValueError:
+        return False
+
+
+def _start_probe_if_due(
+    deps: Dependencies, snapshot: SlotSnapshot, record: ProbeRecord, kept_job: Job | None
+) -> datetime | None:
+    """Start a probe that a user requested or that is scheduled for now. Return the time of a later probe, or None.
+
+    `kept_job` is the previous probe, if it still exists for its transcript.
+    """
     slot = snapshot.slot
     # A value that does not fit into the record would look new forever.
     trigger = abbreviate(slot.metadata.annotations.get(names.ANNOTATION_PROBE, ""), _MAX_TRIGGER_LENGTH)
@@ -194,6 +222,9 @@ def _start_probe_if_due(deps: Dependencies, snapshot: SlotSnapshot, record: Prob
             return probe_at
     if snapshot.unfinished_jobs() or read_lock(slot) is not None:
         return None  # The end of the operation triggers another reconcile.
+    if kept_job is not None:
+        deps.jobs.delete(kept_job)
+        return None  # So does the deletion.
     image = deps.job_options.driver_image()
     if not user_requested:
         command = build_power_probe_command(slot, image)
@@ -201,6 +232,8 @@ def _start_probe_if_due(deps: Dependencies, snapshot: SlotSnapshot, record: Prob
         command = build_mac_lookup_command(slot, image)
     else:
         command = build_access_check_command(slot, image)
+    if command is not None and user_requested and is_debug_request(trigger):
+        command = with_transcript(command)
     _start_probe(
         deps, slot, command, replace(record, trigger=trigger, started_at=snapshot.now, answer="", outcome=None)
     )
@@ -237,7 +270,7 @@ def _start_probe(deps: Dependencies, slot: Node, command: PowerCommand | None, r
         _write_record(deps, slot, replace(record, answer=_NO_DEVICE_MESSAGE, outcome=ProbeOutcome.SKIPPED))
         return
     assert record.started_at is not None
-    name = job_name(slot.name, f"probe-{int(record.started_at.timestamp())}", slot.uid)
+    name = probe_job_name(slot, record.started_at)
     manifest = build_job(
         name,
         names.JOB_TYPE_PROBE,
@@ -267,7 +300,8 @@ def _record_answer(deps: Dependencies, snapshot: SlotSnapshot, record: ProbeReco
         _write_record(deps, snapshot.slot, answered)
         if contradictions == _MISMATCH_THRESHOLD:
             deps.recorder.event(snapshot.slot, "Warning", events.POWER_MISMATCH, message)
-    deps.jobs.delete(job)
+    if not _has_transcript(job):  # Such a Job stays until its TTL ends or the next probe is due.
+        deps.jobs.delete(job)
 
 
 def _write_record(deps: Dependencies, slot: Node, record: ProbeRecord) -> None:

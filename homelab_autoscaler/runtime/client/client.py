@@ -391,6 +391,19 @@ class Client:
             repeatable=False,
         )
 
+    def read_log(self, pod: Pod, container: str, max_bytes: int) -> str:
+        """Return the start of a container's log.
+
+        Raises:
+            BadRequestError: The container has not started.
+            ApiError: The request failed for another reason.
+        """
+        path = object_path(pod.resource, pod.name, pod.namespace, "log")
+        target = with_query(path, {"container": container, "limitBytes": max_bytes})
+        request_info = RequestInfo("get", type(pod), pod.namespace, pod.name, "log")
+        with closing(self._request(request_info, "GET", target)) as reply:
+            return reply.body.decode("utf-8", "replace")
+
     def on_write(self, observer: WriteObserver) -> None:
         """Register a callback for each successful write, except evictions. It runs in the writing thread."""
         self._write_observers.append(observer)
