@@ -10,6 +10,7 @@ from devices.hostile import EchoingTasmota, leaked
 from http_helpers import fetch_response, notification_receiver
 
 from homelab_api import names
+from homelab_autoscaler import package_version
 from homelab_simulation.demo import pool
 from kube_sandbox.net import free_port
 
@@ -26,6 +27,10 @@ def test_power_status_queries_device_without_changing_power(bare_sandbox, wait_u
         "NAME    POWER  CHECK  MESSAGE",
         "rack-1  off    PASS   redfish: the machine is off",
     ]
+    output = lab.cli("power", "status", "rack-1", "--debug").stdout
+    for expected in (f"homelab-autoscaler {package_version()}", "> GET /redfish/v1/Systems", 'PowerState: "Off"'):
+        assert expected in output
+    assert "GET /redfish" not in lab.kubectl("get", "slots,events,jobs,pods", "-o", "json").stdout
     assert lab.commands("rack-1") == []
 
     lab.cli("claim", "rack-1")
@@ -111,6 +116,7 @@ def test_password_that_a_device_echoes_is_shown_nowhere(bare_sandbox, tmp_path):
         lab.cli("claim", "rack-1")
         outputs = {"notification": receiver.next().body.decode()}
         outputs["power test"] = str(lab.cli("power", "test", "rack-1", "--yes", check=False))
+        outputs["transcript"] = lab.cli("power", "status", "--debug", check=False).stdout
     for kinds in ("slots,nodeclaims", "events", "jobs,pods"):
         outputs[kinds] = lab.kubectl("get", kinds, "-o", "json").stdout
     outputs["web UI"] = fetch_response(port, "/api/v1/machines/default/rack-1").body.decode()

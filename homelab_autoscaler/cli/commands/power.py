@@ -115,24 +115,25 @@ def status(
         for slot, result in results
     ]
     if output:
-        for row, transcript in zip(rows, transcripts, strict=False):
-            row["transcript"] = transcript.text
-        print_data(rows, output)
+        details = [{"transcript": transcript.text} for transcript in transcripts] or [{}] * len(rows)
+        print_data([row | detail for row, detail in zip(rows, details, strict=True)], output)
     elif not rows:
         typer.echo(as_invoked("No machines found. Run `homelab-autoscaler init` to add some."), err=True)
     else:
-        show_namespace = all_namespaces or len({slot.namespace for slot in slots}) > 1
-        columns = [column for column in rows[0] if show_namespace or column != "namespace"]
-        table = Table(*(column.upper() for column in columns), box=None, pad_edge=False, header_style="bold")
-        for row in rows:
-            table.add_row(*(Text(row[column]) for column in columns))
-        print_table(table)
-        for transcript in transcripts:
-            typer.echo(f"\n{transcript.text}" if transcript.text else "", nl=False)
+        _print_rows(rows, show_namespace=all_namespaces or len({slot.namespace for slot in slots}) > 1)
+        typer.echo("".join(f"\n{transcript.text}" for transcript in transcripts if transcript.text), nl=False)
     if problems := dict.fromkeys(transcript.problem for transcript in transcripts if transcript.problem):
         raise CommandError("\n".join(problems))
     if any(result.outcome is ProbeOutcome.FAILED for _, result in results):
         raise typer.Exit(ExitCode.FAILED)
+
+
+def _print_rows(rows: list[dict[str, str]], *, show_namespace: bool) -> None:
+    columns = [column for column in rows[0] if show_namespace or column != "namespace"]
+    table = Table(*(column.upper() for column in columns), box=None, pad_edge=False, header_style="bold")
+    for row in rows:
+        table.add_row(*(Text(row[column]) for column in columns))
+    print_table(table)
 
 
 def _last_known_power(slot: Node) -> ProbeResult:

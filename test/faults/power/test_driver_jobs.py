@@ -19,7 +19,7 @@ from homelab_api.meta import format_time
 from homelab_api.v2alpha1 import ClaimCondition, Group, Node, NodeReclaim, SlotCondition
 from homelab_autoscaler.doctor.devices import check_mac_addresses
 from homelab_autoscaler.doctor.state import DoctorState, DoctorTarget
-from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX, ProbeRecord
+from homelab_autoscaler.lifecycle.power_status.probes import DEBUG_PROBE_PREFIX, MAC_PROBE_PREFIX, ProbeRecord
 from homelab_autoscaler.power.request import NOTHING_SENT_CODES, UNREACHABLE_CODE
 from homelab_autoscaler.runtime import MergePatch
 from homelab_autoscaler.settings import Settings
@@ -303,6 +303,23 @@ def test_requested_probe_runs_without_blocking_startup(redfish_cluster):
     )
     redfish_cluster.run(30)
     assert ProbeRecord.read(redfish_cluster.slot()).trigger == "2"
+
+
+def test_probe_with_a_transcript_is_kept_until_the_next_probe_or_its_ttl(redfish_cluster):
+    def probe(value):
+        request_probe(redfish_cluster, value)
+        redfish_cluster.run(30)
+        record = ProbeRecord.read(redfish_cluster.slot())
+        assert (record.trigger, record.result.power) == (value, "off")
+        return [job.name for job in redfish_cluster.jobs()]
+
+    (first,), (second,) = probe(f"{DEBUG_PROBE_PREFIX}1"), probe(f"{DEBUG_PROBE_PREFIX}2")
+    assert first != second
+    assert probe("3") == []
+    assert probe(f"{DEBUG_PROBE_PREFIX}4")
+    redfish_cluster.run(600)
+    assert redfish_cluster.jobs() == []
+    assert probe_count(redfish_cluster) == 4
 
 
 def test_two_contradicting_probes_set_power_mismatch(redfish_cluster):
