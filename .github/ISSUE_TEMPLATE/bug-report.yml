@@ -44,3 +44,11 @@ body:
         The output of `homelab-autoscaler doctor` and `homelab-autoscaler explain <machine>`, and the operator's log
         from the time of the problem.
       render: text
+  - type: textarea
+    id: transcript
+    attributes:
+      label: Power device transcript
+      description: >-
+        For a problem with a power driver, the output of `homelab-autoscaler power status <machine> --debug`. It removes
+        secrets, but not addresses.
+      render: text

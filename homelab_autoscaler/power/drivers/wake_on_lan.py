@@ -44,6 +44,8 @@ class WakeTarget(WakeOnLan):
 
     last_address: str = ""
     """The IP address that the machine's Node had when it was last ready."""
+    list_interfaces: bool = False
+    """Whether a probe records the interfaces. This is set only if it runs in the network of a node."""
 
 
 class WakeRoute(NamedTuple):
@@ -73,11 +75,25 @@ class WakeOnLanDriver(Driver):
         The lookup works only while the machine is on. The `doctor` command finds the MAC address in the message.
         """
         del state
+        if self._settings.list_interfaces:
+            self._record_routes()
         address = self._settings.last_address
         if not address:
             return "the settings are valid (no packet sent)"
         mac = lookup_mac(address, self.context.clock)
         return f"{address} has the MAC address {mac}" if mac else f"{address} was not found on the network of this node"
+
+    def _record_routes(self) -> None:
+        interfaces = list_interfaces()
+        external = external_interfaces(interfaces)
+        for link in interfaces:
+            if link.kind != "veth":  # A node has one for each pod.
+                details = {"kind": link.kind, "up": link.up, "external": link in external, "addresses": link.addresses}
+                self.context.transcript.note("interface", link.name, data=details)
+        names = {link.index: link.name for link in interfaces}
+        for index, address in routes_to(self._settings, interfaces):
+            via = names.get(index, "the routing table")
+            self.context.transcript.note("would send to", address, "port", self._settings.port, "through", via)
 
     def power_on(self) -> None:
         """Send the packets one second apart. Stop early if the Job is asked to terminate."""
