@@ -8,10 +8,11 @@ import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, urlsplit
 
-from devices.base import Device, RejectedCommandError
+from devices.base import BusyCommandError, Device, Fault, RejectedCommandError
 from kube_sandbox.net import free_port
 
 USER, PASSWORD = "admin", "s3cret-of-the-device"
+RELAY_HAS_NO_TRANSITION = {Fault.TRANSITION: "a relay switches at once"}
 
 
 class HttpDevice(Device):
@@ -22,7 +23,7 @@ class HttpDevice(Device):
         self.secrets = {"username": USER, "password": PASSWORD}
         self.wrong_secrets = {"username": USER, "password": "an0ther-secret"}
         self._server = None
-        self.address = ""
+        self.address, self.port = "", 0
         self.responses_to_drop = 0
         """The number of upcoming commands that take effect but get no response."""
 
@@ -46,7 +47,8 @@ class HttpDevice(Device):
         self._server = ThreadingHTTPServer(("127.0.0.1", free_port()), Handler)
         self._server.daemon_threads = True
         threading.Thread(target=self._server.serve_forever, kwargs={"poll_interval": 0.01}, daemon=True).start()
-        self.address = f"http://127.0.0.1:{self._server.server_port}"
+        self.port = self._server.server_port
+        self.address = f"http://127.0.0.1:{self.port}"
         return self
 
     def stop(self):
@@ -74,6 +76,8 @@ class HttpDevice(Device):
         else:
             try:
                 status, payload = self.answer(method, url.path, query, body)
+            except BusyCommandError:
+                status, payload = 429, None
             except RejectedCommandError:
                 status, payload = self.rejection_response()
         if self.responses_to_drop and method == "POST":
@@ -107,6 +111,7 @@ class ShellyGen1(HttpDevice):
     """A Shelly Gen1 plug with Basic authentication."""
 
     driver = "plug"
+    immune_to = RELAY_HAS_NO_TRANSITION
 
     def settings(self):
         return {"kind": "shelly-gen1", "address": self.address, "secretName": "device"}
@@ -121,13 +126,14 @@ class ShellyGen1(HttpDevice):
             self.machine.command(on=query["turn"] == "on")
             return 200, {"ison": self.machine.on, "has_timer": False}
         watts = {"power": self.machine.watts, "is_valid": True, "total": 120}
-        return 200, {"relays": [{"ison": self.machine.on}], "meters": [watts]}
+        return 200, {"relays": [{"ison": self.machine.report(on=True, off=False)}], "meters": [watts]}
 
 
 class Shelly(HttpDevice):
     """A Shelly Gen2 plug with the RPC API and SHA-256 Digest authentication."""
 
     driver = "plug"
+    immune_to = RELAY_HAS_NO_TRANSITION
     nonce = "6a1f"
 
     def settings(self):
@@ -154,13 +160,15 @@ class Shelly(HttpDevice):
             was = self.machine.on
             self.machine.command(on=body["on"])
             return 200, {"was_on": was}
-        return 200, {"id": 0, "output": self.machine.on, "apower": self.machine.watts, "aenergy": {"total": 1.5}}
+        output = self.machine.report(on=True, off=False)
+        return 200, {"id": 0, "output": output, "apower": self.machine.watts, "aenergy": {"total": 1.5}}
 
 
 class Tasmota(HttpDevice):
     """A Tasmota plug. Each command is a GET of `/cm` with the credentials as query parameters."""
 
     driver = "plug"
+    immune_to = RELAY_HAS_NO_TRANSITION
 
     def settings(self):
         return {"kind": "tasmota", "address": self.address, "secretName": "device"}
@@ -173,7 +181,7 @@ class Tasmota(HttpDevice):
             return 200, {"WARNING": "Need user=<username>&password=<password>"}
         command, _, value = query["cmnd"].partition(" ")
         if command == "Status":
-            power = "ON" if self.machine.on else "OFF"
+            power = self.machine.report(on="ON", off="OFF")
             meter = {"ENERGY": {"Total": 3.1, "Power": self.machine.watts}}
             return 200, {"Status": {"Topic": "rack"}, "StatusSTS": {"POWER": power}, "StatusSNS": meter}
         self.machine.command(on=value == "ON")
@@ -187,6 +195,7 @@ class HomeAssistant(HttpDevice):
     """Home Assistant. As in the recorded responses, a service call for an unknown entity returns 200."""
 
     driver = "plug"
+    immune_to = RELAY_HAS_NO_TRANSITION
 
     def __init__(self, folder):
         super().__init__(folder)
@@ -206,7 +215,10 @@ class HomeAssistant(HttpDevice):
                 self.machine.command(on=path.endswith("_on"))
             return 200, []
         if path == "/api/states/switch.rack_1":
-            return 200, {"entity_id": "switch.rack_1", "state": "on" if self.machine.on else "off"}
+            return 200, {
+                "entity_id": "switch.rack_1",
+                "state": self.machine.report(on="on", off="off", unknown="unknown"),
+            }
         if path == "/api/states/sensor.rack_1_power":
             return 200, {"state": str(self.machine.watts), "attributes": {"unit_of_measurement": "W"}}
         if path == "/api/states/sensor.rack_1_energy":
@@ -235,7 +247,9 @@ class Proxmox(HttpDevice):
     def answer(self, method, path, query, body):
         _, _, subpath = path.partition("/api2/json/nodes/pve1/")
         if subpath == "qemu/101/status/current":
-            return 200, {"data": {"status": "running" if self.machine.on else "stopped", "vmid": 101}}
+            return 200, {
+                "data": {"status": self.machine.report(on="running", off="stopped", unknown="unknown"), "vmid": 101}
+            }
         if subpath.startswith("tasks/"):
             return 200, {"data": {"status": "stopped", "exitstatus": self.failure or "OK"}}
         if subpath.startswith("qemu/101/status/"):
@@ -259,7 +273,9 @@ class Redfish(HttpDevice):
             return 200, {"Members": [{"@odata.id": self.path}]}
         if path == self.path:
             reset = {"target": f"{self.path}/Actions/Reset", "ResetType@Redfish.AllowableValues": list(self.resets)}
-            power = "On" if self.machine.on else "Off"
+            power = self.machine.report(
+                on="On", off="Off", powering_on="PoweringOn", powering_off="PoweringOff", unknown="Unknown"
+            )
             return 200, {"PowerState": power, "Actions": {"#ComputerSystem.Reset": reset}}
         if body["ResetType"] == "PushPowerButton":
             self.machine.command(on=not self.machine.on)

@@ -8,11 +8,17 @@ _SCRIPT = """#!/bin/sh
 # ipmi_sim passes: ADDRESS get power | ADDRESS set power 0|1 | ADDRESS set shutdown 1
 cd "$(dirname "$0")" || exit 1
 shift
-if [ "$1" = get ]; then echo "power:$(cat on)"; exit 0; fi
+if [ "$1" = get ]; then
+  report=$(head -n 1 reports 2>/dev/null) && sed -i 1d reports
+  case $report in on) echo power:1 ;; off) echo power:0 ;; unknown) exit 1 ;; *) echo "power:$(cat on)" ;; esac
+  exit 0
+fi
 [ -e rejects_commands ] && exit 1
 case "$2 $3" in "power 1") new=1 word=on ;; *) new=0 word=off ;; esac
 echo $word >> ledger
 [ -e ignores_commands ] || echo $new > on
+[ -e reports_after_command ] && mv reports_after_command reports
+[ ! -e rejects_after_command ]
 """
 _CONF = """name "rack"
 set_working_mc 0x20
@@ -40,6 +46,7 @@ class IpmiBmc(Device):
     """A BMC whose chassis is initially off."""
 
     driver = "ipmi"
+    transport = "udp"
 
     def __init__(self, folder):
         super().__init__(folder)

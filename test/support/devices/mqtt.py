@@ -87,5 +87,5 @@ class MqttPlug(Device):
                 self.machine.command(on=message.payload == b"ON")
             except RejectedCommandError:
                 return
-        state = {"state": "ON" if self.machine.on else "OFF", "power": self.machine.watts, "linkquality": 120}
+        state = {"state": self.machine.report(on="ON", off="OFF"), "power": self.machine.watts, "linkquality": 120}
         client.publish(TOPIC, json.dumps(state), retain=True)
