@@ -55,6 +55,7 @@ nav:
           - guides/power/wake-on-lan.md
           - guides/power/ssh.md
           - guides/power/ipmi.md
+          - guides/power/amt.md
           - guides/power/redfish.md
           - guides/power/talos.md
           - guides/power/proxmox.md

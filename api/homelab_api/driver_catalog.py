@@ -77,6 +77,7 @@ DRIVERS: Final = {
     "redfish": DriverCapabilities(
         devices=device_identity.redfish, powers_on=True, powers_off=True, probe_rank=1, two_way=True
     ),
+    "amt": DriverCapabilities(devices=device_identity.amt, powers_on=True, powers_off=True, probe_rank=2, two_way=True),
     "plug": DriverCapabilities(
         devices=device_identity.plug,
         powers_on=True,

@@ -76,6 +76,8 @@ class HttpDeviceSettings(KubeModel):
         CelRule("self", "insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256"),
     ] = None
     """Accept any certificate. An attacker on the network can then read the password."""
+    legacy_tls: bool = False
+    """For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange, small keys and unsafe renegotiation."""
 
 
 class GracefulShutdownSettings(KubeModel):
@@ -146,22 +148,22 @@ class Ipmi(GracefulShutdownSettings):
     """Host name or IP address of the BMC."""
     port: Port = 623
     """UDP port of the BMC."""
-    cipher: Annotated[
-        int | None,
-        CelRule(
-            "self in [3, 17]", "only cipher suites 17 and 3 protect the password: use one of them, or omit the field"
-        ),
-    ] = None
-    """Deprecated and ignored. The driver offers cipher suite 17, and then suite 3 if the BMC rejects 17."""
     secret_name: DnsSubdomain
     """Secret with `username` and `password`."""
 
 
 class Redfish(HttpDeviceSettings, GracefulShutdownSettings):
-    """Settings for a BMC that supports Redfish. Intel AMT's console and PiKVM also work."""
+    """Settings for a BMC that supports Redfish. PiKVM also works."""
 
     system: Annotated[str | None, Bounds(min_length=1, max_length=256)] = None
     """ID of the system, if the BMC manages several."""
+    secret_name: DnsSubdomain
+    """Secret with `username` and `password`."""
+
+
+class Amt(HttpDeviceSettings, GracefulShutdownSettings):
+    """Settings for Intel AMT (vPro). The port in `address` defaults to 16993 for HTTPS and 16992 for HTTP."""
+
     secret_name: DnsSubdomain
     """Secret with `username` and `password`."""
 

@@ -231,6 +231,7 @@ _USES_PING: Final = re.compile(r"\bping\b")
 _DRIVER_PATTERNS: Final = {
     "redfish": re.compile(r"redfish", re.IGNORECASE),
     "ipmi": re.compile(r"\bipmi(tool|power)?\b"),
+    "amt": re.compile(r"\b(amttool|amtctrl)\b|:1699[23]\b"),
     "wakeOnLan": re.compile(r"\b(wakeonlan|ether-?wake|wol)\b"),
     "proxmox": re.compile(r"\bqm +(start|shutdown|stop)\b|api2/json"),
     "mqtt": re.compile(r"\bmosquitto_pub\b"),

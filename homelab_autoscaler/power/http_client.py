@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import http.client
 import io
+import re
 import socket
 import ssl
 import time
@@ -39,7 +40,7 @@ from homelab_autoscaler.power.replies import (
     describe_error,
     explanations,
 )
-from homelab_autoscaler.power.tls import context_for_ca, describe_tls, tls_error
+from homelab_autoscaler.power.tls import allow_legacy_tls, context_for_ca, describe_tls, tls_error, unverified_context
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -60,6 +61,7 @@ _REDIRECT_STATUSES: Final = frozenset(
 _BUSY_STATUSES: Final = frozenset({HTTPStatus.CONFLICT, HTTPStatus.LOCKED, HTTPStatus.TOO_MANY_REQUESTS})
 _UNAVAILABLE_STATUSES: Final = frozenset({HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.SERVICE_UNAVAILABLE})
 _RECORDED_HEADERS: Final = ("Server", "Content-Type", "Content-Encoding", "Location", "Retry-After", "Allow")
+_STALE_NONCE: Final = re.compile(r'\bstale="?true', re.IGNORECASE)
 
 
 class WeakLoginError(CredentialsError):
@@ -82,6 +84,23 @@ def is_strong_digest(challenge: str) -> bool:
         and (fields.get("algorithm") or "").upper() == "SHA-256"
         and "auth" in (fields.get("qop") or "").split(",")
     )
+
+
+class _AnyDigestAuth(HTTPDigestAuth):
+    """Also answers the challenges of Intel AMT, whose lists may have spaces instead of commas, or both.
+
+    See https://github.com/device-management-toolkit/rps/issues/779.
+    """
+
+    def handle_401(self, r: requests.Response, **kwargs: Any) -> requests.Response:
+        challenge = re.sub(r'"\s+(?=\w+=)', '", ', r.headers.get("WWW-Authenticate", ""))
+        fields = parse_dict_header(re.sub("(?i)digest ", "", challenge, count=1))
+        if r.status_code != HTTPStatus.UNAUTHORIZED or not fields.get("nonce") or "realm" not in fields:
+            return r
+        if "auth" in re.split(r"[,\s]", fields.get("qop") or ""):
+            challenge = challenge.replace(f'"{fields["qop"]}"', '"auth"')
+        r.headers["WWW-Authenticate"] = challenge
+        return super().handle_401(r, **kwargs)
 
 
 class _StrongDigestAuth(HTTPDigestAuth):
@@ -247,15 +266,10 @@ class DeviceClient:
         self._weak_digest = weak_digest
         user_agent = f"homelab-autoscaler ({context.job_name or 'power'})"
         self._headers = {"Accept": "application/json", "User-Agent": user_agent, **headers}
-        tls_options: dict[str, Any] = {}
-        if device.ca_secret_name:
-            tls_options["ssl_context"] = context_for_ca(context, device.ca_secret_name)
-        elif device.certificate_sha256:
-            tls_options |= {"cert_reqs": ssl.CERT_NONE, "assert_fingerprint": device.certificate_sha256}
-        elif device.insecure_skip_verify:
-            urllib3.disable_warnings()
-            tls_options |= {"cert_reqs": ssl.CERT_NONE}
-        self._adapter = _DeviceAdapter(tls_options, context.transcript)
+        self._handshake_fix = "Check that this port uses TLS"
+        if not device.legacy_tls:
+            self._handshake_fix += ". For old firmware, set legacyTls: true"
+        self._adapter = _DeviceAdapter(_tls_options(device, context), context.transcript)
         self._session = _DeviceSession()
         self._session.trust_env = False  # A proxy from the environment would receive the credentials.
         for scheme in ("http://", "https://"):
@@ -298,11 +312,14 @@ class DeviceClient:
         path = request.url
         request.headers = {**self._headers, **request.headers}
         if self._login:
-            request.auth = (HTTPDigestAuth if self._weak_digest else _StrongDigestAuth)(*self._login)
+            request.auth = (_AnyDigestAuth if self._weak_digest else _StrongDigestAuth)(*self._login)
         response = self._send(request, path, command=command)
-        is_too_weak = not self._weak_digest and not is_strong_digest(response.headers.get("WWW-Authenticate", ""))
-        if response.status_code == HTTPStatus.UNAUTHORIZED and self._login and is_too_weak:
-            raise WeakLoginError(f"{self._address} asks for a weaker login than Digest with SHA-256")
+        if response.status_code == HTTPStatus.UNAUTHORIZED and self._login:
+            challenge = response.headers.get("WWW-Authenticate", "")
+            if not self._weak_digest and not is_strong_digest(challenge):
+                raise WeakLoginError(f"{self._address} asks for a weaker login than Digest with SHA-256")
+            if _STALE_NONCE.search(challenge):
+                raise BusyError(f"the Digest nonce of {self._address} expired before it was used")
         # Only a redirect within this device leaves a path that starts with a slash.
         location = response.headers.get("Location", "").removeprefix(self._address)
         if not command and response.status_code in _REDIRECT_STATUSES and location.startswith("/"):
@@ -320,7 +337,8 @@ class DeviceClient:
         try:
             response = self._session.send(request.prepare(), timeout=self._context.request_timeout())
         except requests.exceptions.SSLError as error:
-            raise tls_error(self._address, _root_cause(error), "caSecretName or certificateSha256") from None
+            trust_fields = "caSecretName or certificateSha256"
+            raise tls_error(self._address, _root_cause(error), trust_fields, self._handshake_fix) from None
         except (OSError, ValueError, HTTPError) as error:
             cause = _root_cause(error)
             self._context.transcript.note("no response:", describe_error(cause))
@@ -340,6 +358,20 @@ class DeviceClient:
     def close(self) -> None:
         """Close the connection."""
         self._session.close()
+
+
+def _tls_options(device: HttpDeviceSettings, context: DriverContext) -> dict[str, Any]:
+    """Return the arguments for urllib3's connection pool."""
+    if device.ca_secret_name:
+        tls = context_for_ca(context, device.ca_secret_name)
+    elif device.certificate_sha256 or device.insecure_skip_verify:
+        urllib3.disable_warnings()
+        tls = unverified_context()
+    else:
+        return {}
+    if device.legacy_tls:
+        allow_legacy_tls(tls)
+    return {"ssl_context": tls, "cert_reqs": tls.verify_mode, "assert_fingerprint": device.certificate_sha256}
 
 
 def _root_cause(error: Exception) -> BaseException:

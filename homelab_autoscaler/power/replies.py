@@ -16,6 +16,8 @@ from xml.etree import ElementTree as ET
 
 MAX_REPLY_BYTES: Final = 256 * 1024
 """The size limit of one reply, both on the wire and after decompression."""
+_MAX_XML_BYTES: Final = 16 * 1024
+"""The XML parser repeats the namespace in each name, so its memory use can be quadratic. Intel AMT sends 3 KiB."""
 _EXPLANATION_FIELDS: Final = (
     *("MessageId", "Message", "Resolution"),  # Redfish
     *("message", "error", "errors", "detail"),  # Proxmox, Home Assistant, Shelly and RouterOS
@@ -76,7 +78,7 @@ def decode_body(data: bytes) -> object:
     text = data.decode("utf-8", "replace").strip()
     if not text.startswith("<"):
         return text or None
-    if "<!" in text or len(data) > MAX_REPLY_BYTES:  # A document type could declare entities that expand.
+    if "<!" in text or len(data) > _MAX_XML_BYTES:  # A document type could declare entities that expand.
         return None
     try:
         return _xml_value(ET.fromstring(text))  # noqa: S314 - it has no document type

@@ -1,4 +1,4 @@
-"""TLS for devices that use a private CA: a context that trusts the CA, and gRPC calls over such a connection."""
+"""TLS for devices: contexts for a private CA and for old firmware, and gRPC calls over such a connection."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import struct
 from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING, Final
 
-from homelab_autoscaler.power.driver import CredentialsError
+from homelab_autoscaler.power.driver import ConnectError, CredentialsError
 from homelab_autoscaler.power.replies import MAX_REPLY_BYTES, describe_error
 
 if TYPE_CHECKING:
@@ -22,6 +22,10 @@ _BUFFER_SIZE: Final = 65536
 """Larger than a TLS record, so that no decrypted data stays buffered where `select` cannot see it."""
 _UCRED: Final = struct.Struct("iII")
 """The pid, uid and gid of the process at the other end of a Unix socket. See SO_PEERCRED in unix(7)."""
+_OP_LEGACY_SERVER_CONNECT: Final = 0x4
+"""Accepts a server without secure renegotiation (RFC 5746). The `ssl` module has this name only from Python 3.12."""
+_WEAK_CERTIFICATE_CODES: Final = frozenset({66, 67, 68})
+"""OpenSSL's verification results for a key that is too small and for a signature with MD5 or SHA-1."""
 
 
 def context_for_ca(context: DriverContext, secret_name: str) -> ssl.SSLContext:
@@ -35,7 +39,22 @@ def context_for_ca(context: DriverContext, secret_name: str) -> ssl.SSLContext:
     )
     # Self-made CAs often lack the extensions that Python 3.13 and later require by default.
     tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    return tls
+    return _require_current_tls(tls)
+
+
+def unverified_context() -> ssl.SSLContext:
+    """Return a TLS context that accepts any certificate."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    return _require_current_tls(context)
+
+
+def _require_current_tls(context: ssl.SSLContext) -> ssl.SSLContext:
+    """Set limits that otherwise depend on the build of Python. Debian's build accepts TLS 1.0 by default."""
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    context.set_ciphers("DEFAULT:!kRSA:@SECLEVEL=2")
+    return context
 
 
 def describe_tls(connection: object) -> str:
@@ -45,16 +64,34 @@ def describe_tls(connection: object) -> str:
     return f"{connection.version()} with cipher {cipher[0]}"
 
 
-def tls_error(device: str, error: BaseException, trust_fields: str) -> CredentialsError:
-    """Describe a failed TLS handshake. `trust_fields` names the settings that decide which certificate is trusted."""
+def allow_legacy_tls(context: ssl.SSLContext) -> None:
+    """Also accept the protocols, ciphers and keys of old firmware. The server must still prove its identity."""
+    context.minimum_version = ssl.TLSVersion.MINIMUM_SUPPORTED  # SSL 3 stays disabled by the default options.
+    context.set_ciphers("DEFAULT:@SECLEVEL=0")  # DEFAULT has no anonymous or unencrypted suites.
+    context.options |= _OP_LEGACY_SERVER_CONNECT
+
+
+def tls_error(
+    device: str, error: BaseException, trust_fields: str, fix: str = "Check that this port uses TLS 1.2 or later"
+) -> CredentialsError | ConnectError:
+    """Describe a failed TLS handshake.
+
+    Args:
+        device: The device's address.
+        error: The library's exception.
+        trust_fields: The settings that decide which certificate is trusted.
+        fix: The advice if the two sides have no protocol, cipher or key size in common.
+    """
     detail = describe_error(error)
     # urllib3 wraps the errors of `ssl`, and has its own error for a wrong fingerprint.
     cause = error if isinstance(error, ssl.SSLError) else error.__cause__ or error.__context__
-    if isinstance(cause, ssl.SSLError) and not isinstance(cause, ssl.SSLCertVerificationError):
-        return CredentialsError(
-            f"the TLS handshake with {device} failed ({detail}). Check that this port uses TLS 1.2 or later"
-        )
-    return CredentialsError(f"the certificate of {device} is not trusted ({detail}). Check {trust_fields}")
+    if isinstance(cause, ssl.SSLCertVerificationError) and cause.verify_code in _WEAK_CERTIFICATE_CODES:
+        detail = "a key or signature is too weak"
+    elif isinstance(cause, ssl.SSLCertVerificationError) or not isinstance(cause, ssl.SSLError):
+        return CredentialsError(f"the certificate of {device} is not trusted ({detail}). Check {trust_fields}")
+    # A device that closes the connection may have old firmware, or may only be restarting.
+    error_class = ConnectError if isinstance(cause, ssl.SSLEOFError | ssl.SSLZeroReturnError) else CredentialsError
+    return error_class(f"the TLS handshake with {device} failed ({detail}). {fix}")
 
 
 class ConnectionLostError(Exception):

@@ -14,6 +14,7 @@ from pydantic import ValidationError
 from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_autoscaler.notifications.receiver import DeliveryError
 from homelab_autoscaler.power.driver import PowerError
+from homelab_autoscaler.power.drivers.amt import AmtDriver
 from homelab_autoscaler.power.drivers.plug import PlugDriver
 from homelab_autoscaler.power.drivers.proxmox import ProxmoxDriver
 from homelab_autoscaler.power.drivers.redfish import RedfishDriver
@@ -91,6 +92,12 @@ HOME_ASSISTANT = {"state": "1.5", "attributes": {"unit_of_measurement": "kWh"}}
 SENSORS = {"entity": "switch.a", "powerEntity": "sensor.a", "energyEntity": "sensor.b"}
 RESET = {"target": "/reset", "ResetType@Redfish.AllowableValues": ["On"], "@Redfish.ActionInfo": "/info"}
 REDFISH = {"Members": [{"@odata.id": "/1"}], "PowerState": "Off", "Actions": {"#ComputerSystem.Reset": RESET}}
+AMT = (
+    '<Envelope xmlns="a"><Body><CIM_AssociatedPowerManagementService><PowerState>8</PowerState>'
+    "</CIM_AssociatedPowerManagementService><RequestPowerStateChange_OUTPUT><ReturnValue>0</ReturnValue>"
+    "</RequestPowerStateChange_OUTPUT></Body></Envelope>"
+)
+AMT_LOGIN = 'HTTP/1.0 401 No\r\nWWW-Authenticate: Digest realm="a" nonce="b",stale="false",qop="auth-int, auth"\r\n\r\n'
 PROXMOX = '{"data":{"status":"stopped"}}|{"data":"UPID:a"}|{"data":{"status":"stopped","exitstatus":"OK"}}'
 
 
@@ -195,6 +202,7 @@ TARGETS = (
     http_target("tasmota", PlugDriver, as_json(TASMOTA), kind="tasmota"),
     http_target("home_assistant", PlugDriver, as_json(HOME_ASSISTANT), kind="homeassistant", **SENSORS),
     http_target("redfish", RedfishDriver, [*as_json(REDFISH), f"{REDIRECT}|{json.dumps(REDFISH)}"]),
+    http_target("amt", AmtDriver, [f"{AMT_LOGIN}|{AMT}", f'<?xml version="1.0" encoding="utf-8"?>{AMT}']),
     http_target("proxmox", ProxmoxDriver, [PROXMOX], node="pve", vmid=100),
     Target("mqtt", devices.mqtt_message, (), as_json({"state": "ON", "ENERGY": {"Power": 1.5}})),
 )

@@ -5,6 +5,7 @@ import socket
 import tomllib
 
 import pytest
+from devices.amt import Amt
 from devices.http import Proxmox, Redfish, Shelly
 from devices.ipmi import IpmiBmc
 from devices.mqtt import MqttPlug
@@ -28,7 +29,9 @@ from kube_sandbox.net import free_port
 
 pytestmark = [pytest.mark.image, pytest.mark.timeout(590)]
 
-DEVICES = {kind.driver: kind for kind in (IpmiBmc, MqttPlug, Pdu, Proxmox, Redfish, Shelly, SshMachine, TalosMachine)}
+DEVICES = {
+    kind.driver: kind for kind in (Amt, IpmiBmc, MqttPlug, Pdu, Proxmox, Redfish, Shelly, SshMachine, TalosMachine)
+}
 
 # The following scripts run in the Python interpreter of the installed program.
 

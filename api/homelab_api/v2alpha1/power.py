@@ -166,6 +166,8 @@ class PowerOn(Placement):
     """Use a BMC with IPMI."""
     redfish: Annotated[JsonObject | None, _driver_schema_without_docs("Redfish")] = None
     """Use a BMC with Redfish."""
+    amt: Annotated[JsonObject | None, _driver_schema_without_docs("Amt")] = None
+    """Use Intel AMT."""
     plug: Annotated[JsonObject | None, _driver_schema("Plug")] = None
     """Use a smart plug. The machine must boot when power is restored."""
     mqtt: Annotated[JsonObject | None, _driver_schema("Mqtt")] = None
@@ -195,6 +197,8 @@ class PowerStep(KubeModel):
     """Use a BMC with IPMI."""
     redfish: Annotated[JsonObject | None, _driver_schema_without_docs("Redfish")] = None
     """Use a BMC with Redfish."""
+    amt: Annotated[JsonObject | None, _driver_schema_without_docs("Amt")] = None
+    """Use Intel AMT."""
     plug: Annotated[JsonObject | None, _driver_schema_without_docs("Plug")] = None
     """Use a smart plug."""
     mqtt: Annotated[JsonObject | None, _driver_schema_without_docs("Mqtt")] = None
@@ -228,6 +232,8 @@ class PowerOff(Placement):
     """Use a BMC with IPMI."""
     redfish: Annotated[JsonObject | None, _driver_schema_without_docs("Redfish")] = None
     """Use a BMC with Redfish."""
+    amt: Annotated[JsonObject | None, _driver_schema_without_docs("Amt")] = None
+    """Use Intel AMT."""
     plug: Annotated[JsonObject | None, _driver_schema_without_docs("Plug")] = None
     """Remove power with a smart plug."""
     mqtt: Annotated[JsonObject | None, _driver_schema_without_docs("Mqtt")] = None
@@ -311,6 +317,8 @@ class SlotPower(KubeModel):
     """Power on and off through a BMC with IPMI."""
     redfish: Annotated[JsonObject | None, _driver_schema("Redfish")] = None
     """Power on and off through a BMC with Redfish."""
+    amt: Annotated[JsonObject | None, _driver_schema("Amt")] = None
+    """Power on and off through Intel AMT."""
     proxmox: Annotated[JsonObject | None, _driver_schema("Proxmox")] = None
     """Power a Proxmox VE virtual machine on and off."""
     timeout_seconds: Annotated[int | None, Bounds(minimum=30, maximum=3600)] = None

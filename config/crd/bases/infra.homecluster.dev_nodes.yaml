@@ -105,15 +105,6 @@ spec:
                         minimum: 1
                         maximum: 65535
                         default: 623
-                      cipher:
-                        description: Deprecated and ignored. The driver offers cipher suite 17, and then suite 3
-                          if the BMC rejects 17.
-                        type: integer
-                        format: int64
-                        x-kubernetes-validations:
-                        - rule: self in [3, 17]
-                          message: 'only cipher suites 17 and 3 protect the password: use one of them, or omit the
-                            field'
                       secretName:
                         description: Secret with `username` and `password`.
                         type: string
@@ -181,11 +172,91 @@ spec:
                         x-kubernetes-validations:
                         - rule: self
                           message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
+                      legacyTls:
+                        description: 'For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange,
+                          small keys and unsafe renegotiation.'
+                        type: boolean
                       system:
                         description: ID of the system, if the BMC manages several.
                         type: string
                         maxLength: 256
                         minLength: 1
+                      secretName:
+                        description: Secret with `username` and `password`.
+                        type: string
+                        maxLength: 253
+                        minLength: 1
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                          message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
+                            or digit at each end'
+                          messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
+                            dashes and dots, with a letter or digit at each end'''
+                    required:
+                    - address
+                    - secretName
+                    x-kubernetes-validations:
+                    - rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one,
+                        one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
+                      message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
+                        true; for http, set none of them'
+                  amt:
+                    description: Power on and off through Intel AMT.
+                    type: object
+                    properties:
+                      hardAfterSeconds:
+                        description: 'Force power off if the machine is still on this long after a graceful shutdown
+                          request. Default: never.'
+                        type: integer
+                        format: int64
+                        minimum: 10
+                        maximum: 3600
+                      hardIfNoSoft:
+                        description: Force power off immediately if the device does not support graceful shutdown.
+                        type: boolean
+                      address:
+                        description: URL of the device, for example `https://10.0.0.21`.
+                        type: string
+                        maxLength: 512
+                        minLength: 8
+                        x-kubernetes-validations:
+                        - rule: '!self.contains(''@'') && !self.contains(''?'')'
+                          message: 'the address must not contain credentials or a query: put the username and password
+                            in the Secret'
+                        - rule: self.matches('^https?://[^/ ]+(/[^ ]*)?$')
+                          message: 'this is not a valid URL: use https://HOST or http://HOST'
+                          messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST or http://HOST'''
+                      caSecretName:
+                        description: Secret with the device's CA in `ca.crt`. HTTPS needs this, `certificateSha256`
+                          or `insecureSkipVerify`.
+                        type: string
+                        maxLength: 253
+                        minLength: 1
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                          message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter
+                            or digit at each end'
+                          messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits,
+                            dashes and dots, with a letter or digit at each end'''
+                      certificateSha256:
+                        description: SHA-256 fingerprint of the device's certificate. Use it for a self-signed certificate.
+                        type: string
+                        maxLength: 1024
+                        x-kubernetes-validations:
+                        - rule: self.matches('^[0-9A-Fa-f]{64}$')
+                          message: 'this is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'
+                          messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal
+                            digits without colons'''
+                      insecureSkipVerify:
+                        description: Accept any certificate. An attacker on the network can then read the password.
+                        type: boolean
+                        x-kubernetes-validations:
+                        - rule: self
+                          message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
+                      legacyTls:
+                        description: 'For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange,
+                          small keys and unsafe renegotiation.'
+                        type: boolean
                       secretName:
                         description: Secret with `username` and `password`.
                         type: string
@@ -258,6 +329,10 @@ spec:
                         x-kubernetes-validations:
                         - rule: self
                           message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
+                      legacyTls:
+                        description: 'For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange,
+                          small keys and unsafe renegotiation.'
+                        type: boolean
                       node:
                         description: Name of the Proxmox node.
                         type: string
@@ -531,13 +606,6 @@ spec:
                             minimum: 1
                             maximum: 65535
                             default: 623
-                          cipher:
-                            type: integer
-                            format: int64
-                            x-kubernetes-validations:
-                            - rule: self in [3, 17]
-                              message: 'only cipher suites 17 and 3 protect the password: use one of them, or omit
-                                the field'
                           secretName:
                             type: string
                             maxLength: 253
@@ -591,10 +659,72 @@ spec:
                             - rule: self
                               message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or
                                 certificateSha256'
+                          legacyTls:
+                            type: boolean
                           system:
                             type: string
                             maxLength: 256
                             minLength: 1
+                          secretName:
+                            type: string
+                            maxLength: 253
+                            minLength: 1
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                              messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
+                                digits, dashes and dots, with a letter or digit at each end'''
+                        required:
+                        - address
+                        - secretName
+                        x-kubernetes-validations:
+                        - rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one,
+                            one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
+                          message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
+                            true; for http, set none of them'
+                      amt:
+                        description: Use Intel AMT.
+                        type: object
+                        properties:
+                          hardAfterSeconds:
+                            type: integer
+                            format: int64
+                            minimum: 10
+                            maximum: 3600
+                          hardIfNoSoft:
+                            type: boolean
+                          address:
+                            type: string
+                            maxLength: 512
+                            minLength: 8
+                            x-kubernetes-validations:
+                            - rule: '!self.contains(''@'') && !self.contains(''?'')'
+                              message: 'the address must not contain credentials or a query: put the username and
+                                password in the Secret'
+                            - rule: self.matches('^https?://[^/ ]+(/[^ ]*)?$')
+                              messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST or http://HOST'''
+                          caSecretName:
+                            type: string
+                            maxLength: 253
+                            minLength: 1
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                              messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
+                                digits, dashes and dots, with a letter or digit at each end'''
+                          certificateSha256:
+                            type: string
+                            maxLength: 1024
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[0-9A-Fa-f]{64}$')
+                              messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal
+                                digits without colons'''
+                          insecureSkipVerify:
+                            type: boolean
+                            x-kubernetes-validations:
+                            - rule: self
+                              message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or
+                                certificateSha256'
+                          legacyTls:
+                            type: boolean
                           secretName:
                             type: string
                             maxLength: 253
@@ -667,6 +797,10 @@ spec:
                             - rule: self
                               message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or
                                 certificateSha256'
+                          legacyTls:
+                            description: 'For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange,
+                              small keys and unsafe renegotiation.'
+                            type: boolean
                           kind:
                             description: API of the device. A Gen1 Shelly with a password needs `shelly-gen1`, which
                               sends the password unencrypted.
@@ -888,6 +1022,8 @@ spec:
                             - rule: self
                               message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or
                                 certificateSha256'
+                          legacyTls:
+                            type: boolean
                           node:
                             type: string
                             maxLength: 253
@@ -1155,6 +1291,10 @@ spec:
                             - rule: self
                               message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or
                                 certificateSha256'
+                          legacyTls:
+                            description: 'For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange,
+                              small keys and unsafe renegotiation.'
+                            type: boolean
                           secretName:
                             description: Secret with the credentials for `auth`, and with the values for `$(secret.KEY)`.
                             type: string
@@ -1527,10 +1667,11 @@ spec:
                           message: 'command, args and env are longer than 262144 characters together: mount a ConfigMap
                             instead'
                     x-kubernetes-validations:
-                    - rule: '[has(self.wakeOnLan), has(self.ssh), has(self.ipmi), has(self.redfish), has(self.plug),
-                        has(self.mqtt), has(self.proxmox), has(self.snmp), has(self.http)].filter(one, one).size()
-                        == 1'
-                      message: set exactly one of wakeOnLan, ssh, ipmi, redfish, plug, mqtt, proxmox, snmp, http
+                    - rule: '[has(self.wakeOnLan), has(self.ssh), has(self.ipmi), has(self.redfish), has(self.amt),
+                        has(self.plug), has(self.mqtt), has(self.proxmox), has(self.snmp), has(self.http)].filter(one,
+                        one).size() == 1'
+                      message: set exactly one of wakeOnLan, ssh, ipmi, redfish, amt, plug, mqtt, proxmox, snmp,
+                        http
                     - rule: '!has(self.ssh) || (has(self.ssh.otherHost) && self.ssh.otherHost)'
                       message: 'ssh cannot reach a machine that is off: set host to another host that can power
                         it on, and set otherHost: true'
@@ -1727,13 +1868,6 @@ spec:
                             minimum: 1
                             maximum: 65535
                             default: 623
-                          cipher:
-                            type: integer
-                            format: int64
-                            x-kubernetes-validations:
-                            - rule: self in [3, 17]
-                              message: 'only cipher suites 17 and 3 protect the password: use one of them, or omit
-                                the field'
                           secretName:
                             type: string
                             maxLength: 253
@@ -1787,10 +1921,72 @@ spec:
                             - rule: self
                               message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or
                                 certificateSha256'
+                          legacyTls:
+                            type: boolean
                           system:
                             type: string
                             maxLength: 256
                             minLength: 1
+                          secretName:
+                            type: string
+                            maxLength: 253
+                            minLength: 1
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                              messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
+                                digits, dashes and dots, with a letter or digit at each end'''
+                        required:
+                        - address
+                        - secretName
+                        x-kubernetes-validations:
+                        - rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one,
+                            one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
+                          message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
+                            true; for http, set none of them'
+                      amt:
+                        description: Use Intel AMT.
+                        type: object
+                        properties:
+                          hardAfterSeconds:
+                            type: integer
+                            format: int64
+                            minimum: 10
+                            maximum: 3600
+                          hardIfNoSoft:
+                            type: boolean
+                          address:
+                            type: string
+                            maxLength: 512
+                            minLength: 8
+                            x-kubernetes-validations:
+                            - rule: '!self.contains(''@'') && !self.contains(''?'')'
+                              message: 'the address must not contain credentials or a query: put the username and
+                                password in the Secret'
+                            - rule: self.matches('^https?://[^/ ]+(/[^ ]*)?$')
+                              messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST or http://HOST'''
+                          caSecretName:
+                            type: string
+                            maxLength: 253
+                            minLength: 1
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                              messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
+                                digits, dashes and dots, with a letter or digit at each end'''
+                          certificateSha256:
+                            type: string
+                            maxLength: 1024
+                            x-kubernetes-validations:
+                            - rule: self.matches('^[0-9A-Fa-f]{64}$')
+                              messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal
+                                digits without colons'''
+                          insecureSkipVerify:
+                            type: boolean
+                            x-kubernetes-validations:
+                            - rule: self
+                              message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or
+                                certificateSha256'
+                          legacyTls:
+                            type: boolean
                           secretName:
                             type: string
                             maxLength: 253
@@ -1849,6 +2045,8 @@ spec:
                             - rule: self
                               message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or
                                 certificateSha256'
+                          legacyTls:
+                            type: boolean
                           kind:
                             type: string
                             enum:
@@ -2034,6 +2232,8 @@ spec:
                             - rule: self
                               message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or
                                 certificateSha256'
+                          legacyTls:
+                            type: boolean
                           node:
                             type: string
                             maxLength: 253
@@ -2300,6 +2500,8 @@ spec:
                             - rule: self
                               message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or
                                 certificateSha256'
+                          legacyTls:
+                            type: boolean
                           secretName:
                             type: string
                             maxLength: 253
@@ -2587,13 +2789,6 @@ spec:
                                   minimum: 1
                                   maximum: 65535
                                   default: 623
-                                cipher:
-                                  type: integer
-                                  format: int64
-                                  x-kubernetes-validations:
-                                  - rule: self in [3, 17]
-                                    message: 'only cipher suites 17 and 3 protect the password: use one of them,
-                                      or omit the field'
                                 secretName:
                                   type: string
                                   maxLength: 253
@@ -2648,10 +2843,73 @@ spec:
                                   - rule: self
                                     message: 'insecureSkipVerify can only be true: remove it, and set caSecretName
                                       or certificateSha256'
+                                legacyTls:
+                                  type: boolean
                                 system:
                                   type: string
                                   maxLength: 256
                                   minLength: 1
+                                secretName:
+                                  type: string
+                                  maxLength: 253
+                                  minLength: 1
+                                  x-kubernetes-validations:
+                                  - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                                    messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
+                                      digits, dashes and dots, with a letter or digit at each end'''
+                              required:
+                              - address
+                              - secretName
+                              x-kubernetes-validations:
+                              - rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one,
+                                  one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
+                                message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify:
+                                  true; for http, set none of them'
+                            amt:
+                              description: Use Intel AMT.
+                              type: object
+                              properties:
+                                hardAfterSeconds:
+                                  type: integer
+                                  format: int64
+                                  minimum: 10
+                                  maximum: 3600
+                                hardIfNoSoft:
+                                  type: boolean
+                                address:
+                                  type: string
+                                  maxLength: 512
+                                  minLength: 8
+                                  x-kubernetes-validations:
+                                  - rule: '!self.contains(''@'') && !self.contains(''?'')'
+                                    message: 'the address must not contain credentials or a query: put the username
+                                      and password in the Secret'
+                                  - rule: self.matches('^https?://[^/ ]+(/[^ ]*)?$')
+                                    messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST
+                                      or http://HOST'''
+                                caSecretName:
+                                  type: string
+                                  maxLength: 253
+                                  minLength: 1
+                                  x-kubernetes-validations:
+                                  - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
+                                    messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters,
+                                      digits, dashes and dots, with a letter or digit at each end'''
+                                certificateSha256:
+                                  type: string
+                                  maxLength: 1024
+                                  x-kubernetes-validations:
+                                  - rule: self.matches('^[0-9A-Fa-f]{64}$')
+                                    messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64
+                                      hexadecimal digits without colons'''
+                                insecureSkipVerify:
+                                  type: boolean
+                                  x-kubernetes-validations:
+                                  - rule: self
+                                    message: 'insecureSkipVerify can only be true: remove it, and set caSecretName
+                                      or certificateSha256'
+                                legacyTls:
+                                  type: boolean
                                 secretName:
                                   type: string
                                   maxLength: 253
@@ -2711,6 +2969,8 @@ spec:
                                   - rule: self
                                     message: 'insecureSkipVerify can only be true: remove it, and set caSecretName
                                       or certificateSha256'
+                                legacyTls:
+                                  type: boolean
                                 kind:
                                   type: string
                                   enum:
@@ -2898,6 +3158,8 @@ spec:
                                   - rule: self
                                     message: 'insecureSkipVerify can only be true: remove it, and set caSecretName
                                       or certificateSha256'
+                                legacyTls:
+                                  type: boolean
                                 node:
                                   type: string
                                   maxLength: 253
@@ -3156,6 +3418,8 @@ spec:
                                   - rule: self
                                     message: 'insecureSkipVerify can only be true: remove it, and set caSecretName
                                       or certificateSha256'
+                                legacyTls:
+                                  type: boolean
                                 secretName:
                                   type: string
                                   maxLength: 253
@@ -3364,10 +3628,11 @@ spec:
                               minimum: 0
                               maximum: 120
                           x-kubernetes-validations:
-                          - rule: '[has(self.ssh), has(self.ipmi), has(self.redfish), has(self.plug), has(self.mqtt),
-                              has(self.proxmox), has(self.talos), has(self.snmp), has(self.http)].filter(one, one).size()
-                              == 1'
-                            message: set exactly one of ssh, ipmi, redfish, plug, mqtt, proxmox, talos, snmp, http
+                          - rule: '[has(self.ssh), has(self.ipmi), has(self.redfish), has(self.amt), has(self.plug),
+                              has(self.mqtt), has(self.proxmox), has(self.talos), has(self.snmp), has(self.http)].filter(one,
+                              one).size() == 1'
+                            message: set exactly one of ssh, ipmi, redfish, amt, plug, mqtt, proxmox, talos, snmp,
+                              http
                           - rule: '!has(self.http) || has(self.http.powerOff)'
                             message: 'http has no request for this operation: set powerOff'
                             fieldPath: .http
@@ -3522,16 +3787,18 @@ spec:
                           message: 'command, args and env are longer than 262144 characters together: mount a ConfigMap
                             instead'
                     x-kubernetes-validations:
-                    - rule: '[has(self.ssh), has(self.ipmi), has(self.redfish), has(self.plug), has(self.mqtt),
+                    - rule: '[has(self.ssh), has(self.ipmi), has(self.redfish), has(self.amt), has(self.plug), has(self.mqtt),
                         has(self.proxmox), has(self.talos), has(self.snmp), has(self.http), has(self.sequence)].filter(one,
                         one).size() == 1'
-                      message: set exactly one of ssh, ipmi, redfish, plug, mqtt, proxmox, talos, snmp, http, sequence
+                      message: set exactly one of ssh, ipmi, redfish, amt, plug, mqtt, proxmox, talos, snmp, http,
+                        sequence
                     - rule: '!((has(self.ipmi) && has(self.ipmi.hardAfterSeconds) && self.ipmi.hardAfterSeconds
                         + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.redfish) &&
                         has(self.redfish.hardAfterSeconds) && self.redfish.hardAfterSeconds + 60 > (has(self.timeoutSeconds)
-                        ? self.timeoutSeconds : 300)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds)
-                        && self.proxmox.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds
-                        : 300)))'
+                        ? self.timeoutSeconds : 300)) || (has(self.amt) && has(self.amt.hardAfterSeconds) && self.amt.hardAfterSeconds
+                        + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.proxmox) &&
+                        has(self.proxmox.hardAfterSeconds) && self.proxmox.hardAfterSeconds + 60 > (has(self.timeoutSeconds)
+                        ? self.timeoutSeconds : 300)))'
                       message: 'the Job would time out before it forces power off: set timeoutSeconds to at least
                         hardAfterSeconds + 60'
                       fieldPath: .timeoutSeconds
@@ -3539,8 +3806,10 @@ spec:
                         && one.ipmi.hardAfterSeconds + 60 * self.sequence.size() > (has(self.timeoutSeconds) ? self.timeoutSeconds
                         : 300)) || (has(one.redfish) && has(one.redfish.hardAfterSeconds) && one.redfish.hardAfterSeconds
                         + 60 * self.sequence.size() > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) ||
-                        (has(one.proxmox) && has(one.proxmox.hardAfterSeconds) && one.proxmox.hardAfterSeconds +
-                        60 * self.sequence.size() > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)))'
+                        (has(one.amt) && has(one.amt.hardAfterSeconds) && one.amt.hardAfterSeconds + 60 * self.sequence.size()
+                        > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds)
+                        && one.proxmox.hardAfterSeconds + 60 * self.sequence.size() > (has(self.timeoutSeconds)
+                        ? self.timeoutSeconds : 300)))'
                       message: 'the Job would time out before it forces power off: set timeoutSeconds to at least
                         hardAfterSeconds + 60 for each step of the sequence'
                       fieldPath: .timeoutSeconds
@@ -3565,40 +3834,46 @@ spec:
                         ssh, or set cutRunning: true'
                       fieldPath: .http
                 x-kubernetes-validations:
-                - rule: '[has(self.ipmi), has(self.redfish), has(self.proxmox)].filter(one, one).size() <= 1'
-                  message: set at most one of ipmi, redfish, proxmox
-                - rule: '[has(self.ipmi), has(self.redfish), has(self.proxmox)].filter(one, one).size() == 0 ||
-                    (!has(self.startup) && !has(self.shutdown))'
-                  message: 'ipmi, redfish, proxmox handle both power-on and power-off: remove startup and shutdown,
+                - rule: '[has(self.ipmi), has(self.redfish), has(self.amt), has(self.proxmox)].filter(one, one).size()
+                    <= 1'
+                  message: set at most one of ipmi, redfish, amt, proxmox
+                - rule: '[has(self.ipmi), has(self.redfish), has(self.amt), has(self.proxmox)].filter(one, one).size()
+                    == 0 || (!has(self.startup) && !has(self.shutdown))'
+                  message: 'ipmi, redfish, amt, proxmox handle both power-on and power-off: remove startup and shutdown,
                     or move the driver into them'
                 - rule: '!((has(self.ipmi) && has(self.ipmi.hardAfterSeconds) && self.ipmi.hardAfterSeconds + 60
                     > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.redfish) && has(self.redfish.hardAfterSeconds)
                     && self.redfish.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300))
-                    || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds) && self.proxmox.hardAfterSeconds
-                    + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)))'
+                    || (has(self.amt) && has(self.amt.hardAfterSeconds) && self.amt.hardAfterSeconds + 60 > (has(self.timeoutSeconds)
+                    ? self.timeoutSeconds : 300)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds) &&
+                    self.proxmox.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)))'
                   message: 'the Job would time out before it forces power off: set timeoutSeconds to at least hardAfterSeconds
                     + 60'
                   fieldPath: .timeoutSeconds
                 - rule: '!has(self.sleep) || !((has(self.ipmi) && has(self.ipmi.hardAfterSeconds)) || (has(self.redfish)
-                    && has(self.redfish.hardAfterSeconds)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds))
-                    || (has(self.ipmi) && has(self.ipmi.hardIfNoSoft) && self.ipmi.hardIfNoSoft) || (has(self.redfish)
-                    && has(self.redfish.hardIfNoSoft) && self.redfish.hardIfNoSoft) || (has(self.proxmox) && has(self.proxmox.hardIfNoSoft)
-                    && self.proxmox.hardIfNoSoft) || (has(self.shutdown) && (has(self.shutdown.plug) || has(self.shutdown.mqtt)
-                    || has(self.shutdown.snmp) || (has(self.shutdown.http) && (has(self.shutdown.http.offEffect)
+                    && has(self.redfish.hardAfterSeconds)) || (has(self.amt) && has(self.amt.hardAfterSeconds))
+                    || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds)) || (has(self.ipmi) && has(self.ipmi.hardIfNoSoft)
+                    && self.ipmi.hardIfNoSoft) || (has(self.redfish) && has(self.redfish.hardIfNoSoft) && self.redfish.hardIfNoSoft)
+                    || (has(self.amt) && has(self.amt.hardIfNoSoft) && self.amt.hardIfNoSoft) || (has(self.proxmox)
+                    && has(self.proxmox.hardIfNoSoft) && self.proxmox.hardIfNoSoft) || (has(self.shutdown) && (has(self.shutdown.plug)
+                    || has(self.shutdown.mqtt) || has(self.shutdown.snmp) || (has(self.shutdown.http) && (has(self.shutdown.http.offEffect)
                     && self.shutdown.http.offEffect == ''cutPower'')) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardAfterSeconds))
-                    || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardAfterSeconds)) || (has(self.shutdown.proxmox)
-                    && has(self.shutdown.proxmox.hardAfterSeconds)) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardIfNoSoft)
-                    && self.shutdown.ipmi.hardIfNoSoft) || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardIfNoSoft)
-                    && self.shutdown.redfish.hardIfNoSoft) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardIfNoSoft)
-                    && self.shutdown.proxmox.hardIfNoSoft) || (has(self.shutdown.sequence) && self.shutdown.sequence.exists(one,
-                    has(one.plug) || has(one.mqtt) || has(one.snmp) || (has(one.http) && (has(one.http.offEffect)
-                    && one.http.offEffect == ''cutPower'')) || (has(one.ipmi) && has(one.ipmi.hardAfterSeconds))
-                    || (has(one.redfish) && has(one.redfish.hardAfterSeconds)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds))
+                    || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardAfterSeconds)) || (has(self.shutdown.amt)
+                    && has(self.shutdown.amt.hardAfterSeconds)) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardAfterSeconds))
+                    || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardIfNoSoft) && self.shutdown.ipmi.hardIfNoSoft)
+                    || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardIfNoSoft) && self.shutdown.redfish.hardIfNoSoft)
+                    || (has(self.shutdown.amt) && has(self.shutdown.amt.hardIfNoSoft) && self.shutdown.amt.hardIfNoSoft)
+                    || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardIfNoSoft) && self.shutdown.proxmox.hardIfNoSoft)
+                    || (has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, has(one.plug) || has(one.mqtt)
+                    || has(one.snmp) || (has(one.http) && (has(one.http.offEffect) && one.http.offEffect == ''cutPower''))
+                    || (has(one.ipmi) && has(one.ipmi.hardAfterSeconds)) || (has(one.redfish) && has(one.redfish.hardAfterSeconds))
+                    || (has(one.amt) && has(one.amt.hardAfterSeconds)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds))
                     || (has(one.ipmi) && has(one.ipmi.hardIfNoSoft) && one.ipmi.hardIfNoSoft) || (has(one.redfish)
-                    && has(one.redfish.hardIfNoSoft) && one.redfish.hardIfNoSoft) || (has(one.proxmox) && has(one.proxmox.hardIfNoSoft)
-                    && one.proxmox.hardIfNoSoft))))) || (has(self.startup) && (has(self.startup.plug) || has(self.startup.mqtt)
-                    || has(self.startup.snmp) || (has(self.startup.http) && (has(self.startup.http.offEffect) &&
-                    self.startup.http.offEffect == ''cutPower'')))))'
+                    && has(one.redfish.hardIfNoSoft) && one.redfish.hardIfNoSoft) || (has(one.amt) && has(one.amt.hardIfNoSoft)
+                    && one.amt.hardIfNoSoft) || (has(one.proxmox) && has(one.proxmox.hardIfNoSoft) && one.proxmox.hardIfNoSoft)))))
+                    || (has(self.startup) && (has(self.startup.plug) || has(self.startup.mqtt) || has(self.startup.snmp)
+                    || (has(self.startup.http) && (has(self.startup.http.offEffect) && self.startup.http.offEffect
+                    == ''cutPower'')))))'
                   message: 'a sleeping machine loses its memory if power is removed: remove sleep, or remove hardAfterSeconds,
                     hardIfNoSoft and any plug or PDU'
                   fieldPath: .sleep
@@ -4928,12 +5203,12 @@ spec:
             - kubernetesNodeName
             x-kubernetes-validations:
             - rule: has(self.startupPodSpec) != (has(self.power) && (has(self.power.startup) || has(self.power.ipmi)
-                || has(self.power.redfish) || has(self.power.proxmox)))
+                || has(self.power.redfish) || has(self.power.amt) || has(self.power.proxmox)))
               message: 'exactly one way to power on the machine is required: set either a driver in spec.power or
                 spec.startupPodSpec'
               fieldPath: .startupPodSpec
             - rule: has(self.shutdownPodSpec) != (has(self.power) && (has(self.power.shutdown) || has(self.power.ipmi)
-                || has(self.power.redfish) || has(self.power.proxmox)))
+                || has(self.power.redfish) || has(self.power.amt) || has(self.power.proxmox)))
               message: 'exactly one way to power off the machine is required: set either a driver in spec.power
                 or spec.shutdownPodSpec'
               fieldPath: .shutdownPodSpec

@@ -46,6 +46,7 @@ _METHOD_DESCRIPTIONS: Final = {
     "ssh+ssh": "a command on another host, such as a hypervisor or a router",
     "ipmi": "a server's BMC with IPMI",
     "redfish": "a server's BMC with Redfish (iDRAC, iLO, OpenBMC), or PiKVM",
+    "amt": "Intel AMT (vPro). Without Intel LMS on the machine, enter amt+ssh",
     "plug+ssh": "a Shelly, Tasmota or Home Assistant plug, shut down over SSH",
     "mqtt+ssh": "a smart plug on MQTT, shut down over SSH",
     "proxmox": "a Proxmox VE virtual machine",

@@ -102,13 +102,10 @@ class IpmiDriver(Driver):
             return BusyError(f"{bmc} has no free session")
         if any(word in detail.lower() for word in _LOGIN_ERROR_TEXTS):
             return CredentialsError(f"{bmc} rejected the login ({detail}). Check the Secret and the user's role")
-        message = (
+        return ConnectError(
             f"{bmc} does not respond on UDP port {self._settings.port} ({detail or 'timeout'}). Check address, and "
             "that IPMI over LAN is enabled"
         )
-        if self._settings.cipher == 3 and not detail:
-            message += ". `cipher: 3` is ignored. If the BMC hangs on suite 17, run `ipmitool -C 3` in a pod spec"
-        return ConnectError(message)
 
     def _send(self, command: int, data: list[int]) -> dict[str, Any]:
         client = self._ensure_client()

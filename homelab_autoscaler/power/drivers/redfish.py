@@ -1,4 +1,4 @@
-"""Driver for a BMC with Redfish: most servers, PiKVM, and Intel AMT through its console.
+"""Driver for a BMC with Redfish: most servers, and PiKVM.
 
 Every request uses Basic authentication. A BMC supports only a few sessions, so sessions left open by killed Jobs could
 lock out all users.

@@ -39,7 +39,6 @@ def power_spec(shutdown, startup=None):
             "timeoutSeconds",
             "for each step of the sequence",
         ),
-        ({"ipmi": {**IPMI, "cipher": 0}}, "ipmi.cipher", "only cipher suites 17 and 3"),
         (
             {"ipmi": {**IPMI, "address": "https://10.0.0.22"}},
             "ipmi.address",

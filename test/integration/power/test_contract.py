@@ -1,6 +1,7 @@
 """Behaviour that every power driver must have."""
 
 import pytest
+from devices.amt import Amt
 from devices.hostile import ECHOING_DEVICES, leaked
 from devices.http import HomeAssistant, Proxmox, Redfish, Shelly, ShellyGen1, Tasmota
 from devices.ipmi import IpmiBmc
@@ -21,7 +22,7 @@ pytestmark = pytest.mark.requirement("CHANGE-15")
 REAL_SERVERS = [IpmiBmc, MqttPlug, OpenSshMachine]
 """These need real servers from Debian packages, which `make test-partners` installs."""
 DEVICES = [
-    *(ShellyGen1, Shelly, Tasmota, HomeAssistant, Proxmox, Redfish, Pdu, SshMachine, TalosMachine),
+    *(ShellyGen1, Shelly, Tasmota, HomeAssistant, Proxmox, Redfish, Amt, Pdu, SshMachine, TalosMachine),
     *(pytest.param(kind, marks=pytest.mark.partners) for kind in REAL_SERVERS),
 ]
 

@@ -367,12 +367,6 @@ def test_ipmi_sends_chassis_commands_and_interprets_completion_codes(run, code, 
     assert list(dict.fromkeys(received)) == ["HMAC-SHA256", "HMAC-SHA1", *requests, "Close Session"]
 
 
-@pytest.mark.parametrize("cipher", [3, 17])
-def test_ipmi_ignores_the_deprecated_cipher_field(run, cipher):
-    with ipmi_bmc([]) as port:
-        assert_result(run("ipmi", {"address": "127.0.0.1", "port": port, "cipher": cipher}, "read"), ["off"])
-
-
 @pytest.mark.parametrize(
     ("status", "expected"),
     [(1, "BusyError: no free session"), (9, "CredentialsError: (Invalid role)"), (4, "ConnectError: (Invalid auth")],

@@ -38,11 +38,9 @@ def udp_port():
 
 
 @pytest.mark.slow  # pyghmi has no option for its timeouts.
-@pytest.mark.parametrize("cipher", [None, 3])
-def test_unresponsive_ipmi_bmc_times_out(runner, tmp_path, udp_port, cipher):
-    code = runner.switch(IpmiBmc(tmp_path), Action.ON, port=udp_port, cipher=cipher)
+def test_unresponsive_ipmi_bmc_times_out(runner, tmp_path, udp_port):
+    code = runner.switch(IpmiBmc(tmp_path), Action.ON, port=udp_port)
     assert code is ExitCode.CONNECTION, runner.messages
-    assert ("`cipher: 3` is ignored" in runner.messages[-1]) is (cipher == 3)
 
 
 @pytest.mark.parametrize("login", ["secrets", "user"], ids=["v2c", "v3"])

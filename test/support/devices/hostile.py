@@ -5,14 +5,16 @@ Each echo starts with `MARK`, so that a test finds quoted text whatever the enco
 
 import contextlib
 import json
+import re
 import socketserver
+from xml.sax.saxutils import escape
 
 import asyncssh
 import grpc
 from pyasn1.codec.ber import decoder, encoder
 from pysnmp.proto.api import v2c
 
-from devices import http
+from devices import amt, http
 from devices.base import Device
 from devices.scripted import ipmi_bmc, serving
 from devices.ssh import SshMachine
@@ -66,6 +68,13 @@ _JSON_FIELDS = {
 }
 
 
+def _send_echo(device, request, method):
+    device.challenge(request, method, "", {})
+    response = _HTTP_RESPONSES[device.place].format(text=device.text, quoted=json.dumps(device.text))
+    request.wfile.write(response.encode())
+    request.close_connection = True
+
+
 def _echoing_http(kind):
     class Echoing(kind):
         places = (*_HTTP_RESPONSES, *_JSON_FIELDS[kind])
@@ -76,29 +85,51 @@ def _echoing_http(kind):
             self.secrets = {key: CANARIES[key] for key in self.secrets}
 
         def challenge(self, request, method, path, query):
-            self._text = echo(request.path, *request.headers.values(), *self.secrets.values())
+            self.text = echo(request.path, *request.headers.values(), *self.secrets.values())
 
         def serve(self, request, method):
-            if self.place not in _HTTP_RESPONSES:
+            if self.place in _HTTP_RESPONSES:
+                _send_echo(self, request, method)
+            else:
                 super().serve(request, method)
-                return
-            self.challenge(request, method, "", {})
-            response = _HTTP_RESPONSES[self.place].format(text=self._text, quoted=json.dumps(self._text))
-            request.wfile.write(response.encode())
-            request.close_connection = True
 
         def answer(self, method, path, query, body):
             try:
                 status, payload = super().answer(method, path, query, body)
             except (KeyError, TypeError):  # The client followed an echoed link.
-                return 200, self._text
-            return status, _replace_values(payload, self.place, self._text)
+                return 200, self.text
+            return status, _replace_values(payload, self.place, self.text)
 
     Echoing.__name__ = f"Echoing{kind.__name__}"
     return Echoing
 
 
 EchoingTasmota = _echoing_http(http.Tasmota)
+
+
+class EchoingAmt(amt.Amt):
+    places = (*_HTTP_RESPONSES, "PowerState", "AvailableRequestedPowerStates", "ReturnValue", "fault")
+    place = "page"
+
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.secrets = {key: CANARIES[key] for key in self.secrets}
+
+    def challenge(self, request, method, path, query):
+        self.text = echo(*request.headers.values(), *self.secrets.values())
+
+    def serve(self, request, method):
+        if self.place in _HTTP_RESPONSES:
+            _send_echo(self, request, method)
+        else:
+            super().serve(request, method)
+
+    def answer(self, method, path, query, body):
+        text = escape(self.text.replace("\x1b", ""))  # XML cannot contain this character.
+        if self.place == "fault":
+            return 400, amt.fault(text, text)
+        status, reply = super().answer(method, path, query, body)
+        return status, re.sub(f"(?<=<g:{self.place}>)[^<]*", lambda _: text, reply)
 
 
 class EchoingSsh(SshMachine):
@@ -212,5 +243,13 @@ class EchoingBmc(_ScriptedDevice):
         return ipmi_bmc([], login=9, trailer=echo(*CANARIES.values()).encode())
 
 
-ECHOING_DEVICES = [*map(_echoing_http, _JSON_FIELDS), EchoingSsh, EchoingTalos, EchoingBroker, EchoingPdu, EchoingBmc]
+ECHOING_DEVICES = [
+    *map(_echoing_http, _JSON_FIELDS),
+    EchoingAmt,
+    EchoingSsh,
+    EchoingTalos,
+    EchoingBroker,
+    EchoingPdu,
+    EchoingBmc,
+]
 """Each class lists its `places`. Set `place` to one of them."""

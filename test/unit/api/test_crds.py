@@ -67,7 +67,9 @@ def test_committed_crds_are_up_to_date():
 
 def test_largest_crd_fits_in_last_applied_annotation():
     """`kubectl apply` stores the whole object in an annotation, and annotations are limited to 256 KiB in total."""
-    assert max(len(json.dumps(crd, separators=(",", ":"))) for crd in definitions()) < 200_000
+    for crd in definitions():
+        text = json.dumps(crd, separators=(",", ":"))
+        assert len(text) + 5 * sum(map(text.count, "&<>")) < 240_000  # Go escapes these three characters as \uXXXX.
 
 
 def test_generator_detects_and_repairs_manual_edits(tmp_path, monkeypatch):

@@ -1344,6 +1344,71 @@ spec:
                 power:
                   description: 'Built-in power drivers. Power-on and power-off each need either a driver or a custom pod.'
                   properties:
+                    amt:
+                      description: 'Power on and off through Intel AMT.'
+                      properties:
+                        address:
+                          description: 'URL of the device, for example `https://10.0.0.21`.'
+                          maxLength: 512
+                          minLength: 8
+                          type: string
+                          x-kubernetes-validations:
+                            - message: 'the address must not contain credentials or a query: put the username and password in the Secret'
+                              rule: '!self.contains(''@'') && !self.contains(''?'')'
+                            - message: 'this is not a valid URL: use https://HOST or http://HOST'
+                              messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST or http://HOST'''
+                              rule: 'self.matches(''^https?://[^/ ]+(/[^ ]*)?$'')'
+                        caSecretName:
+                          description: 'Secret with the device''s CA in `ca.crt`. HTTPS needs this, `certificateSha256` or `insecureSkipVerify`.'
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                            - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                              messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                              rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                        certificateSha256:
+                          description: 'SHA-256 fingerprint of the device''s certificate. Use it for a self-signed certificate.'
+                          maxLength: 1024
+                          type: string
+                          x-kubernetes-validations:
+                            - message: 'this is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'
+                              messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'''
+                              rule: 'self.matches(''^[0-9A-Fa-f]{64}$'')'
+                        hardAfterSeconds:
+                          description: 'Force power off if the machine is still on this long after a graceful shutdown request. Default: never.'
+                          format: int64
+                          maximum: 3600
+                          minimum: 10
+                          type: integer
+                        hardIfNoSoft:
+                          description: 'Force power off immediately if the device does not support graceful shutdown.'
+                          type: boolean
+                        insecureSkipVerify:
+                          description: 'Accept any certificate. An attacker on the network can then read the password.'
+                          type: boolean
+                          x-kubernetes-validations:
+                            - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
+                              rule: self
+                        legacyTls:
+                          description: 'For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange, small keys and unsafe renegotiation.'
+                          type: boolean
+                        secretName:
+                          description: 'Secret with `username` and `password`.'
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                            - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
+                              messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                              rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                      required:
+                        - address
+                        - secretName
+                      type: object
+                      x-kubernetes-validations:
+                        - message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; for http, set none of them'
+                          rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
                     ipmi:
                       description: 'Power on and off through a BMC with IPMI.'
                       properties:
@@ -1356,13 +1421,6 @@ spec:
                             - message: 'this is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'
                               messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
                               rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
-                        cipher:
-                          description: 'Deprecated and ignored. The driver offers cipher suite 17, and then suite 3 if the BMC rejects 17.'
-                          format: int64
-                          type: integer
-                          x-kubernetes-validations:
-                            - message: 'only cipher suites 17 and 3 protect the password: use one of them, or omit the field'
-                              rule: 'self in [3, 17]'
                         hardAfterSeconds:
                           description: 'Force power off if the machine is still on this long after a graceful shutdown request. Default: never.'
                           format: int64
@@ -1438,6 +1496,9 @@ spec:
                           x-kubernetes-validations:
                             - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
                               rule: self
+                        legacyTls:
+                          description: 'For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange, small keys and unsafe renegotiation.'
+                          type: boolean
                         node:
                           description: 'Name of the Proxmox node.'
                           maxLength: 253
@@ -1513,6 +1574,9 @@ spec:
                           x-kubernetes-validations:
                             - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
                               rule: self
+                        legacyTls:
+                          description: 'For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange, small keys and unsafe renegotiation.'
+                          type: boolean
                         secretName:
                           description: 'Secret with `username` and `password`.'
                           maxLength: 253
@@ -1537,6 +1601,59 @@ spec:
                     shutdown:
                       description: 'How to power the machine off. Set exactly one driver, or `sequence`. A plug or PDU alone needs `cutRunning`.'
                       properties:
+                        amt:
+                          description: 'Use Intel AMT.'
+                          properties:
+                            address:
+                              maxLength: 512
+                              minLength: 8
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'the address must not contain credentials or a query: put the username and password in the Secret'
+                                  rule: '!self.contains(''@'') && !self.contains(''?'')'
+                                - messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST or http://HOST'''
+                                  rule: 'self.matches(''^https?://[^/ ]+(/[^ ]*)?$'')'
+                            caSecretName:
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                                - messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                                  rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                            certificateSha256:
+                              maxLength: 1024
+                              type: string
+                              x-kubernetes-validations:
+                                - messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'''
+                                  rule: 'self.matches(''^[0-9A-Fa-f]{64}$'')'
+                            hardAfterSeconds:
+                              format: int64
+                              maximum: 3600
+                              minimum: 10
+                              type: integer
+                            hardIfNoSoft:
+                              type: boolean
+                            insecureSkipVerify:
+                              type: boolean
+                              x-kubernetes-validations:
+                                - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
+                                  rule: self
+                            legacyTls:
+                              type: boolean
+                            secretName:
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                                - messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                                  rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                          required:
+                            - address
+                            - secretName
+                          type: object
+                          x-kubernetes-validations:
+                            - message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; for http, set none of them'
+                              rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
                         before:
                           description: 'Custom container that runs before the driver, for example to stop a service.'
                           properties:
@@ -1695,6 +1812,8 @@ spec:
                               x-kubernetes-validations:
                                 - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
                                   rule: self
+                            legacyTls:
+                              type: boolean
                             meter:
                               properties:
                                 body:
@@ -1896,12 +2015,6 @@ spec:
                               x-kubernetes-validations:
                                 - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
-                            cipher:
-                              format: int64
-                              type: integer
-                              x-kubernetes-validations:
-                                - message: 'only cipher suites 17 and 3 protect the password: use one of them, or omit the field'
-                                  rule: 'self in [3, 17]'
                             hardAfterSeconds:
                               format: int64
                               maximum: 3600
@@ -2093,6 +2206,8 @@ spec:
                                 - tasmota
                                 - homeassistant
                               type: string
+                            legacyTls:
+                              type: boolean
                             powerEntity:
                               maxLength: 255
                               minLength: 1
@@ -2152,6 +2267,8 @@ spec:
                               x-kubernetes-validations:
                                 - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
                                   rule: self
+                            legacyTls:
+                              type: boolean
                             node:
                               maxLength: 253
                               minLength: 1
@@ -2214,6 +2331,8 @@ spec:
                               x-kubernetes-validations:
                                 - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
                                   rule: self
+                            legacyTls:
+                              type: boolean
                             secretName:
                               maxLength: 253
                               minLength: 1
@@ -2236,6 +2355,59 @@ spec:
                           description: 'Steps to run in order, for example `ssh` and then `plug`. A step is skipped if its result already holds.'
                           items:
                             properties:
+                              amt:
+                                description: 'Use Intel AMT.'
+                                properties:
+                                  address:
+                                    maxLength: 512
+                                    minLength: 8
+                                    type: string
+                                    x-kubernetes-validations:
+                                      - message: 'the address must not contain credentials or a query: put the username and password in the Secret'
+                                        rule: '!self.contains(''@'') && !self.contains(''?'')'
+                                      - messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST or http://HOST'''
+                                        rule: 'self.matches(''^https?://[^/ ]+(/[^ ]*)?$'')'
+                                  caSecretName:
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                    x-kubernetes-validations:
+                                      - messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                                        rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                                  certificateSha256:
+                                    maxLength: 1024
+                                    type: string
+                                    x-kubernetes-validations:
+                                      - messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'''
+                                        rule: 'self.matches(''^[0-9A-Fa-f]{64}$'')'
+                                  hardAfterSeconds:
+                                    format: int64
+                                    maximum: 3600
+                                    minimum: 10
+                                    type: integer
+                                  hardIfNoSoft:
+                                    type: boolean
+                                  insecureSkipVerify:
+                                    type: boolean
+                                    x-kubernetes-validations:
+                                      - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
+                                        rule: self
+                                  legacyTls:
+                                    type: boolean
+                                  secretName:
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                    x-kubernetes-validations:
+                                      - messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                                        rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                                required:
+                                  - address
+                                  - secretName
+                                type: object
+                                x-kubernetes-validations:
+                                  - message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; for http, set none of them'
+                                    rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
                               http:
                                 description: 'Send a request to any HTTP API.'
                                 properties:
@@ -2279,6 +2451,8 @@ spec:
                                     x-kubernetes-validations:
                                       - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
                                         rule: self
+                                  legacyTls:
+                                    type: boolean
                                   meter:
                                     properties:
                                       body:
@@ -2480,12 +2654,6 @@ spec:
                                     x-kubernetes-validations:
                                       - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
                                         rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
-                                  cipher:
-                                    format: int64
-                                    type: integer
-                                    x-kubernetes-validations:
-                                      - message: 'only cipher suites 17 and 3 protect the password: use one of them, or omit the field'
-                                        rule: 'self in [3, 17]'
                                   hardAfterSeconds:
                                     format: int64
                                     maximum: 3600
@@ -2662,6 +2830,8 @@ spec:
                                       - tasmota
                                       - homeassistant
                                     type: string
+                                  legacyTls:
+                                    type: boolean
                                   powerEntity:
                                     maxLength: 255
                                     minLength: 1
@@ -2721,6 +2891,8 @@ spec:
                                     x-kubernetes-validations:
                                       - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
                                         rule: self
+                                  legacyTls:
+                                    type: boolean
                                   node:
                                     maxLength: 253
                                     minLength: 1
@@ -2783,6 +2955,8 @@ spec:
                                     x-kubernetes-validations:
                                       - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
                                         rule: self
+                                  legacyTls:
+                                    type: boolean
                                   secretName:
                                     maxLength: 253
                                     minLength: 1
@@ -3031,8 +3205,8 @@ spec:
                                 type: integer
                             type: object
                             x-kubernetes-validations:
-                              - message: 'set exactly one of ssh, ipmi, redfish, plug, mqtt, proxmox, talos, snmp, http'
-                                rule: '[has(self.ssh), has(self.ipmi), has(self.redfish), has(self.plug), has(self.mqtt), has(self.proxmox), has(self.talos), has(self.snmp), has(self.http)].filter(one, one).size() == 1'
+                              - message: 'set exactly one of ssh, ipmi, redfish, amt, plug, mqtt, proxmox, talos, snmp, http'
+                                rule: '[has(self.ssh), has(self.ipmi), has(self.redfish), has(self.amt), has(self.plug), has(self.mqtt), has(self.proxmox), has(self.talos), has(self.snmp), has(self.http)].filter(one, one).size() == 1'
                               - fieldPath: '.http'
                                 message: 'http has no request for this operation: set powerOff'
                                 rule: '!has(self.http) || has(self.http.powerOff)'
@@ -3351,14 +3525,14 @@ spec:
                           x-kubernetes-list-type: atomic
                       type: object
                       x-kubernetes-validations:
-                        - message: 'set exactly one of ssh, ipmi, redfish, plug, mqtt, proxmox, talos, snmp, http, sequence'
-                          rule: '[has(self.ssh), has(self.ipmi), has(self.redfish), has(self.plug), has(self.mqtt), has(self.proxmox), has(self.talos), has(self.snmp), has(self.http), has(self.sequence)].filter(one, one).size() == 1'
+                        - message: 'set exactly one of ssh, ipmi, redfish, amt, plug, mqtt, proxmox, talos, snmp, http, sequence'
+                          rule: '[has(self.ssh), has(self.ipmi), has(self.redfish), has(self.amt), has(self.plug), has(self.mqtt), has(self.proxmox), has(self.talos), has(self.snmp), has(self.http), has(self.sequence)].filter(one, one).size() == 1'
                         - fieldPath: '.timeoutSeconds'
                           message: 'the Job would time out before it forces power off: set timeoutSeconds to at least hardAfterSeconds + 60'
-                          rule: '!((has(self.ipmi) && has(self.ipmi.hardAfterSeconds) && self.ipmi.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.redfish) && has(self.redfish.hardAfterSeconds) && self.redfish.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds) && self.proxmox.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)))'
+                          rule: '!((has(self.ipmi) && has(self.ipmi.hardAfterSeconds) && self.ipmi.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.redfish) && has(self.redfish.hardAfterSeconds) && self.redfish.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.amt) && has(self.amt.hardAfterSeconds) && self.amt.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds) && self.proxmox.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)))'
                         - fieldPath: '.timeoutSeconds'
                           message: 'the Job would time out before it forces power off: set timeoutSeconds to at least hardAfterSeconds + 60 for each step of the sequence'
-                          rule: '!has(self.sequence) || !self.sequence.exists(one, (has(one.ipmi) && has(one.ipmi.hardAfterSeconds) && one.ipmi.hardAfterSeconds + 60 * self.sequence.size() > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(one.redfish) && has(one.redfish.hardAfterSeconds) && one.redfish.hardAfterSeconds + 60 * self.sequence.size() > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds) && one.proxmox.hardAfterSeconds + 60 * self.sequence.size() > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)))'
+                          rule: '!has(self.sequence) || !self.sequence.exists(one, (has(one.ipmi) && has(one.ipmi.hardAfterSeconds) && one.ipmi.hardAfterSeconds + 60 * self.sequence.size() > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(one.redfish) && has(one.redfish.hardAfterSeconds) && one.redfish.hardAfterSeconds + 60 * self.sequence.size() > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(one.amt) && has(one.amt.hardAfterSeconds) && one.amt.hardAfterSeconds + 60 * self.sequence.size() > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds) && one.proxmox.hardAfterSeconds + 60 * self.sequence.size() > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)))'
                         - fieldPath: '.http'
                           message: 'http has no request for this operation: set powerOff'
                           rule: '!has(self.http) || has(self.http.powerOff)'
@@ -3501,6 +3675,59 @@ spec:
                           x-kubernetes-validations:
                             - message: 'command, args and env are longer than 262144 characters together: mount a ConfigMap instead'
                               rule: '(has(self.command) ? self.command.map(word, word.size()).sum() : 0) + (has(self.args) ? self.args.map(word, word.size()).sum() : 0) + (has(self.env) ? self.env.map(entry, has(entry.value) ? entry.value.size() : 0).sum() : 0) <= 262144'
+                        amt:
+                          description: 'Use Intel AMT.'
+                          properties:
+                            address:
+                              maxLength: 512
+                              minLength: 8
+                              type: string
+                              x-kubernetes-validations:
+                                - message: 'the address must not contain credentials or a query: put the username and password in the Secret'
+                                  rule: '!self.contains(''@'') && !self.contains(''?'')'
+                                - messageExpression: '''"'' + self + ''" is not a valid URL: use https://HOST or http://HOST'''
+                                  rule: 'self.matches(''^https?://[^/ ]+(/[^ ]*)?$'')'
+                            caSecretName:
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                                - messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                                  rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                            certificateSha256:
+                              maxLength: 1024
+                              type: string
+                              x-kubernetes-validations:
+                                - messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'''
+                                  rule: 'self.matches(''^[0-9A-Fa-f]{64}$'')'
+                            hardAfterSeconds:
+                              format: int64
+                              maximum: 3600
+                              minimum: 10
+                              type: integer
+                            hardIfNoSoft:
+                              type: boolean
+                            insecureSkipVerify:
+                              type: boolean
+                              x-kubernetes-validations:
+                                - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
+                                  rule: self
+                            legacyTls:
+                              type: boolean
+                            secretName:
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                              x-kubernetes-validations:
+                                - messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
+                                  rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                          required:
+                            - address
+                            - secretName
+                          type: object
+                          x-kubernetes-validations:
+                            - message: 'for https, set exactly one of caSecretName, certificateSha256 and insecureSkipVerify: true; for http, set none of them'
+                              rule: '[has(self.caSecretName), has(self.certificateSha256), has(self.insecureSkipVerify)].filter(one, one).size() == (self.address.startsWith(''https:'') ? 1 : 0)'
                         http:
                           description: 'Send a request to any HTTP API.'
                           properties:
@@ -3554,6 +3781,9 @@ spec:
                               x-kubernetes-validations:
                                 - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
                                   rule: self
+                            legacyTls:
+                              description: 'For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange, small keys and unsafe renegotiation.'
+                              type: boolean
                             meter:
                               description: 'Request that reads the power draw. It must change nothing.'
                               properties:
@@ -3788,12 +4018,6 @@ spec:
                               x-kubernetes-validations:
                                 - messageExpression: '''"'' + self + ''" is not a valid host: use a lower-case host name or an IP address, without scheme, port or user'''
                                   rule: 'self.matches(''^([a-z0-9]([-a-z0-9._]*[a-z0-9])?|[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)$'')'
-                            cipher:
-                              format: int64
-                              type: integer
-                              x-kubernetes-validations:
-                                - message: 'only cipher suites 17 and 3 protect the password: use one of them, or omit the field'
-                                  rule: 'self in [3, 17]'
                             hardAfterSeconds:
                               format: int64
                               maximum: 3600
@@ -4015,6 +4239,9 @@ spec:
                                 - tasmota
                                 - homeassistant
                               type: string
+                            legacyTls:
+                              description: 'For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange, small keys and unsafe renegotiation.'
+                              type: boolean
                             powerEntity:
                               description: 'Home Assistant power sensor, for example `sensor.rack_1_power`.'
                               maxLength: 255
@@ -4077,6 +4304,8 @@ spec:
                               x-kubernetes-validations:
                                 - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
                                   rule: self
+                            legacyTls:
+                              type: boolean
                             node:
                               maxLength: 253
                               minLength: 1
@@ -4139,6 +4368,8 @@ spec:
                               x-kubernetes-validations:
                                 - message: 'insecureSkipVerify can only be true: remove it, and set caSecretName or certificateSha256'
                                   rule: self
+                            legacyTls:
+                              type: boolean
                             secretName:
                               maxLength: 253
                               minLength: 1
@@ -4487,8 +4718,8 @@ spec:
                           type: object
                       type: object
                       x-kubernetes-validations:
-                        - message: 'set exactly one of wakeOnLan, ssh, ipmi, redfish, plug, mqtt, proxmox, snmp, http'
-                          rule: '[has(self.wakeOnLan), has(self.ssh), has(self.ipmi), has(self.redfish), has(self.plug), has(self.mqtt), has(self.proxmox), has(self.snmp), has(self.http)].filter(one, one).size() == 1'
+                        - message: 'set exactly one of wakeOnLan, ssh, ipmi, redfish, amt, plug, mqtt, proxmox, snmp, http'
+                          rule: '[has(self.wakeOnLan), has(self.ssh), has(self.ipmi), has(self.redfish), has(self.amt), has(self.plug), has(self.mqtt), has(self.proxmox), has(self.snmp), has(self.http)].filter(one, one).size() == 1'
                         - fieldPath: '.ssh'
                           message: 'ssh cannot reach a machine that is off: set host to another host that can power it on, and set otherHost: true'
                           rule: '!has(self.ssh) || (has(self.ssh.otherHost) && self.ssh.otherHost)'
@@ -4506,16 +4737,16 @@ spec:
                       type: integer
                   type: object
                   x-kubernetes-validations:
-                    - message: 'set at most one of ipmi, redfish, proxmox'
-                      rule: '[has(self.ipmi), has(self.redfish), has(self.proxmox)].filter(one, one).size() <= 1'
-                    - message: 'ipmi, redfish, proxmox handle both power-on and power-off: remove startup and shutdown, or move the driver into them'
-                      rule: '[has(self.ipmi), has(self.redfish), has(self.proxmox)].filter(one, one).size() == 0 || (!has(self.startup) && !has(self.shutdown))'
+                    - message: 'set at most one of ipmi, redfish, amt, proxmox'
+                      rule: '[has(self.ipmi), has(self.redfish), has(self.amt), has(self.proxmox)].filter(one, one).size() <= 1'
+                    - message: 'ipmi, redfish, amt, proxmox handle both power-on and power-off: remove startup and shutdown, or move the driver into them'
+                      rule: '[has(self.ipmi), has(self.redfish), has(self.amt), has(self.proxmox)].filter(one, one).size() == 0 || (!has(self.startup) && !has(self.shutdown))'
                     - fieldPath: '.timeoutSeconds'
                       message: 'the Job would time out before it forces power off: set timeoutSeconds to at least hardAfterSeconds + 60'
-                      rule: '!((has(self.ipmi) && has(self.ipmi.hardAfterSeconds) && self.ipmi.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.redfish) && has(self.redfish.hardAfterSeconds) && self.redfish.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds) && self.proxmox.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)))'
+                      rule: '!((has(self.ipmi) && has(self.ipmi.hardAfterSeconds) && self.ipmi.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.redfish) && has(self.redfish.hardAfterSeconds) && self.redfish.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.amt) && has(self.amt.hardAfterSeconds) && self.amt.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds) && self.proxmox.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)))'
                     - fieldPath: '.sleep'
                       message: 'a sleeping machine loses its memory if power is removed: remove sleep, or remove hardAfterSeconds, hardIfNoSoft and any plug or PDU'
-                      rule: '!has(self.sleep) || !((has(self.ipmi) && has(self.ipmi.hardAfterSeconds)) || (has(self.redfish) && has(self.redfish.hardAfterSeconds)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds)) || (has(self.ipmi) && has(self.ipmi.hardIfNoSoft) && self.ipmi.hardIfNoSoft) || (has(self.redfish) && has(self.redfish.hardIfNoSoft) && self.redfish.hardIfNoSoft) || (has(self.proxmox) && has(self.proxmox.hardIfNoSoft) && self.proxmox.hardIfNoSoft) || (has(self.shutdown) && (has(self.shutdown.plug) || has(self.shutdown.mqtt) || has(self.shutdown.snmp) || (has(self.shutdown.http) && (has(self.shutdown.http.offEffect) && self.shutdown.http.offEffect == ''cutPower'')) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardAfterSeconds)) || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardAfterSeconds)) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardAfterSeconds)) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardIfNoSoft) && self.shutdown.ipmi.hardIfNoSoft) || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardIfNoSoft) && self.shutdown.redfish.hardIfNoSoft) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardIfNoSoft) && self.shutdown.proxmox.hardIfNoSoft) || (has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, has(one.plug) || has(one.mqtt) || has(one.snmp) || (has(one.http) && (has(one.http.offEffect) && one.http.offEffect == ''cutPower'')) || (has(one.ipmi) && has(one.ipmi.hardAfterSeconds)) || (has(one.redfish) && has(one.redfish.hardAfterSeconds)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds)) || (has(one.ipmi) && has(one.ipmi.hardIfNoSoft) && one.ipmi.hardIfNoSoft) || (has(one.redfish) && has(one.redfish.hardIfNoSoft) && one.redfish.hardIfNoSoft) || (has(one.proxmox) && has(one.proxmox.hardIfNoSoft) && one.proxmox.hardIfNoSoft))))) || (has(self.startup) && (has(self.startup.plug) || has(self.startup.mqtt) || has(self.startup.snmp) || (has(self.startup.http) && (has(self.startup.http.offEffect) && self.startup.http.offEffect == ''cutPower'')))))'
+                      rule: '!has(self.sleep) || !((has(self.ipmi) && has(self.ipmi.hardAfterSeconds)) || (has(self.redfish) && has(self.redfish.hardAfterSeconds)) || (has(self.amt) && has(self.amt.hardAfterSeconds)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds)) || (has(self.ipmi) && has(self.ipmi.hardIfNoSoft) && self.ipmi.hardIfNoSoft) || (has(self.redfish) && has(self.redfish.hardIfNoSoft) && self.redfish.hardIfNoSoft) || (has(self.amt) && has(self.amt.hardIfNoSoft) && self.amt.hardIfNoSoft) || (has(self.proxmox) && has(self.proxmox.hardIfNoSoft) && self.proxmox.hardIfNoSoft) || (has(self.shutdown) && (has(self.shutdown.plug) || has(self.shutdown.mqtt) || has(self.shutdown.snmp) || (has(self.shutdown.http) && (has(self.shutdown.http.offEffect) && self.shutdown.http.offEffect == ''cutPower'')) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardAfterSeconds)) || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardAfterSeconds)) || (has(self.shutdown.amt) && has(self.shutdown.amt.hardAfterSeconds)) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardAfterSeconds)) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardIfNoSoft) && self.shutdown.ipmi.hardIfNoSoft) || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardIfNoSoft) && self.shutdown.redfish.hardIfNoSoft) || (has(self.shutdown.amt) && has(self.shutdown.amt.hardIfNoSoft) && self.shutdown.amt.hardIfNoSoft) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardIfNoSoft) && self.shutdown.proxmox.hardIfNoSoft) || (has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, has(one.plug) || has(one.mqtt) || has(one.snmp) || (has(one.http) && (has(one.http.offEffect) && one.http.offEffect == ''cutPower'')) || (has(one.ipmi) && has(one.ipmi.hardAfterSeconds)) || (has(one.redfish) && has(one.redfish.hardAfterSeconds)) || (has(one.amt) && has(one.amt.hardAfterSeconds)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds)) || (has(one.ipmi) && has(one.ipmi.hardIfNoSoft) && one.ipmi.hardIfNoSoft) || (has(one.redfish) && has(one.redfish.hardIfNoSoft) && one.redfish.hardIfNoSoft) || (has(one.amt) && has(one.amt.hardIfNoSoft) && one.amt.hardIfNoSoft) || (has(one.proxmox) && has(one.proxmox.hardIfNoSoft) && one.proxmox.hardIfNoSoft))))) || (has(self.startup) && (has(self.startup.plug) || has(self.startup.mqtt) || has(self.startup.snmp) || (has(self.startup.http) && (has(self.startup.http.offEffect) && self.startup.http.offEffect == ''cutPower'')))))'
                 pricing:
                   description: 'Cost of the machine.'
                   properties:
@@ -5425,10 +5656,10 @@ spec:
               x-kubernetes-validations:
                 - fieldPath: '.startupPodSpec'
                   message: 'exactly one way to power on the machine is required: set either a driver in spec.power or spec.startupPodSpec'
-                  rule: 'has(self.startupPodSpec) != (has(self.power) && (has(self.power.startup) || has(self.power.ipmi) || has(self.power.redfish) || has(self.power.proxmox)))'
+                  rule: 'has(self.startupPodSpec) != (has(self.power) && (has(self.power.startup) || has(self.power.ipmi) || has(self.power.redfish) || has(self.power.amt) || has(self.power.proxmox)))'
                 - fieldPath: '.shutdownPodSpec'
                   message: 'exactly one way to power off the machine is required: set either a driver in spec.power or spec.shutdownPodSpec'
-                  rule: 'has(self.shutdownPodSpec) != (has(self.power) && (has(self.power.shutdown) || has(self.power.ipmi) || has(self.power.redfish) || has(self.power.proxmox)))'
+                  rule: 'has(self.shutdownPodSpec) != (has(self.power) && (has(self.power.shutdown) || has(self.power.ipmi) || has(self.power.redfish) || has(self.power.amt) || has(self.power.proxmox)))'
             status:
               default:
                 observedGeneration: -1
