@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import base64
 import codecs
+import hashlib
 import html
 import json
 import re
@@ -35,19 +36,25 @@ _UPPER, _LOWER = "A-ZÀ-ÖØ-Þ", "a-zß-öø-ÿ"
 _CAMEL_CASE_WORD: Final = re.compile(rf"[{_UPPER}]{{1,16}}(?![{_LOWER}])|[{_UPPER}]?[{_LOWER}]{{1,20}}")
 _MIN_MEAN_WORD_LENGTH: Final = 3.5
 """Random letters change their case more often than a CamelCase name does."""
-_PART: Final = rf"(?>[{_UPPER}{_LOWER}]++[0-9]{{0,6}}|[0-9]{{1,8}}(?:[a-zA-Z]{{1,2}}[0-9]{{0,2}})?)"
+_SHORT_WORDS: Final = frozenset({"At", "By", "Id", "In", "Is", "No", "Of", "On", "Or", "To", "Up"})
+_PART: Final = (
+    rf"(?>k[038]s|0x[0-9a-fA-F]{{2}}|[{_UPPER}{_LOWER}]++[0-9]{{0,6}}|[0-9]{{1,8}}(?:[a-zA-Z]{{1,2}}[0-9]{{0,2}})?)"
+)
 """For example `PowerState`, `SWC0700`, `30s` or `2p1`."""
 _ORDINARY: Final = re.compile(
-    rf"""[-/]|[("']{{0,2}}(?:[-@#/.]|--)?(?:
+    rf"""[-/=]|[("']{{0,2}}(?:[-@#/.]|--)?(?:
         [0-9]{{4}}-[0-9]{{2}}-[0-9]{{2}}T[0-9:]{{8}}(?:\.[0-9]{{1,9}})?(?:Z|[-+][0-9:]{{5}})?
         | [0-9]{{1,8}}\.[0-9]{{1,17}}
         | {_PART}(?:[-_.,:/@'(]{_PART})*
-    )[)"'.,:;!?%]{{0,3}}""",
+    )[)"'.,:;!?%#]{{0,3}}""",
     re.VERBOSE,
 )
 _MAX_WORD_LENGTH: Final = 100
-_SECRET_LABEL: Final = re.compile(r"(?i)(pass(word|wd|phrase)?|pwd|psk|secret|token|cookie|key)['\"]?:$|^bearer$")
-"""A word that announces a secret as the next word."""
+_SECRET_LABEL: Final = re.compile(r"(?i)(pass(word|wd|phrase)?|pwd|psk|secret|token|cookie|key)['\"]? ?[:=]$|bearer$")
+"""Text that announces a secret as the next word."""
+_MAX_LABEL_LENGTH: Final = 16
+_PLAIN_PUNCTUATION: Final = str.maketrans("\u2018\u2019`\u201c\u201d\u2013\u2014", "'''\"\"--")
+"""Replaces typographic quotes and dashes."""
 
 _NAME_KEYS: Final = frozenset({"username", "tokenId", "ca.crt", "tls.crt"})
 """Keys of a Secret whose values grant no access. They are often ordinary words, such as `admin`."""
@@ -145,7 +152,9 @@ def _encodings(text: str, data: bytes) -> Iterator[str]:
     if len(text) <= _MAX_PASSWORD_LENGTH:
         yield from (quote(text), html.escape(text), json.dumps(text), text[::-1], codecs.encode(text, "rot13"))
         yield from (data.decode("latin-1"), text.encode("ascii", "ignore").decode())
-    yield from (data.hex(), "".join(map(str, data)), base64.b32encode(data).decode(), base64.b64encode(data).decode())
+        yield from (hashlib.new(name, data, usedforsecurity=False).hexdigest() for name in ("md5", "sha1", "sha256"))
+    yield from ("".join(format(byte, notation) for byte in data) for notation in ("02x", "#04x", "d", "03o"))
+    yield from (base64.b32encode(data).decode(), base64.b64encode(data).decode())
     for offset in range(3):
         # The value may be part of a longer one, as in Basic authentication. Keep what depends on the value alone.
         yield base64.b64encode(bytes(offset) + data).decode()[(0, 2, 3)[offset] : (offset + len(data)) * 4 // 3]
@@ -157,7 +166,7 @@ def _fold(text: str) -> str:
 
 
 def _split(text: str, source: int) -> Iterator[_Word]:
-    runs = text[:_MAX_TEXT_LENGTH].split()
+    runs = text[:_MAX_TEXT_LENGTH].translate(_PLAIN_PUNCTUATION).split()
     if len(text) > _MAX_TEXT_LENGTH:
         del runs[-1:]  # The rest of a truncated secret could look like a word.
     previous = ""
@@ -167,7 +176,7 @@ def _split(text: str, source: int) -> Iterator[_Word]:
         for number, segment in enumerate(segments):
             is_visible = not segment or (_is_ordinary(segment) and not _SECRET_LABEL.search(previous))
             yield _Word(segment, "/" if number else " ", source, is_visible)
-        previous = run[-_MAX_WORD_LENGTH:]
+        previous = f"{previous} {run}"[-_MAX_LABEL_LENGTH:]
 
 
 def _is_ordinary(word: str) -> bool:
@@ -176,7 +185,9 @@ def _is_ordinary(word: str) -> bool:
     for letters in re.findall(rf"[{_UPPER}{_LOWER}]+", word):
         parts = _CAMEL_CASE_WORD.findall(letters)
         is_too_long = "".join(parts) != letters or re.search(rf"[{_LOWER}]{{21}}", letters)
-        if is_too_long or len(parts) > max(2, len(letters) / _MIN_MEAN_WORD_LENGTH):
+        if is_too_long or sum(part not in _SHORT_WORDS for part in parts) > max(
+            2, len(letters) / _MIN_MEAN_WORD_LENGTH
+        ):
             return False
     return True
 

@@ -26,10 +26,12 @@ MAX_TRANSCRIPT_LENGTH: Final = 48_000
 """Characters. A GitHub issue holds 65,536."""
 _MAX_ENTRIES: Final = 2000
 """Limits the work for a device that floods the Job with identical messages."""
-_MAX_VALUES: Final = 500
-"""The names and values of one entry. The deepest levels of a larger reply are left out."""
+_MAX_PIECES: Final = 3000
+_MAX_REPLY_LENGTH: Final = 7000
+"""The deepest levels of a longer reply are left out."""
 _MAX_DEPTH: Final = 8
 _MAX_LIST_ITEMS: Final = 16
+_MAX_LIST_OBJECTS: Final = 4
 _MAX_FIELDS: Final = 120
 _MAX_VALUE_LENGTH: Final = 300
 _MAX_ENTRY_LENGTH: Final = 10_000
@@ -155,8 +157,9 @@ class Transcript:
     def _render(self, summary: tuple[object, ...], data: object, *, is_from_device: bool) -> str:
         pieces: list[_Piece] = []
         for depth in range(_MAX_DEPTH, 0, -1) if data is not None else ():
-            pieces = list(islice(_pieces(data, depth, shows_text=not is_from_device), 4 * _MAX_VALUES))
-            if sum(kind != _SYNTAX for kind, _ in pieces) <= _MAX_VALUES:
+            pieces = list(islice(_pieces(data, depth, shows_text=not is_from_device), _MAX_PIECES))
+            length = sum(min(len(text), _MAX_VALUE_LENGTH) for _, text in pieces)
+            if len(pieces) < _MAX_PIECES and length <= _MAX_REPLY_LENGTH:
                 break
         pieces[:0] = [piece for part in summary if part != "" for piece in ((_VALUE, str(part)), (_SYNTAX, " "))]
         # Names are cleaned apart from values, so that a secret that is split across values is still found.
@@ -177,7 +180,8 @@ def _pieces(value: object, depth: int, *, shows_text: bool, field: str = "") -> 
     """Yield a value in a notation like JSON. `field` is the name of the field that holds it."""
     if isinstance(value, dict | list | tuple):
         is_object = isinstance(value, dict)
-        limit = (_MAX_FIELDS if is_object else _MAX_LIST_ITEMS) if depth else 0
+        list_limit = _MAX_LIST_OBJECTS if isinstance(next(iter(value), None), dict) else _MAX_LIST_ITEMS
+        limit = (_MAX_FIELDS if is_object else list_limit) if depth else 0
         items = value.items() if isinstance(value, dict) else ((field, item) for item in value)
         yield _SYNTAX, "{" if is_object else "["
         for number, (name, item) in enumerate(islice(items, limit)):

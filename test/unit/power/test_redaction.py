@@ -44,6 +44,7 @@ REPLIES = {
     "can't lock file '/var/lock/qemu-server/lock-101.conf' - got timeout": {
         "message": "can't lock file '/var/lock/qemu-server/lock-101.conf' - got timeout"
     },
+    "VM k8s-1 isn't 'PowerIsOn' (0xd5)": "VM k8s-1 isn\u2019t `PowerIsOn' (0xd5)",
     "Entity switch.rack_1 not found": {"message": "Entity switch.rack_1 not found."},
     "sudo: Ein Passwort ist nötig": "sudo: Ein Passwort ist nötig",
     "The sender was not authorized": '<a:Envelope xmlns:a="s"><a:Body><a:Fault><a:Reason>'
@@ -69,6 +70,8 @@ ENCODINGS = [
     lambda text: text[::-1],
     lambda text: text.encode().hex(),
     lambda text: text.encode().hex(" "),
+    lambda text: " ".join(map(hex, text.encode())),
+    lambda text: hashlib.sha256(text.encode()).digest().hex(":")[:47],
     lambda text: str(list(text.encode())),
     lambda text: text.encode().decode("latin-1"),
     lambda text: text.encode("utf-16-le").decode("latin-1"),
