@@ -62,6 +62,8 @@ nav:
           - guides/power/plug.md
           - guides/power/mqtt.md
           - guides/power/snmp.md
+          - guides/power/http.md
+          - guides/power/http-recipes.md
           - guides/power/test.md
           - guides/power/sleep.md
           - guides/power/power-failure.md

@@ -321,6 +321,8 @@ class Driver(ABC):
     """The model of the driver's settings, from `homelab_api.drivers`."""
     no_response_means_off: ClassVar[bool] = False
     """True if the driver contacts the machine itself. No response after an accepted shutdown then means off."""
+    unknown_state_reason = "the device does not know the power state"
+    """Tells the user why `read` last returned UNKNOWN."""
 
     def __init__(self, settings: Any, context: DriverContext) -> None:  # Each driver declares its own settings model.
         self.context = context

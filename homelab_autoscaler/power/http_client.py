@@ -263,6 +263,7 @@ class DeviceClient:
         self._address = device.address.rstrip("/")
         self._context = context
         self._login = login
+        self._digest: Any = None
         self._weak_digest = weak_digest
         user_agent = f"homelab-autoscaler ({context.job_name or 'power'})"
         self._headers = {"Accept": "application/json", "User-Agent": user_agent, **headers}
@@ -312,8 +313,10 @@ class DeviceClient:
         path = request.url
         request.headers = {**self._headers, **request.headers}
         if self._login:
-            request.auth = (_AnyDigestAuth if self._weak_digest else _StrongDigestAuth)(*self._login)
+            request.auth = self._digest or (_AnyDigestAuth if self._weak_digest else _StrongDigestAuth)(*self._login)
         response = self._send(request, path, command=command)
+        # A Shelly has room for only 32 nonces, so reuse one while it works. It answers an evicted nonce with 429.
+        self._digest = request.auth if response.ok else None
         if response.status_code == HTTPStatus.UNAUTHORIZED and self._login:
             challenge = response.headers.get("WWW-Authenticate", "")
             if not self._weak_digest and not is_strong_digest(challenge):

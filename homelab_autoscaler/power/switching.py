@@ -350,7 +350,7 @@ class PowerSwitcher:
         if state in {None, DeviceState.NO_RESPONSE}:
             return "the device is not responding"
         if state is DeviceState.UNKNOWN:
-            return "the device does not know the power state"
+            return self._driver.unknown_state_reason
         if state in _STEADY_STATES and not self._is_settled():
             return "the power state has not settled"
         return f"the machine is still {state}"

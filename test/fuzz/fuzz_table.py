@@ -15,6 +15,7 @@ from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_autoscaler.notifications.receiver import DeliveryError
 from homelab_autoscaler.power.driver import PowerError
 from homelab_autoscaler.power.drivers.amt import AmtDriver
+from homelab_autoscaler.power.drivers.http import HttpDriver
 from homelab_autoscaler.power.drivers.plug import PlugDriver
 from homelab_autoscaler.power.drivers.proxmox import ProxmoxDriver
 from homelab_autoscaler.power.drivers.redfish import RedfishDriver
@@ -87,7 +88,15 @@ REDIRECT = "HTTP/1.1 307 Moved\r\nLocation: /a\r\nTransfer-Encoding: chunked\r\n
 HTTP_WORDS = ("|", DIGEST, REDIRECT, "HTTP/1.1 500 E\r\n\r\n", "Content-Encoding: gzip\r\n", "Content-Length: 9\r\n")
 SHELLY = {"gen": 2, "output": True, "apower": 1.5, "aenergy": {"total": 2}}
 SHELLY_GEN1 = {"relays": [{"ison": True}], "meters": [{"power": 1, "total": 2}]}
-TASMOTA = {"StatusSTS": {"POWER": "ON"}, "StatusSNS": {"ENERGY": {"Power": [1], "Total": 2}}, "Command": "a"}
+TASMOTA = {"Status": {"Power": "01", "PowerLock": 0}, "PulseTime1": {"Set": 0}}
+TASMOTA |= {"StatusSTS": {"POWER": "ON"}, "StatusSNS": {"ENERGY": {"Power": [1], "Total": 2}}, "Command": "a"}
+HTTP_REPLY = {"ports": [{"state": "on", "power": "1.5 W"}], "ok": True}
+HTTP_SETTINGS = {
+    "auth": "digest",
+    "powerOn": {"path": "/on", "expect": '"ok": true'},
+    "status": {"path": "/", "field": "ports.0.state", "onValues": ["on"], "offValues": ["off"]},
+    "meter": {"path": "/", "field": "ports.0.power", "pattern": "^(.*) W$", "unit": "kW"},
+}
 HOME_ASSISTANT = {"state": "1.5", "attributes": {"unit_of_measurement": "kWh"}}
 SENSORS = {"entity": "switch.a", "powerEntity": "sensor.a", "energyEntity": "sensor.b"}
 RESET = {"target": "/reset", "ResetType@Redfish.AllowableValues": ["On"], "@Redfish.ActionInfo": "/info"}
@@ -201,6 +210,7 @@ TARGETS = (
     http_target("shelly_gen1", PlugDriver, as_json(SHELLY_GEN1), kind="shelly-gen1"),
     http_target("tasmota", PlugDriver, as_json(TASMOTA), kind="tasmota"),
     http_target("home_assistant", PlugDriver, as_json(HOME_ASSISTANT), kind="homeassistant", **SENSORS),
+    http_target("http", HttpDriver, [*as_json(HTTP_REPLY), f"{DIGEST}|{json.dumps(HTTP_REPLY)}"], **HTTP_SETTINGS),
     http_target("redfish", RedfishDriver, [*as_json(REDFISH), f"{REDIRECT}|{json.dumps(REDFISH)}"]),
     http_target("amt", AmtDriver, [f"{AMT_LOGIN}|{AMT}", f'<?xml version="1.0" encoding="utf-8"?>{AMT}']),
     http_target("proxmox", ProxmoxDriver, [PROXMOX], node="pve", vmid=100),

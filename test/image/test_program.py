@@ -7,6 +7,7 @@ import tomllib
 import pytest
 from devices.amt import Amt
 from devices.http import Proxmox, Redfish, Shelly
+from devices.http_apis import EspHomePlug
 from devices.ipmi import IpmiBmc
 from devices.mqtt import MqttPlug
 from devices.snmp import Pdu
@@ -30,7 +31,8 @@ from kube_sandbox.net import free_port
 pytestmark = [pytest.mark.image, pytest.mark.timeout(590)]
 
 DEVICES = {
-    kind.driver: kind for kind in (Amt, IpmiBmc, MqttPlug, Pdu, Proxmox, Redfish, Shelly, SshMachine, TalosMachine)
+    kind.driver: kind
+    for kind in (Amt, EspHomePlug, IpmiBmc, MqttPlug, Pdu, Proxmox, Redfish, Shelly, SshMachine, TalosMachine)
 }
 
 # The following scripts run in the Python interpreter of the installed program.

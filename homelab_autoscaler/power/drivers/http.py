@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import re
-from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 from urllib.parse import quote
 from xml.sax.saxutils import escape
@@ -26,7 +25,7 @@ from homelab_autoscaler.power.driver import (
 )
 from homelab_autoscaler.power.http_client import DeviceClient, basic_auth_header, parse_response
 from homelab_autoscaler.power.meter import PowerDraw, parse_number
-from homelab_autoscaler.power.replies import decode_json, json_text
+from homelab_autoscaler.power.replies import decode_body, decode_json, explanations, json_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -35,9 +34,9 @@ if TYPE_CHECKING:
 
 _PLACEHOLDER: Final = re.compile(r"\$\(secret\.([-.\w]+)\)")
 """Helm would replace `{{ KEY }}` in a manifest, and Flux would replace `${KEY}`."""
+_MISSPELLED_PLACEHOLDER: Final = re.compile(r"(\$[({]|\{\{) *secret\b[-.:\w ]*[)}]*")
 _HEADER_NAME: Final = re.compile(r"[-!#$%&'*+.^_`|~0-9A-Za-z]+")
 _WATTS_PER_UNIT: Final = {"W": 1, "mW": 0.001, "kW": 1000}
-_escape_for_url: Final = partial(quote, safe="")
 
 
 class _Request(NamedTuple):
@@ -69,11 +68,11 @@ class HttpDriver(Driver):
         headers = {"Accept": "*/*"}
         login = None
         if settings.auth is HttpAuth.BEARER:
-            headers["Authorization"] = f"Bearer {self._secret('token')}"
+            headers["Authorization"] = f"Bearer {self._header_secret('token')}"
         elif settings.auth is HttpAuth.BASIC:
             headers |= basic_auth_header(self._secret("username"), self._secret("password"))
         elif settings.auth is HttpAuth.DIGEST:
-            login = self._secret("username"), self._secret("password")
+            login = self._header_secret("username"), self._secret("password")
         self._http = DeviceClient(settings, context, headers, login, weak_digest=True)
 
     def read(self) -> DeviceState:
@@ -81,10 +80,15 @@ class HttpDriver(Driver):
         status = self._settings.status
         if status is None:
             return DeviceState.NOT_REPORTED
-        value = self._query("status", status).casefold()
+        value = self._query("status", status)
         for state, values in ((DeviceState.ON, status.on_values), (DeviceState.OFF, status.off_values)):
-            if value in map(str.casefold, values):
+            if value.casefold() in map(str.casefold, values):
                 return state
+        self.unknown_state_reason = (
+            f"the value of status{self.context.quote(value)} is in neither onValues nor offValues"
+            if value
+            else "the response has no value for status.field or status.pattern"
+        )
         return DeviceState.UNKNOWN
 
     def power_on(self) -> None:
@@ -94,6 +98,11 @@ class HttpDriver(Driver):
     def power_off(self) -> None:
         """Send the `powerOff` request."""
         self._command("powerOff", self._settings.power_off)
+
+    def is_toggle(self, command: Callable[[], None]) -> bool:
+        """Return the slot's `toggle` setting, which applies to both commands."""
+        del command
+        return self._settings.toggle
 
     def watts(self) -> PowerDraw | None:
         """Return the value in the response to the `meter` request."""
@@ -119,7 +128,8 @@ class HttpDriver(Driver):
             raise SettingError(f"{name} is not set. Add the request")
         body = self._send(name, command=True)
         if spec.expect and not re.search(spec.expect, body.decode("utf-8", "replace")):
-            raise CommandFailedError(f"the response to {name} does not match {name}.expect. See the device's log")
+            explanation = self.context.quote(*explanations(decode_body(body)))
+            raise CommandFailedError(f"the response{explanation} does not match {name}.expect. See the device's log")
 
     def _query(self, name: str, spec: HttpQuery) -> str:
         """Return the value that `field` and `pattern` select in the response, or "" if there is none."""
@@ -134,9 +144,7 @@ class HttpDriver(Driver):
         """Send a request, and return the body of a successful response."""
         method, path, headers, body = self._requests[name]
         response = self._http.exchange(requests.Request(method, path, headers, data=body.encode()), command=command)
-        parse_response(
-            self._settings.address, response.status_code, response.reason or "", response.content, command=command
-        )
+        parse_response(f"{name} at {self._settings.address}", response, self.context, command=command)
         return response.content
 
     def _build(self, name: str, spec: HttpRequest) -> _Request:
@@ -150,22 +158,24 @@ class HttpDriver(Driver):
                 raise SettingError(f"{name}.{field} is not a regular expression ({error}). Correct it") from error
         headers = CaseInsensitiveDict({"Content-Type": "application/json"} if spec.body else {})
         for header, template in spec.headers.items():
-            value = headers[header] = self._fill(template, str).strip()
+            value = headers[header] = _fill(template, self._header_secret).strip()
             if not (_HEADER_NAME.fullmatch(header) and value.isascii() and value.isprintable()):
-                raise SettingError(
-                    f'header "{header}" of {name} has a line break or another character that is not allowed. Check '
-                    f'"{template}" and the Secret'
-                )
-        body = self._fill(spec.body, partial(_escape_for_body, headers.get("Content-Type", "").lower()))
-        return _Request(spec.method, self._fill(spec.path, _escape_for_url), headers, body)
-
-    def _fill(self, template: str, escape_value: Callable[[str], str]) -> str:
-        return _PLACEHOLDER.sub(lambda match: escape_value(self._secret(match[1])), template)
+                raise SettingError(f'header "{header}" of {name} has a character that HTTP does not allow. Remove it')
+        content_type = headers.get("Content-Type", "").lower()
+        path = _fill(spec.path, lambda key: quote(self._secret(key), safe=""))
+        body = _fill(spec.body, lambda key: _escape_for_body(self._secret(key), content_type))
+        return _Request(spec.method, path, headers, body)
 
     def _secret(self, key: str) -> str:
+        return self.context.secret(self._secret_name(key), key)
+
+    def _header_secret(self, key: str) -> str:
+        return self.context.header_secret(self._secret_name(key), key)
+
+    def _secret_name(self, key: str) -> str:
         if self._settings.secret_name is None:
             raise SettingError(f'the settings need the key "{key}" of a Secret. Set secretName')
-        return self.context.secret(self._settings.secret_name, key)
+        return self._settings.secret_name
 
     def _reject_ambiguous_settings(self) -> None:
         """Raise `SettingError` for settings with which the machine could lose power by mistake."""
@@ -180,11 +190,17 @@ class HttpDriver(Driver):
             raise SettingError("status.onValues and status.offValues have a value in common. Remove it from one list")
 
 
-def _escape_for_body(content_type: str, value: str) -> str:
+def _fill(template: str, value_of: Callable[[str], str]) -> str:
+    if misspelled := _MISSPELLED_PLACEHOLDER.search(_PLACEHOLDER.sub("", template)):
+        raise SettingError(f'"{misspelled[0]}" is not a placeholder. Write $(secret.KEY)')
+    return _PLACEHOLDER.sub(lambda match: value_of(match[1]), template)
+
+
+def _escape_for_body(value: str, content_type: str) -> str:
     if "json" in content_type:
         return json.dumps(value)[1:-1]
     if "x-www-form-urlencoded" in content_type:
-        return _escape_for_url(value)
+        return quote(value, safe="")
     if "xml" in content_type:
         return escape(value, {'"': "&quot;", "'": "&apos;"})
     return value

@@ -6,6 +6,7 @@ and Gen2+ API references, Tasmota's command reference and Home Assistant's REST 
 
 from __future__ import annotations
 
+import re
 from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from urllib.parse import quote, urlencode
@@ -13,6 +14,7 @@ from urllib.parse import quote, urlencode
 from homelab_api.drivers import Plug, PlugKind
 from homelab_autoscaler.power.driver import (
     BusyError,
+    CommandFailedError,
     CommandRejectedError,
     ConnectError,
     CredentialsError,
@@ -21,6 +23,7 @@ from homelab_autoscaler.power.driver import (
     DriverContext,
     NoMeterError,
     SettingError,
+    UnconfirmedError,
 )
 from homelab_autoscaler.power.http_client import DeviceClient, WeakLoginError, basic_auth_header
 from homelab_autoscaler.power.meter import PowerDraw, parse_number
@@ -33,13 +36,28 @@ _DEFAULT_USER: Final = "admin"
 """The standard user name of Shelly and Tasmota devices."""
 _WATT_HOURS_PER_UNIT: Final = {"Wh": 1, "kWh": 1000, "MWh": 1_000_000}
 _STATES: Final = {"on": DeviceState.ON, "true": DeviceState.ON, "off": DeviceState.OFF, "false": DeviceState.OFF}
+_SHELLY_FAULTS: Final = ("overpower", "overcurrent", "overvoltage", "undervoltage", "overtemp")
+_SHELLY_GEN1_WITHOUT_METER: Final = ("SHSW-1", "SHSW-L")
+"""The Shelly 1 and 1L can report a constant from their settings as the power draw, by default 0."""
+_TASMOTA_ALWAYS_ON: Final = 4
+_TASMOTA_INVERTED_PULSE_TIME: Final = 5
+"""Two values of Tasmota's `PowerOnState`. With the second, `PulseTime` turns the relay on instead of off."""
 
 
 class _RelayStatus(NamedTuple):
-    """The state of a relay and its power draw, which is None without a meter."""
+    """The state of a relay and of its meter.
+
+    Attributes:
+        state: Whether the relay is on.
+        watts: The draw of this relay alone, or None.
+        has_meter: Set if there is a meter, even if `watts` is None right now.
+        faults: The protections that have tripped, such as `overpower`.
+    """
 
     state: DeviceState
     watts: float | None
+    has_meter: bool = False
+    faults: tuple[str, ...] = ()
 
 
 class _Relay(ABC):
@@ -80,6 +98,10 @@ class _Relay(ABC):
     def watt_hours(self) -> float | None:
         """Return the meter's total in watt-hours, or None without a meter."""
 
+    def auto_off_setting(self) -> str:
+        """Return the name of the plug's setting that turns the relay off after a while, or "" if none is active."""
+        return ""
+
     def close(self) -> None:
         """Close the connection."""
         self._http.close()
@@ -99,7 +121,7 @@ class _Shelly(_Relay):
         else:
             self._http = DeviceClient(settings, context, headers={}, login=login)
         self._index = self._relay_index(first=0)
-        self._gen1: bool | None = None
+        self._identity: dict[str, Any] | None = None
 
     def _get(self, path: str) -> dict[str, Any]:
         try:
@@ -110,9 +132,9 @@ class _Shelly(_Relay):
             ) from error
 
     def _is_gen1(self) -> bool:
-        if self._gen1 is None:
-            self._gen1 = "gen" not in self._get("/shelly")
-        return self._gen1
+        if self._identity is None:
+            self._identity = self._get("/shelly")
+        return "gen" not in self._identity
 
     def turn(self, *, on: bool) -> None:
         if self._is_gen1():
@@ -124,21 +146,44 @@ class _Shelly(_Relay):
     def status(self) -> _RelayStatus:
         if not self._is_gen1():
             response = self._get(f"/rpc/Switch.GetStatus?id={self._index}")
+            errors = json_list(response, "errors")
             return _RelayStatus(
-                _parse_state(json_text(response, "output")), parse_number(json_text(response, "apower"))
+                _parse_state(json_text(response, "output")),
+                parse_number(json_text(response, "apower")),
+                has_meter="apower" in response,
+                faults=tuple(fault for fault in _SHELLY_FAULTS if fault in errors),
             )
         response = self._get("/status")
         relays = json_list(response, "relays")
         if self._index >= len(relays):
             raise SettingError(f"the plug has {len(relays)} relays, numbered from 0. Correct entity")
-        watts = parse_number(json_text(response, "meters", self._index, "power"))
-        return _RelayStatus(_parse_state(json_text(relays, self._index, "ison")), watts)
+        relay, meter = relays[self._index], self._gen1_meter(response)
+        flags = {"overpower": json_field(relay, "overpower"), "overtemp": response.get("overtemperature")}
+        return _RelayStatus(
+            _parse_state(json_text(relay, "ison")),
+            None if meter.get("is_valid") is False else parse_number(json_text(meter, "power")),
+            has_meter=bool(meter),
+            faults=tuple(fault for fault, flag in flags.items() if flag is True),
+        )
+
+    def _gen1_meter(self, status: dict[str, Any]) -> dict[str, Any]:
+        """Return the meter that measures only this relay, or {}. The Shelly 2 has one meter for both of its relays."""
+        meter = json_field(status, "meters", self._index)
+        is_shared = len(json_list(status, "meters")) != len(json_list(status, "relays"))
+        if not isinstance(meter, dict) or is_shared or json_text(self._identity, "type") in _SHELLY_GEN1_WITHOUT_METER:
+            return {}
+        return meter if meter.keys() & {"timestamp", "counters", "total"} else {}  # A real meter counts energy.
 
     def watt_hours(self) -> float | None:
         if not self._is_gen1():
             return parse_number(json_text(self._get(f"/rpc/Switch.GetStatus?id={self._index}"), "aenergy", "total"))
-        watt_minutes = parse_number(json_text(self._get("/status"), "meters", self._index, "total"))
+        watt_minutes = parse_number(json_text(self._gen1_meter(self._get("/status")), "total"))
         return None if watt_minutes is None else watt_minutes / 60
+
+    def auto_off_setting(self) -> str:
+        path = f"/settings/relay/{self._index}" if self._is_gen1() else f"/rpc/Switch.GetConfig?id={self._index}"
+        value = json_field(self._http.get(path), "auto_off")  # Seconds on Gen1, and a boolean on later generations.
+        return "auto-off timer" if isinstance(value, int | float) and value > 0 else ""
 
 
 class _Tasmota(_Relay):
@@ -155,41 +200,77 @@ class _Tasmota(_Relay):
             self._query = {"user": user, "password": password}
         self._http = DeviceClient(settings, context, headers)
         self._index = self._relay_index(first=1)
+        self._last_status: dict[str, Any] = {}
 
     def _send(self, console_command: str, *, changes_power: bool) -> dict[str, Any]:
         """Run a Tasmota console command and return its response."""
         path = f"/cm?{urlencode({**self._query, 'cmnd': console_command}, quote_via=quote)}"
         response = _require_object(self._http.request("GET", path, command=changes_power), "Tasmota")
-        if "password" in json_text(response, "WARNING").lower():
+        warning = json_text(response, "WARNING")
+        if "password" in warning.lower():
             raise CredentialsError("Tasmota requires its web password. Check the Secret")
+        if warning:  # Old versions run the command, but return its result only if it is in the web log.
+            error_class = UnconfirmedError if changes_power else CommandRejectedError
+            raise error_class(f"Tasmota returned only a warning{self._context.quote(warning)}. Run WebLog 2 on it")
         if json_text(response, "Command") in {"Unknown", "Error"}:
             raise CommandRejectedError(f'Tasmota rejected the command "{console_command}"')
         return response
 
     def turn(self, *, on: bool) -> None:
+        # In both cases, Tasmota would answer as usual and leave the relay as it is.
+        if self._status_bit("PowerLock"):
+            raise CommandRejectedError(f"the relay is locked. Run PowerLock{self._index} 0 on the plug")
+        if not on and json_field(self._last_status, "Status", "PowerOnState") == _TASMOTA_ALWAYS_ON:
+            raise CommandRejectedError("the relay is set to stay on. Run PowerOnState 3 on the plug")
         target = "ON" if on else "OFF"
         self._send(f"Power{self._index} {target}", changes_power=True)
 
     def status(self) -> _RelayStatus:
-        response = self._send("Status 0", changes_power=False)  # 0 selects all status sections.
-        state = json_text(response, "StatusSTS", f"POWER{self._index}")
-        if not state and self._index == 1:
-            state = json_text(response, "StatusSTS", "POWER")  # A plug with one relay omits the number.
-        if not state:
+        self._last_status = self._send("Status 0", changes_power=False)  # 0 selects all status sections.
+        relays = self._relays()
+        if not relays:
+            raise SettingError("the plug reports no relay. Check address and the plug's template")
+        # A plug with one relay omits the number.
+        name = "POWER" if self._index == 1 and "POWER" in relays else f"POWER{self._index}"
+        if name not in relays:
             raise SettingError(f"the plug has no relay {self._index}. Correct entity")
-        return _RelayStatus(_parse_state(state), self._meter_value(response, "Power"))
+        # The user can change the words for on and off with StateText, but not the bit.
+        is_on = self._status_bit("Power")
+        state = _parse_state(json_text(relays, name) if is_on is None else str(is_on))
+        power = self._meter_value("Power")
+        return _RelayStatus(state, parse_number(power), has_meter=power is not None)
 
     def watt_hours(self) -> float | None:
-        kilowatt_hours = self._meter_value(self._send("Status 0", changes_power=False), "Total")
+        self.status()
+        kilowatt_hours = parse_number(self._meter_value("Total"))
         return None if kilowatt_hours is None else kilowatt_hours * 1000
 
-    def _meter_value(self, status: dict[str, Any], field: str) -> float | None:
-        """Return this relay's value of a meter field, or None. A list has one value per relay."""
-        meter = json_field(status, "StatusSNS", "ENERGY")
-        if values := json_list(meter, field):
-            return parse_number(json_text(values, self._index - 1))
-        # If the plug meters several relays, a single value is their sum and cannot be used for this relay.
-        return None if json_list(meter, "Power") else parse_number(json_text(meter, field))
+    def auto_off_setting(self) -> str:
+        if json_field(self._last_status, "Status", "PowerOnState") == _TASMOTA_INVERTED_PULSE_TIME:
+            return ""
+        name = f"PulseTime{self._index}"
+        return name if parse_number(json_text(self._send(name, changes_power=False), name, "Set")) else ""
+
+    def _relays(self) -> dict[str, Any]:
+        states = self._last_status.get("StatusSTS")
+        items = states.items() if isinstance(states, dict) else ()
+        return {name: state for name, state in items if re.fullmatch(r"POWER\d*", name)}
+
+    def _status_bit(self, field: str) -> bool | None:
+        """Return this relay's bit in a status field. It is a number in old versions, and binary digits in new ones."""
+        bits = json_field(self._last_status, "Status", field)
+        if isinstance(bits, str) and re.fullmatch("[01]+", bits):
+            bits = int(bits, 2)
+        return bool(bits >> (self._index - 1) & 1) if isinstance(bits, int) else None
+
+    def _meter_value(self, field: str) -> object:
+        """Return this relay's value of a meter field, or None unless the field has one value for each relay.
+
+        Other values are the sum of several relays, or belong to phases or clamps that need not carry this load.
+        """
+        value = json_field(self._last_status, "StatusSNS", "ENERGY", field)
+        values = value if isinstance(value, list) else [value]
+        return json_field(values, self._index - 1) if len(values) == len(self._relays()) else None
 
 
 class _HomeAssistant(_Relay):
@@ -257,14 +338,17 @@ class PlugDriver(Driver):
     def __init__(self, settings: Plug, context: DriverContext) -> None:
         super().__init__(settings, context)
         self._plug = _RELAY_CLASSES[settings.kind](settings, context)
+        self._was_turned_on = False
 
     def read(self) -> DeviceState:
         """Return the relay state."""
-        return self._plug.status().state
+        return self._status().state
 
     def power_on(self) -> None:
-        """Turn the relay on."""
+        """Turn the relay on, unless the plug would turn it off again."""
+        self._reject_auto_off()
         self._plug.turn(on=True)
+        self._was_turned_on = True
 
     def power_off(self) -> None:
         """Turn the relay off."""
@@ -272,18 +356,42 @@ class PlugDriver(Driver):
 
     def watts(self) -> PowerDraw | None:
         """Return the current power draw."""
-        watts = self._plug.status().watts
-        if watts is None:
-            raise NoMeterError("the plug reports no power draw")
-        return PowerDraw(watts)
+        status = self._status()
+        if status.watts is None and not status.has_meter:
+            raise NoMeterError("the plug has no power meter for this relay")
+        return None if status.watts is None else PowerDraw(status.watts)
 
     def watt_hours(self) -> float | None:
         """Return the meter's total energy."""
         return self._plug.watt_hours()
 
+    def check(self, state: DeviceState) -> str:
+        """Also check that the plug has no timer that would remove power from a running machine."""
+        self._reject_auto_off()
+        return super().check(state)
+
     def close(self) -> None:
         """Close the connection."""
         self._plug.close()
+
+    def _status(self) -> _RelayStatus:
+        status = self._plug.status()
+        if self._was_turned_on and status.state is DeviceState.OFF and status.faults:
+            self._was_turned_on = False
+            raise CommandFailedError(
+                f"the plug turned itself off ({', '.join(status.faults)}). Check the load and the plug's limits"
+            )
+        return status
+
+    def _reject_auto_off(self) -> None:
+        try:
+            setting = self._plug.auto_off_setting()
+        except BusyError:
+            raise  # A subclass of CommandRejectedError. The caller retries it.
+        except CommandRejectedError:
+            return  # The firmware has no such setting.
+        if setting:
+            raise SettingError(f"the plug's {setting} would remove power from the running machine. Disable it")
 
 
 def _require_object(body: object, vendor: str) -> dict[str, Any]:

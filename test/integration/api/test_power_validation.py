@@ -13,6 +13,8 @@ IPMI = {"address": "10.0.0.22", "secretName": "bmc"}
 MQTT = {"broker": "mqtt://10.0.0.5", "commandTopic": "a/set", "stateTopic": "a"}
 PDU = {"address": "10.0.0.51", "secretName": "pdu", "outlet": 3, "cutRunning": True}
 CUSTOM_PDU = {**PDU, "profile": "custom", "commandOid": "1.3.6.1.{outlet}", "onValue": 1, "offValue": 0}
+HTTP = {"address": "http://10.0.0.47", "powerOn": {"path": "/on"}, "powerOff": {"path": "/off"}}
+HTTP_RELAY = {**HTTP, "offEffect": "cutPower"}
 
 
 def power_spec(shutdown, startup=None):
@@ -71,6 +73,16 @@ def power_spec(shutdown, startup=None):
         (power_spec({"snmp": {**CUSTOM_PDU, "offValue": None}}), "snmp", "requires commandOid, onValue and offValue"),
         (power_spec({"snmp": {**CUSTOM_PDU, "offValue": 1}}), "snmp", "different values"),
         (power_spec({"snmp": {**CUSTOM_PDU, "stateOnValue": 2}}), "snmp", "stateOnValue and stateOffValue"),
+        (power_spec({"http": HTTP}), "shutdown.http", "set offEffect"),
+        (power_spec({"http": HTTP_RELAY}), "shutdown.http", "http alone removes power from a running machine"),
+        (power_spec({"sequence": [{"ssh": SSH}, {"http": HTTP_RELAY}]}), "sequence[1].http", "set idleBelowWatts"),
+        (power_spec({"http": {**HTTP, "powerOff": None}}), "shutdown.http", "set powerOff"),
+        (power_spec({"ssh": SSH}, {"http": {**HTTP_RELAY, "powerOn": None}}), "startup.http", "set powerOn"),
+        (power_spec({"ssh": SSH}, {"http": {**HTTP_RELAY, "idleBelowWatts": 8}}), "http", "requires status and meter"),
+        (power_spec({"http": {**HTTP, "offEffect": "shutdown", "cutRunning": True}}), "http", "offEffect: cutPower"),
+        (power_spec({"http": {**HTTP, "offEffect": "shutdown", "toggle": True}}), "http", "set status"),
+        (power_spec({"http": {**HTTP, "offEffect": "shutdown", "auth": "basic"}}), "http", "set secretName"),
+        ({"sleep": "restart", **power_spec({"ssh": SSH}, {"http": HTTP_RELAY})}, "sleep", "loses its memory"),
         (power_spec({"ssh": SSH, "ipmi": IPMI}), "spec.power.shutdown", "set exactly one of"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",

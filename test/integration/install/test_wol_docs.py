@@ -5,6 +5,7 @@ import shutil
 import pytest
 import yaml
 from doc_snippets import code_blocks, documented_commands
+from driver_pages import PageCommand
 from installed.cluster import OPERATOR_NAMESPACE, ROOT, InstalledCluster
 
 from homelab_api import names
@@ -26,7 +27,8 @@ def component_state(world):
 
 @pytest.mark.slow
 def test_documented_commands_add_and_remove_component(tmp_path):
-    apply, label = documented_commands("guides/power/wake-on-lan.md", "kubectl")
+    apply = PageCommand("wake-on-lan.md", "kubectl apply").text
+    label = PageCommand("wake-on-lan.md", "kubectl label").text
     (remove_component,) = code_blocks("guides/power/pod-networks.md", "", "sh")
     assert all(line in remove_component for line in documented_commands("guides/power/pod-networks.md", "kubectl"))
     shutil.copytree(ROOT / "config", tmp_path / "config")

@@ -4,6 +4,7 @@ import pytest
 from devices.amt import Amt
 from devices.hostile import ECHOING_DEVICES, leaked
 from devices.http import HomeAssistant, Proxmox, Redfish, Shelly, ShellyGen1, Tasmota
+from devices.http_apis import EspHomeButton, EspHomePlug, Nginx
 from devices.ipmi import IpmiBmc
 from devices.mqtt import MqttPlug
 from devices.openssh import OpenSshMachine
@@ -19,10 +20,11 @@ from homelab_autoscaler.power.request import Action
 
 pytestmark = pytest.mark.requirement("CHANGE-15")
 
-REAL_SERVERS = [IpmiBmc, MqttPlug, OpenSshMachine]
+REAL_SERVERS = [IpmiBmc, MqttPlug, Nginx, OpenSshMachine]
 """These need real servers from Debian packages, which `make test-partners` installs."""
 DEVICES = [
     *(ShellyGen1, Shelly, Tasmota, HomeAssistant, Proxmox, Redfish, Amt, Pdu, SshMachine, TalosMachine),
+    *(EspHomePlug, EspHomeButton),
     *(pytest.param(kind, marks=pytest.mark.partners) for kind in REAL_SERVERS),
 ]
 

@@ -8,7 +8,7 @@ import pytest
 import yaml
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
-from devices.http import PASSWORD, Redfish, ShellyGen1, Tasmota
+from devices.http import Redfish
 from devices.ipmi import IpmiBmc
 from devices.mqtt import TOPIC, MqttPlug
 from devices.openssh import OpenSshMachine
@@ -56,14 +56,6 @@ def test_documented_mosquitto_command_shows_the_plug_state(runner, tmp_path):
         runner.switch(plug, Action.ON)
         replacements = {"10.0.0.5": f"127.0.0.1 -p {plug.port} -C 1", "change-me": plug.secrets["password"]}
         assert '"ON"' in PageCommand("mqtt.md", "mosquitto_sub").run({**replacements, "zigbee2mqtt/desk-5": TOPIC})
-
-
-def test_documented_curl_commands_identify_the_plugs(tmp_path):
-    first, second = PageCommand("plug.md", "curl http"), PageCommand("plug.md", 'curl "')
-    with ShellyGen1(tmp_path) as shelly, Tasmota(tmp_path) as tasmota:
-        assert "SHPLG" in first.run({"http://10.0.0.41": shelly.address})
-        replacements = {"http://10.0.0.42": tasmota.address, "?": f"?user=admin&password={PASSWORD}&"}
-        assert "ENERGY" in second.run(replacements)
 
 
 def test_documented_snmpget_command_reads_the_outlet(tmp_path):

@@ -65,10 +65,6 @@ def task(status, result=None):
     return {**pages, "/T/status": {"data": {"status": status, "exitstatus": result}}}
 
 
-def tasmota(relays, **energy):
-    return {"Status%200": {"StatusSTS": relays, "StatusSNS": {"ENERGY": energy}}}
-
-
 def sensor(state, unit=None):
     """Return the pages of a Home Assistant with the switch `s.a` and the sensor `s.b`."""
     return {".a": {"state": "on"}, ".b": {"state": state, "attributes": {"unit_of_measurement": unit}}}
@@ -76,10 +72,7 @@ def sensor(state, unit=None):
 
 # Each device is a pair of driver name and settings.
 BMC, VM = ("redfish", {}), ("proxmox", {"node": "pve", "vmid": 101})
-SHELLY, SHELLY_1, SHELLY_2 = (("plug", {"kind": "shelly", "entity": entity}) for entity in (None, "1", "2"))
-TASMOTA, TASMOTA_2 = (("plug", {"kind": "tasmota", "entity": entity, "secretName": None}) for entity in (None, "2"))
 HOME_ASSISTANT = ("plug", {"kind": "homeassistant", "entity": "s.a", "powerEntity": "s.b", "energyEntity": "s.b"})
-TWO_RELAYS = {"/shelly": {}, "/status": {"relays": [{"ison": False}, {"ison": True}], "meters": [{"power": 7}]}}
 MOVED = {"/new": {"data": {"status": "stopped"}}, "": (301, "", ("Location", "/new"))}
 ALL_READINGS = "read watts watt_hours"
 
@@ -111,21 +104,6 @@ ALL_READINGS = "read watts watt_hours"
         (BMC, system(target="http://127.0.0.2/"), "force_off", "CommandRejectedError: refers to another host"),
         (BMC, {**system(), "/1/": {}}, "force_off", "NotSupportedError: does not support power control"),
         (BMC, button_only("PoweringOff"), "power_off", "BusyError: power state is changing"),
-        (SHELLY, TWO_RELAYS, ALL_READINGS, ["off", 7, None]),
-        (SHELLY_1, TWO_RELAYS, ALL_READINGS, ["on", None, None]),
-        (SHELLY_2, TWO_RELAYS, "read", "SettingError: has 2 relays"),
-        (SHELLY_2, {"/shelly": {}, "/status": {}}, "read", "SettingError: has 0 relays"),
-        (SHELLY_1, {"/shelly": {}, "/status": {"relays": [{}, {}]}}, ALL_READINGS, ["unknown", None, None]),
-        (SHELLY_1, {"/shelly": {"gen": 2}, "id=1": {"output": True}}, ALL_READINGS, ["on", None, None]),
-        (SHELLY, {"": "text"}, "read", "SettingError: not from Shelly"),
-        (("plug", {"kind": "shelly", "entity": "a"}), {}, "read", "SettingError: is not a relay number"),
-        (TASMOTA, tasmota({"POWER1": "OFF"}, Power=[3, 4], Total=[1, 2]), ALL_READINGS, ["off", 3, 1000]),
-        (TASMOTA_2, tasmota({"POWER2": "ON"}, Power=[3, 4], Total=9), ALL_READINGS, ["on", 4, None]),
-        (TASMOTA_2, tasmota({"POWER2": "ON"}, Power=[3]), ALL_READINGS, ["on", None, None]),
-        (TASMOTA_2, tasmota({"POWER": "ON"}), "read", "SettingError: has no relay 2"),
-        (TASMOTA, {"": None}, "read", "ConnectError: "),
-        (TASMOTA, {"": None}, "watt_hours", "ConnectError: "),
-        (TASMOTA, {"": None}, "power_on", "UnconfirmedError: "),
         (HOME_ASSISTANT, sensor("0.5", "kW"), ALL_READINGS, ["on", 500, None]),
         (HOME_ASSISTANT, sensor("none", "kW"), "watts", [None]),
         (HOME_ASSISTANT, sensor("3", "Wh"), "watt_hours", [3]),
@@ -154,7 +132,6 @@ def test_http_response_becomes_a_reading_or_a_specific_error(run, device, pages,
         (VM, {"=1": (400, "unknown: overrule-shutdown"), "/stop": {}}, "force_off", ["overrule-shutdown=1", ""]),
         (BMC, system(), "power_off force_off", ['{"ResetType": "GracefulShutdown"}', '{"ResetType": "ForceOff"}']),
         (BMC, button_only("Off"), "power_on", ['{"ResetType": "ForceOn"}']),
-        (SHELLY, {"": {"gen": 2}}, "power_off", ['{"id": 0, "on": false}']),
     ],
 )
 def test_http_command_uses_the_parameters_that_the_device_supports(run, device, pages, methods, bodies):

@@ -9,7 +9,10 @@ import subprocess
 import sys
 
 import pytest
+from devices.ssh import SshMachine
+from driver_pages import PageSlot
 
+from homelab_autoscaler.power.driver import ExitCode
 from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
 
 pytestmark = pytest.mark.partners
@@ -133,6 +136,28 @@ def test_packet_from_the_host_network_reaches_the_machine(namespaces, card, sett
     assert code == 0, output
     assert "cannot confirm the result" in output, output
     assert card() == broadcasts_for(LAST)
+
+
+def test_documented_slot_wakes_the_machine_although_the_default_route_leads_elsewhere(
+    namespaces, card, runner, tmp_path
+):
+    """A packet to 255.255.255.255 would follow the default route.
+
+    See https://github.com/iobroker-community-adapters/ioBroker.lgtv/issues/78.
+    """
+    slot = PageSlot("wake-on-lan.md", "mini-1")
+    settings = slot.manifest["spec"]["power"]["startup"]["wakeOnLan"]
+    route = ("ip", "-n", namespaces["node"], "route")
+    run(*route, "add", "default", "via", "10.244.7.2")
+    try:
+        assert wake(namespaces["node"], lastAddress="10.77.0.31", **settings)[0] == 0
+    finally:
+        run(*route, "delete", "default")
+    wake(namespaces["node"], LAST, interface="lan")
+    assert card() == broadcasts_for(settings["mac"]) + broadcasts_for(LAST)
+    with SshMachine(tmp_path) as machine:
+        assert slot.run(runner, Action.OFF, machine) is ExitCode.DONE, runner.messages
+    assert machine.commands() == ["off"]
 
 
 def test_packet_includes_the_secure_on_password(namespaces, card, tmp_path):

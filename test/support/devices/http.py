@@ -100,6 +100,17 @@ class HttpDevice(Device):
         expected = base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
         return None if request.headers.get("Authorization") == f"Basic {expected}" else 'Basic realm="device"'
 
+    def has_digest(self, request, algorithm, realm, nonce):
+        """Return whether the request has the correct answer to a Digest challenge (RFC 7616)."""
+        sent = dict(re.findall(r'(\w+)="?([^",]+)"?', request.headers.get("Authorization", "")))
+
+        def digest(*parts):
+            return hashlib.new(algorithm, ":".join(parts).encode()).hexdigest()
+
+        ha1, ha2 = digest(USER, realm, PASSWORD), digest(request.command, request.path)
+        expected = digest(ha1, nonce, sent.get("nc", ""), sent.get("cnonce", ""), "auth", ha2)
+        return sent.get("response") == expected and sent.get("uri") == request.path
+
     def answer(self, method, path, query, body):
         raise NotImplementedError
 
@@ -122,6 +133,8 @@ class ShellyGen1(HttpDevice):
     def answer(self, method, path, query, body):
         if path == "/shelly":
             return 200, {"type": "SHPLG-S", "auth": True, "fw": "1.14"}
+        if path == "/settings/relay/0":
+            return 200, {"auto_on": 0.0, "auto_off": 0.0}
         if path == "/relay/0":
             self.machine.command(on=query["turn"] == "on")
             return 200, {"ison": self.machine.on, "has_timer": False}
@@ -142,20 +155,15 @@ class Shelly(HttpDevice):
     def challenge(self, request, method, path, query):
         if path == "/shelly":
             return None
-        digest_challenge = f'Digest qop="auth", realm="shellyplusplugs-1", nonce="{self.nonce}", algorithm=SHA-256'
-        sent = dict(re.findall(r'(\w+)="?([^",]+)"?', request.headers.get("Authorization", "")))
-
-        def digest(*parts):
-            return hashlib.sha256(":".join(parts).encode()).hexdigest()
-
-        ha1 = digest(USER, "shellyplusplugs-1", PASSWORD)
-        ha2 = digest(method, request.path)
-        expected = digest(ha1, self.nonce, sent.get("nc", ""), sent.get("cnonce", ""), "auth", ha2)
-        return None if sent.get("response") == expected and sent.get("uri") == request.path else digest_challenge
+        if self.has_digest(request, "sha256", "shellyplusplugs-1", self.nonce):
+            return None
+        return f'Digest qop="auth", realm="shellyplusplugs-1", nonce="{self.nonce}", algorithm=SHA-256'
 
     def answer(self, method, path, query, body):
         if path == "/shelly":
             return 200, {"id": "shellyplusplugs-1", "gen": 2, "auth_en": True}
+        if path == "/rpc/Switch.GetConfig":
+            return 200, {"id": 0, "auto_off": False, "auto_off_delay": 60.0}
         if path == "/rpc/Switch.Set":
             was = self.machine.on
             self.machine.command(on=body["on"])
@@ -180,6 +188,8 @@ class Tasmota(HttpDevice):
         if (query.get("user"), query.get("password")) != (self.secrets["username"], self.secrets["password"]):
             return 200, {"WARNING": "Need user=<username>&password=<password>"}
         command, _, value = query["cmnd"].partition(" ")
+        if command == "PulseTime1":
+            return 200, {command: {"Set": 0, "Remaining": 0}}
         if command == "Status":
             power = self.machine.report(on="ON", off="OFF")
             meter = {"ENERGY": {"Total": 3.1, "Power": self.machine.watts}}
