@@ -49,6 +49,7 @@ nav:
   - Concepts:
       - concepts/index.md
       - concepts/machine-status.md
+      - concepts/removing-power.md
   - Guides:
       - Power drivers:
           - guides/power/index.md

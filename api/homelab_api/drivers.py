@@ -189,9 +189,9 @@ class Relay(KubeModel):
     """Common settings of relays. A relay removes mains power without shutting down the operating system."""
 
     idle_below_watts: Annotated[int | None, Bounds(minimum=1, maximum=1000)] = None
-    """Power off only after every reading for 30 seconds is below this value. Required unless `cutRunning` is set."""
+    """Remove power only after a working meter stays below this value. Required unless `cutRunning` is set."""
     cut_running: bool = False
-    """Power off regardless of power draw. Files that are being written may be lost."""
+    """Remove power without a meter, unless an earlier step failed to shut down the machine. Data may be lost."""
 
 
 class Plug(HttpDeviceSettings, Relay):

@@ -135,7 +135,7 @@ class Dependencies:
         cache.add_error_observer(self.denials.observe_watch_error)
         self.heartbeats = HeartbeatTracker(client, clock, settings.heartbeat_timeout)
         self.pods = JobPodInspector(client, settings)
-        self.power_status = PowerConditionTracker(self.pods)
+        self.power_status = PowerConditionTracker(client, self.pods)
         self.metering = Metering(cache, self.pods, manager.leadership)
         self.unlaunched = UnlaunchedStartups()
 

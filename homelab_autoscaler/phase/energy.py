@@ -256,6 +256,7 @@ def metered_joules(open_interval: OpenInterval, total: int | None, end: int) -> 
     A total far below the first reading means that the meter was reset to zero, so all of it belongs to the session.
     A total only slightly below means that the meter lost unsaved data, so the session's share is unknown. Such a
     reading is discarded, because a wrong value would stay in the slot's total permanently.
+    A running machine uses energy, so a result of zero comes from a meter that is missing, stuck or too coarse.
     """
     first = open_interval.meter_joules
     if first is None or total is None:
@@ -264,7 +265,7 @@ def metered_joules(open_interval: OpenInterval, total: int | None, end: int) -> 
         return None
     joules = total - first if total >= first else total
     seconds = max(end - epoch_seconds(open_interval.start), _SECONDS_PER_HOUR)
-    return joules if joules <= _MAX_PLAUSIBLE_WATTS * seconds else None
+    return joules if 0 < joules <= _MAX_PLAUSIBLE_WATTS * seconds else None
 
 
 def claim_energy(

@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from enum import IntEnum, StrEnum
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol, TypeVar
 
-from homelab_autoscaler.power.meter import MeterReading
+from homelab_autoscaler.power.meter import MeterReading, MeterVerdict
 from homelab_autoscaler.power.redaction import Redactor
 from homelab_autoscaler.power.transcript import Transcript
 
@@ -175,6 +175,7 @@ class DriverContext:
         probe_incomplete: Whether a probe had to leave something unchecked.
         transcript: Drivers record here what they send and receive. It removes secrets itself.
         meter: The latest reading of a power meter.
+        meter_verdict: Whether the meters proved to work, or to be wrong.
     """
 
     def __init__(self, secrets: Iterable[Path], clock: DriverClock, job_name: str = "") -> None:
@@ -188,6 +189,7 @@ class DriverContext:
         self.reported_state = DeviceState.UNKNOWN
         self.probe_incomplete = False
         self.meter = MeterReading()
+        self.meter_verdict = MeterVerdict()
         self._redactor = Redactor()
         for path in (path for folder in self._secrets.values() for path in folder.glob("*") if path.is_file()):
             with suppress(OSError):  # No driver can read that value either.

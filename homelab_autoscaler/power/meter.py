@@ -1,13 +1,18 @@
-"""Meter readings, which a Job passes to the operator as a suffix of its termination message."""
+"""Meter readings and a Job's verdict on its meters, which reach the operator as suffixes of the termination message."""
 
 from __future__ import annotations
 
 import math
 import re
+from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
 _SUFFIX: Final = re.compile(r" \[meter(?: (\d{1,12}\.\d) W)?(?: (\d{1,12}\.\d{3}) Wh)?\]$")
 """Matches ` [meter 12.3 W 4567.890 Wh]`. Either value may be missing."""
+VERDICT_SUFFIX: Final = re.compile(
+    r" \[meter (?:unreliable|verified((?: [0-9a-f]{12}){1,8}))\](?=( \[meter [^]]*\])?$)"
+)
+"""Matches ` [meter unreliable]` or ` [meter verified ID]` at the end of a message, or before its reading."""
 _MAX_PLAUSIBLE_VALUE: Final = 1e11
 """Smaller values always fit the twelve digits of `_SUFFIX`."""
 _MAX_PLAUSIBLE_WATTS: Final = 25_000
@@ -78,3 +83,30 @@ class MeterReading(NamedTuple):
             if value is not None and 0 <= value < _MAX_PLAUSIBLE_VALUE:
                 values_text += template.format(abs(value))  # abs() turns -0.0 into 0.0.
         return f" [meter{values_text}]" if values_text else ""
+
+
+@dataclass(slots=True)
+class MeterVerdict:
+    """What a Job found out about the slot's meters. The operator records it in the slot's `status.meters`.
+
+    Attributes:
+        verified: The IDs of the meters that measured a running machine for the first time.
+        unreliable: A meter contradicted the state of the machine or of its relay. This overrides `verified`.
+    """
+
+    verified: set[str] = field(default_factory=set)
+    unreliable: bool = False
+
+    @classmethod
+    def from_message(cls, line: str) -> MeterVerdict:
+        """Parse the verdict in a termination message."""
+        suffix = VERDICT_SUFFIX.search(line)
+        if suffix is None:
+            return cls()
+        return cls(set(suffix[1].split())) if suffix[1] else cls(unreliable=True)
+
+    def message_suffix(self) -> str:
+        """Return the suffix for the termination message, or "" if there is nothing to report."""
+        if self.unreliable:
+            return " [meter unreliable]"
+        return f" [meter verified {' '.join(sorted(self.verified))}]" if self.verified else ""

@@ -5,6 +5,7 @@ Some names that are sent to the Job differ from those in the code: "order" is th
 
 from __future__ import annotations
 
+import hashlib
 import json
 from dataclasses import dataclass
 from enum import StrEnum
@@ -45,6 +46,16 @@ _ADDRESS_FIELDS: Final = ("address", "host", "node")
 """The driver settings that can hold the device's address."""
 _SECRET_FIELD_SUFFIX: Final = "ecretName"  # noqa: S105 - not a credential
 """Only Secrets named in fields with this suffix are mounted. It matches both `secretName` and `caSecretName`."""
+_FIELDS_UNRELATED_TO_METER: Final = (
+    _SECRET_FIELD_SUFFIX,
+    "certificateSha256",
+    "insecureSkipVerify",
+    "energyEntity",
+    "cutRunning",
+)
+"""The endings of the settings that can change while the same meter measures the same machine."""
+_SSH_PORT: Final = 22
+_TALOS_PORT: Final = 50000
 
 
 class Action(StrEnum):
@@ -76,6 +87,21 @@ class DriverStep:
         values = (self.settings.get(field) for field in _ADDRESS_FIELDS)
         return next((value for value in values if isinstance(value, str) and value), "")
 
+    @property
+    def meter_id(self) -> str:
+        """A hash of the device, its meter and `idleBelowWatts`, or "" if the step has no such threshold."""
+        if not self.settings.get("idleBelowWatts"):
+            return ""
+        fields = {key: value for key, value in self.settings.items() if not key.endswith(_FIELDS_UNRELATED_TO_METER)}
+        return hashlib.sha256(json.dumps([self.driver, fields], sort_keys=True).encode()).hexdigest()[:12]
+
+    @property
+    def machine_port(self) -> tuple[str, int] | None:
+        """The host and TCP port at which the step contacts the machine's operating system, or None."""
+        if self.driver == "ssh" and not self.settings.get("otherHost"):
+            return self.address, self.settings.get("port", _SSH_PORT)
+        return (self.address, _TALOS_PORT) if self.driver == "talos" else None
+
     def secrets(self) -> Iterator[tuple[str, str]]:
         """Yield (field, Secret name) for each Secret that the driver reads."""
         for field, value in self.settings.items():
@@ -92,18 +118,23 @@ class PowerRequest:
         steps: The devices to use, in order. The last one confirms the result.
         timeout: Seconds from the Job's start until it is terminated.
         debug: Whether a query writes a transcript to the pod's log.
+        verified_meters: The `meter_id` of each meter that has measured the running machine in an earlier Job.
+        machine_ports: For a startup through a relay, the `machine_port` of each shutdown step.
     """
 
     action: Action
     steps: tuple[DriverStep, ...]
     timeout: int
     debug: bool = False
+    verified_meters: tuple[str, ...] = ()
+    machine_ports: tuple[tuple[str, int], ...] = ()
 
     def to_json(self) -> str:
         """Serialize the request as one line of JSON. Equal requests produce equal text."""
         steps = [{"driver": step.driver, "settings": step.settings, "thenWait": step.then_wait} for step in self.steps]
-        debug = {"debug": True} if self.debug else {}
-        return json.dumps({"way": self.action, "steps": steps, "timeout": self.timeout, **debug}, sort_keys=True)
+        data: JsonObject = {"way": self.action, "steps": steps, "timeout": self.timeout}
+        optional = {"debug": self.debug, "verifiedMeters": self.verified_meters, "machinePorts": self.machine_ports}
+        return json.dumps(data | {key: value for key, value in optional.items() if value}, sort_keys=True)
 
     @classmethod
     def from_json(cls, text: str) -> PowerRequest:
@@ -115,6 +146,8 @@ class PowerRequest:
         try:
             data: JsonObject = json.loads(text)
             steps = tuple(DriverStep(step["driver"], step["settings"], int(step["thenWait"])) for step in data["steps"])
-            return cls(Action(data["way"]), steps, int(data["timeout"]), data.get("debug") is True)
+            meters = tuple(map(str, data.get("verifiedMeters", ())))
+            ports = tuple((str(host), int(port)) for host, port in data.get("machinePorts", ()))
+            return cls(Action(data["way"]), steps, int(data["timeout"]), data.get("debug") is True, meters, ports)
         except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError) as error:
             raise ValueError(f"invalid power request: {error!r:.100} in {text[:200]!r}") from error

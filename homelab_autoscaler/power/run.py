@@ -13,7 +13,7 @@ import signal
 import threading
 import time
 import traceback
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -22,9 +22,7 @@ from pydantic import ValidationError
 
 from homelab_api.driver_catalog import is_relay
 from homelab_autoscaler.power.driver import (
-    CommandRejectedError,
-    ConnectError,
-    CredentialsError,
+    CommandFailedError,
     DeviceState,
     DriverContext,
     ExitCode,
@@ -35,6 +33,13 @@ from homelab_autoscaler.power.driver import (
     UnreachableError,
 )
 from homelab_autoscaler.power.drivers import driver_class
+from homelab_autoscaler.power.evidence import (
+    MAX_REPORT_INTERVAL,
+    UNRELIABLE_METER,
+    UNVERIFIED_METER,
+    Evidence,
+    ForceOffPolicy,
+)
 from homelab_autoscaler.power.meter import MeterReading, plausible_watts
 from homelab_autoscaler.power.relay import RelaySwitcher
 from homelab_autoscaler.power.request import (
@@ -48,10 +53,10 @@ from homelab_autoscaler.power.request import (
     Action,
     PowerRequest,
 )
-from homelab_autoscaler.power.switching import ForceOffPolicy, PowerSwitcher
+from homelab_autoscaler.power.switching import PowerSwitcher
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Iterator, Mapping, Sequence
     from typing import TextIO
 
     from homelab_autoscaler.power.driver import Driver
@@ -60,7 +65,7 @@ if TYPE_CHECKING:
 _REPORT_MARGIN: Final = 10.0
 """Seconds before the Job's timeout by which the drivers must finish, to leave time to report the result."""
 _STEP_RESERVE: Final = 60.0
-"""Seconds that a step leaves for each step after it. A relay needs half of this to watch its power meter."""
+"""Seconds that a step leaves for each step after it. A relay needs this to let the machine finish."""
 _METER_MARGIN: Final = 45.0
 """The power meter is read only if this many seconds remain, so that a hanging meter cannot fail a finished step."""
 _METER_TIMEOUT: Final = 20.0
@@ -114,8 +119,10 @@ def execute_request(request: PowerRequest, context: DriverContext) -> tuple[Exit
     """
     deadline = context.clock.monotonic() + request.timeout - _REPORT_MARGIN
     run_steps = _probe if request.action is Action.QUERY else _change_power
+    own_ports = (port for step in request.steps if (port := step.machine_port))
+    evidence = Evidence(context, request.verified_meters, {*request.machine_ports, *own_ports})
     try:
-        text = run_steps(request, context, deadline)
+        text = run_steps(request, context, evidence, deadline)
     except StoppedError:
         return _stopped_result(context)
     except PowerError as error:
@@ -133,29 +140,55 @@ def _stopped_result(context: DriverContext) -> tuple[ExitCode, str]:
     return ExitCode.REJECTED, "the Job was stopped before it sent a command"
 
 
-def _change_power(request: PowerRequest, context: DriverContext, deadline: float) -> str:
+def _change_power(request: PowerRequest, context: DriverContext, evidence: Evidence, deadline: float) -> str:
     """Power the machine on or off, and return the message of the last step."""
-    text = ""
-    for number, step in enumerate(request.steps, start=1):
-        steps_left = len(request.steps) - number
-        is_last = not steps_left
+    _measure_before_shutdown(request.steps, context, evidence, deadline)
+    *earlier_steps, last_step = request.steps
+    for number, step in enumerate(earlier_steps, start=1):
+        later_steps = request.steps[number:]
         time_left = deadline - context.clock.monotonic()
-        # A later step that forces power off must first wait for the graceful shutdown.
-        force_waits = sum(later.settings.get("hardAfterSeconds") or 0 for later in request.steps[number:])
         reserve = min(
-            steps_left * _STEP_RESERVE + force_waits, time_left - min(_STEP_RESERVE, time_left / (steps_left + 1))
+            step.then_wait + _time_needed(later_steps),
+            time_left - min(_STEP_RESERVE, time_left / (len(later_steps) + 1)),
         )
+        succeeded = True
         try:
-            text = _run_step(request.action, step, context, deadline - reserve)
+            _run_step(request.action, step, context, evidence, deadline - reserve)
+        except CommandFailedError:
+            raise  # Like a rejection, this must not be followed by a step that removes power.
         except (UnconfirmedError, UnreachableError):
-            if is_last:  # Only the last step has to confirm the result.
-                raise
-        if not is_last:
-            context.clock.wait(step.then_wait)
-    return text
+            succeeded = False  # Only the last step has to confirm the result.
+        if not is_relay(step.driver, step.settings):
+            evidence.end_step(step.driver, succeeded=succeeded)
+        context.clock.wait(step.then_wait)
+    return _run_step(request.action, last_step, context, evidence, deadline)
 
 
-def _probe(request: PowerRequest, context: DriverContext, deadline: float) -> str:
+def _time_needed(steps: Sequence[DriverStep]) -> float:
+    """Return the seconds to leave for steps. A step that forces power off first waits for the graceful shutdown."""
+    waits = sum(step.then_wait for step in steps[:-1])
+    return waits + sum(_STEP_RESERVE + int(step.settings.get("hardAfterSeconds") or 0) for step in steps)
+
+
+def _measure_before_shutdown(
+    steps: Sequence[DriverStep], context: DriverContext, evidence: Evidence, deadline: float
+) -> None:
+    """Read the meters of a sequence's later steps, to see whether they can measure the running machine."""
+    for step in steps[1:]:
+        if not step.meter_id:
+            continue
+        now = context.clock.monotonic()
+        seconds = max(_METER_TIMEOUT, min(MAX_REPORT_INTERVAL, deadline - now - _time_needed(steps)))
+        try:
+            with _open_driver(step, context) as (driver, policy):
+                RelaySwitcher(driver, now + seconds, evidence).measure_before_shutdown(policy)
+        except StoppedError:
+            raise
+        except Exception:  # noqa: BLE001, S112 - the graceful shutdown still runs, and the step reports the error later
+            continue
+
+
+def _probe(request: PowerRequest, context: DriverContext, evidence: Evidence, deadline: float) -> str:
     """Check every step and return their messages. A machine that does not respond does not stop the later steps.
 
     Raises:
@@ -166,18 +199,38 @@ def _probe(request: PowerRequest, context: DriverContext, deadline: float) -> st
     for step in request.steps:
         context.transcript.note("driver", step.driver, data=step.settings)
         try:
-            messages.append(_run_step(Action.QUERY, step, context, deadline))
+            messages.append(_run_step(Action.QUERY, step, context, evidence, deadline))
         except UnreachableError as error:
             unreachable = error
             context.probe_incomplete = True
             messages.append(f"{step.driver}: no response")
+    if context.meter_verdict.unreliable:
+        raise SettingError(UNRELIABLE_METER)
     if unreachable is not None and context.reported_state is not DeviceState.OFF:
         raise unreachable
+    if evidence.has_unverified_low_reading:
+        context.probe_incomplete = True
+        messages.append(UNVERIFIED_METER)
     return "; ".join(dict.fromkeys(messages))
 
 
-def _run_step(action: Action, step: DriverStep, context: DriverContext, deadline: float) -> str:
+def _run_step(action: Action, step: DriverStep, context: DriverContext, evidence: Evidence, deadline: float) -> str:
     """Perform the action with the step's driver. Return a message for the user, prefixed with the driver's name."""
+    with _open_driver(step, context) as (driver, policy):
+        switcher_type = RelaySwitcher if is_relay(step.driver, step.settings) else PowerSwitcher
+        switcher = switcher_type(driver, deadline, evidence)
+        context.reported_state, text = _perform_action(action, driver, switcher, policy)
+        if context.clock.monotonic() + _METER_MARGIN < deadline:
+            context.deadline = context.clock.monotonic() + _METER_TIMEOUT
+            with suppress(Exception):  # A meter failure must not fail a successful operation.
+                watts = plausible_watts(driver.watts()) if action is Action.QUERY else None
+                context.meter = MeterReading(watts, driver.watt_hours())
+    return f"{step.driver}: {text}"
+
+
+@contextmanager
+def _open_driver(step: DriverStep, context: DriverContext) -> Iterator[tuple[Driver, ForceOffPolicy]]:
+    """Provide the step's driver and policy, and prefix errors with the driver's name."""
     driver_type = driver_class(step.driver)
     try:
         settings = driver_type.model.model_validate(step.settings)
@@ -185,38 +238,24 @@ def _run_step(action: Action, step: DriverStep, context: DriverContext, deadline
         first_error = error.errors()[0]
         field_path = ".".join(str(part) for part in first_error["loc"])
         raise SettingError(f"{step.driver}.{field_path}: {first_error['msg']}") from error
+    # Each driver's settings have only some of these fields.
+    policy = ForceOffPolicy(
+        after_seconds=getattr(settings, "hard_after_seconds", None),
+        if_unsupported=getattr(settings, "hard_if_no_soft", False),
+        idle_below_watts=getattr(settings, "idle_below_watts", None),
+        while_running=getattr(settings, "cut_running", False),
+        meter_id=step.meter_id,
+    )
     driver: Driver | None = None
     try:
         driver = driver_type(settings, context)
-        switcher_type = RelaySwitcher if is_relay(step.driver, step.settings) else PowerSwitcher
-        switcher = switcher_type(driver, deadline)
-        # Each driver's settings have only some of these fields.
-        policy = ForceOffPolicy(
-            after_seconds=getattr(settings, "hard_after_seconds", None),
-            if_unsupported=getattr(settings, "hard_if_no_soft", False),
-            idle_below_watts=getattr(settings, "idle_below_watts", None),
-            while_running=getattr(settings, "cut_running", False),
-        )
-        context.reported_state, text = _perform_action(action, driver, switcher, policy)
-        if context.clock.monotonic() + _METER_MARGIN < deadline:
-            context.deadline = context.clock.monotonic() + _METER_TIMEOUT
-            with suppress(Exception):  # A meter failure must not fail a successful operation.
-                watts = plausible_watts(driver.watts()) if action is Action.QUERY else None
-                context.meter = MeterReading(watts, driver.watt_hours())
-    except (
-        SettingError,
-        CredentialsError,
-        ConnectError,
-        CommandRejectedError,
-        UnconfirmedError,
-        UnreachableError,
-    ) as error:
+        yield driver, policy
+    except PowerError as error:
         raise type(error)(f"{step.driver}: {error}") from error
     finally:
         if driver is not None:
             with suppress(Exception):  # A failed logout does not change the result.
                 driver.close()
-    return f"{step.driver}: {text}"
 
 
 def _perform_action(
@@ -247,7 +286,7 @@ def termination_message(code: ExitCode, text: str, context: DriverContext) -> st
     line = "".join(character if character.isprintable() else " " for character in f"{label}: {text}")
     marker = INCOMPLETE_MARKER if code is ExitCode.DONE and context.probe_incomplete else ""
     marker += ALREADY_ON_MARKER if context.was_already_on else ""
-    suffix = marker + context.meter.message_suffix()
+    suffix = marker + context.meter_verdict.message_suffix() + context.meter.message_suffix()
     return line[: MAX_MESSAGE_LENGTH - len(suffix)] + suffix
 
 

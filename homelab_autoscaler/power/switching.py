@@ -1,7 +1,7 @@
 """The procedure that all drivers share: read the state, send the command, and poll until it takes effect.
 
 This code runs in the pod of a Job. No command is sent after the Job was asked to terminate. Power-off is forced only
-under the conditions of the slot's `ForceOffPolicy`.
+if `Evidence.require` allows it.
 
 Success means that the new state was settled, or that the machine stopped responding after a shutdown command. If the
 device can never report the state, an accepted command counts as success, with `PowerSwitcher.confirmed` set to False.
@@ -11,7 +11,6 @@ See docs/design/power-drivers.md.
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
 from homelab_autoscaler.power.driver import (
@@ -29,6 +28,7 @@ from homelab_autoscaler.power.driver import (
     UnconfirmedError,
     UnreachableError,
 )
+from homelab_autoscaler.power.evidence import Evidence, ForceOffPolicy
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -48,28 +48,8 @@ REPEAT_PERIOD: Final = 15.0
 """Seconds without a change after which a command with an unknown result is repeated. It doubles each time."""
 NO_RESPONSE_PERIOD: Final = 10.0
 """Seconds without a response after which a machine that accepted a shutdown counts as off."""
-IDLE_PERIOD: Final = 30.0
-"""Seconds for which every meter reading must be below `idle_below_watts` before a relay removes power."""
 _STEADY_STATES: Final = frozenset({DeviceState.ON, DeviceState.OFF, DeviceState.PAUSED})
 _TRANSITIONS: Final = {DeviceState.ON: DeviceState.POWERING_ON, DeviceState.OFF: DeviceState.POWERING_OFF}
-
-
-@dataclass(frozen=True, slots=True)
-class ForceOffPolicy:
-    """The conditions under which power may be removed without a completed shutdown.
-
-    Attributes:
-        after_seconds: Force power off if the machine is still on this long after it accepted the shutdown request.
-            None means no such time limit.
-        if_unsupported: Force power off at once if the device cannot request a graceful shutdown.
-        idle_below_watts: The draw below which a machine behind a relay counts as off, or None.
-        while_running: Whether a relay may remove power regardless of the draw.
-    """
-
-    after_seconds: float | None = None
-    if_unsupported: bool = False
-    idle_below_watts: float | None = None
-    while_running: bool = False
 
 
 class PowerSwitcher:
@@ -78,10 +58,14 @@ class PowerSwitcher:
     Args:
         driver: The device's driver.
         deadline: The monotonic time by which there must be a result.
+        evidence: What the earlier steps of the Job have observed. By default, nothing.
     """
 
-    def __init__(self, driver: Driver, deadline: float) -> None:
+    def __init__(self, driver: Driver, deadline: float, evidence: Evidence | None = None) -> None:
         self._driver = driver
+        self._evidence = evidence or Evidence(driver.context)
+        self._policy = ForceOffPolicy()
+        self._shutdown_began_at: float | None = None
         self._clock = driver.context.clock
         self._deadline = driver.context.deadline = deadline
         self._poll_interval = _FIRST_POLL_INTERVAL
@@ -124,6 +108,7 @@ class PowerSwitcher:
 
     def power_off(self, policy: ForceOffPolicy) -> str:
         """Power the machine off. The result and the errors are the same as for powering on."""
+        self._policy = policy
         force_after = math.inf if policy.after_seconds is None else policy.after_seconds
         if self._driver.is_toggle(self._driver.force_off):
             initial = self._initial_state()
@@ -137,6 +122,7 @@ class PowerSwitcher:
                 "check its address and the Helm value networkPolicy.jobEgress"
             )
         if initial is DeviceState.POWERING_OFF:  # A shutdown that began before this Job is stuck.
+            self._shutdown_began_at = self._state_since
             return self._wait_for_state(DeviceState.OFF, force_after=0)
         try:
             self._send_command(self._driver.power_off, DeviceState.OFF)
@@ -144,13 +130,12 @@ class PowerSwitcher:
             if not policy.if_unsupported:
                 raise
             return self._switch(self._driver.force_off, DeviceState.OFF)
+        self._shutdown_began_at = self._clock.monotonic()
         return self._wait_for_state(DeviceState.OFF, force_after)
 
-    def _switch(
-        self, command: Callable[[], None], target: DeviceState, before_retry: Callable[[], None] = lambda: None
-    ) -> str:
+    def _switch(self, command: Callable[[], None], target: DeviceState) -> str:
         """Send a command and wait for the target state, without ever forcing power off. Return the user's message."""
-        self._send_command(command, target, before_retry)
+        self._send_command(command, target)
         return self._wait_for_state(target)
 
     def _initial_state(self, periods: Mapping[DeviceState, float] | None = None) -> DeviceState:
@@ -188,9 +173,7 @@ class PowerSwitcher:
                     raise BusyError(f"{self._describe(state)}. Check the machine, or increase timeoutSeconds")
             self._pause()
 
-    def _send_command(
-        self, command: Callable[[], None], target: DeviceState, before_retry: Callable[[], None] = lambda: None
-    ) -> None:
+    def _send_command(self, command: Callable[[], None], target: DeviceState) -> None:
         """Return when the device has accepted a command, or when the state shows that it did.
 
         After any error, the state is read back before the command is repeated or the error is raised.
@@ -198,7 +181,6 @@ class PowerSwitcher:
         Args:
             command: A method of the driver.
             target: The state that the command leads to.
-            before_retry: Raises an error if the command is no longer safe.
         """
         if self._driver.is_toggle(command) and not self._is_settled():
             raise CommandRejectedError(
@@ -213,7 +195,6 @@ class PowerSwitcher:
                 period = 0.0 if _is_temporary(error) and not self._driver.is_toggle(command) else REFUSAL_PERIOD
             if self._took_effect(command, target, error, period):
                 return
-            before_retry()
 
     def _took_effect(self, command: Callable[[], None], target: DeviceState, error: PowerError, period: float) -> bool:
         """Read the state back after a command ended with `error`. Return False if the command should be repeated.
@@ -244,6 +225,8 @@ class PowerSwitcher:
 
     def _try_command(self, command: Callable[[], None]) -> PowerError | None:
         """Send a command once. Return the error if reading the state back can add anything to it."""
+        if self._removes_power(command):
+            self._require_evidence()
         self._state = None  # Readings from before the command do not confirm it.
         try:
             with self._driver.context.sending_command():
@@ -254,6 +237,15 @@ class PowerSwitcher:
             self._note_retry_after(error)
             return error
         return None
+
+    def _removes_power(self, command: Callable[[], None]) -> bool:
+        return command == self._driver.force_off
+
+    def _require_evidence(self) -> None:
+        self._evidence.require(self._policy, self._deadline, shutdown_began_at=self._shutdown_began_at)
+
+    def _observe(self, state: DeviceState) -> None:
+        self._evidence.observe_state(state)
 
     def _shows_effect(self, command: Callable[[], None], target: DeviceState, error: PowerError) -> bool:
         """Return whether the readings show that a command took effect although it ended with `error`."""
@@ -329,6 +321,7 @@ class PowerSwitcher:
             if self._state is DeviceState.NO_RESPONSE:
                 self._state = None  # An error, such as a refused connection, is a response.
             raise
+        self._observe(state)
         self._state_read_at = self._clock.monotonic()
         if state is not self._state:
             self._state, self._state_since = state, self._state_read_at

@@ -220,6 +220,17 @@ class DisplayStatusChange(KubeModel):
     """The reason that the claim reported at that time."""
 
 
+class MeterRecord(KubeModel):
+    """Which power meters have measured the running machine. Only their low readings show that it is off."""
+
+    verified: Annotated[list[Annotated[str, Bounds(max_length=16)]], ListType("atomic"), Bounds(max_items=8)] = Field(
+        default_factory=list
+    )
+    """For each meter that has read `idleBelowWatts` or more, a hash of its device's settings."""
+    withdrawn_at: Time | None = None
+    """When `verified` was last cleared, because a meter contradicted the state of the machine."""
+
+
 class SlotStatus(KubeModel):
     """Observed state of a slot. It is never used to choose an operation. A test lists the readers of `lastClaim`."""
 
@@ -255,6 +266,8 @@ class SlotStatus(KubeModel):
     """Number of boots in the last 24 hours."""
     energy: Annotated[SlotEnergy, SchemaFrom(EnergyRecord)] = None
     """Energy use up to the last phase or power change. `homelab-autoscaler energy` adds the time since then."""
+    meters: MeterRecord | None = None
+    """The power meters that a Job may trust before it removes power."""
     conditions: Conditions = Field(default_factory=list)
     """Conditions of the slot."""
     observed_generation: int | None = None

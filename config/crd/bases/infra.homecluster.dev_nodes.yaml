@@ -746,15 +746,15 @@ spec:
                         type: object
                         properties:
                           idleBelowWatts:
-                            description: Power off only after every reading for 30 seconds is below this value.
-                              Required unless `cutRunning` is set.
+                            description: Remove power only after a working meter stays below this value. Required
+                              unless `cutRunning` is set.
                             type: integer
                             format: int64
                             minimum: 1
                             maximum: 1000
                           cutRunning:
-                            description: Power off regardless of power draw. Files that are being written may be
-                              lost.
+                            description: Remove power without a meter, unless an earlier step failed to shut down
+                              the machine. Data may be lost.
                             type: boolean
                           address:
                             description: URL of the device, for example `https://10.0.0.21`.
@@ -855,15 +855,15 @@ spec:
                         type: object
                         properties:
                           idleBelowWatts:
-                            description: Power off only after every reading for 30 seconds is below this value.
-                              Required unless `cutRunning` is set.
+                            description: Remove power only after a working meter stays below this value. Required
+                              unless `cutRunning` is set.
                             type: integer
                             format: int64
                             minimum: 1
                             maximum: 1000
                           cutRunning:
-                            description: Power off regardless of power draw. Files that are being written may be
-                              lost.
+                            description: Remove power without a meter, unless an earlier step failed to shut down
+                              the machine. Data may be lost.
                             type: boolean
                           broker:
                             description: URL of the broker, for example `mqtts://10.0.0.5:8883`.
@@ -1056,15 +1056,15 @@ spec:
                         type: object
                         properties:
                           idleBelowWatts:
-                            description: Power off only after every reading for 30 seconds is below this value.
-                              Required unless `cutRunning` is set.
+                            description: Remove power only after a working meter stays below this value. Required
+                              unless `cutRunning` is set.
                             type: integer
                             format: int64
                             minimum: 1
                             maximum: 1000
                           cutRunning:
-                            description: Power off regardless of power draw. Files that are being written may be
-                              lost.
+                            description: Remove power without a meter, unless an earlier step failed to shut down
+                              the machine. Data may be lost.
                             type: boolean
                           address:
                             description: Host name or IP address of the PDU or switch.
@@ -1240,15 +1240,15 @@ spec:
                         type: object
                         properties:
                           idleBelowWatts:
-                            description: Power off only after every reading for 30 seconds is below this value.
-                              Required unless `cutRunning` is set.
+                            description: Remove power only after a working meter stays below this value. Required
+                              unless `cutRunning` is set.
                             type: integer
                             format: int64
                             minimum: 1
                             maximum: 1000
                           cutRunning:
-                            description: Power off regardless of power draw. Files that are being written may be
-                              lost.
+                            description: Remove power without a meter, unless an earlier step failed to shut down
+                              the machine. Data may be lost.
                             type: boolean
                           address:
                             description: URL of the device, for example `https://10.0.0.21`.
@@ -5682,6 +5682,24 @@ spec:
                 required:
                 - since
                 - open
+              meters:
+                description: The power meters that a Job may trust before it removes power.
+                type: object
+                properties:
+                  verified:
+                    description: For each meter that has read `idleBelowWatts` or more, a hash of its device's settings.
+                    type: array
+                    items:
+                      type: string
+                      maxLength: 16
+                    x-kubernetes-list-type: atomic
+                    maxItems: 8
+                  withdrawnAt:
+                    description: When `verified` was last cleared, because a meter contradicted the state of the
+                      machine.
+                    type: string
+                    format: date-time
+                    maxLength: 64
               conditions:
                 description: Conditions of the slot.
                 type: array

@@ -42,7 +42,7 @@ from homelab_autoscaler.power.request import (
 from homelab_autoscaler.slot import annotation_values
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable
+    from collections.abc import Collection, Iterable, Sequence
 
     from homelab_api.core import CoreNode
     from homelab_api.meta import JsonObject, KubeModel
@@ -103,12 +103,24 @@ def build_power_command(slot: Node, action: Action, image: str) -> PowerCommand:
         tolerations=action_spec.tolerations if action_spec else [],
         resources=_DRIVER_RESOURCES,
     )
-    request = PowerRequest(
-        action, tuple(_with_last_address(step, slot) for step in driver_steps(spec.power, action)), timeout
-    )
+    steps = [_with_last_address(step, slot) for step in driver_steps(spec.power, action)]
+    request = _power_request(slot, action, steps, timeout)
+    if action is Action.ON and any(step.meter_id for step in steps):
+        ports = tuple(port for step in driver_steps(spec.power, Action.OFF) if (port := step.machine_port))
+        request = replace(request, machine_ports=ports)
     if isinstance(action_spec, PowerOn):
         return PowerCommand(pod, request, after=action_spec.after, lan=lan_of_steps(request.steps))
     return PowerCommand(pod, request, before=action_spec.before if action_spec else None)
+
+
+def _power_request(slot: Node, action: Action, steps: Sequence[DriverStep], timeout: int) -> PowerRequest:
+    verified = set(slot.status.meters.verified if slot.status.meters else ()) & {step.meter_id for step in steps}
+    return PowerRequest(action, tuple(steps), timeout, verified_meters=tuple(sorted(verified)))
+
+
+def meter_ids(slot: Node) -> set[str]:
+    """Return the IDs of the meters that the slot's spec uses to tell whether the machine is running."""
+    return {step.meter_id for step in _probe_steps(slot) if step.meter_id}
 
 
 def _with_last_address(step: DriverStep, slot: Node) -> DriverStep:
@@ -124,13 +136,13 @@ def build_power_probe_command(slot: Node, image: str) -> PowerCommand | None:
     steps = _probe_steps(slot)
     if slot.spec.power is None or not any(reports_state(step.driver, step.settings) for step in steps):
         return None
-    return _probe_command(steps[-1:], slot.spec.power.shutdown or slot.spec.power.startup, image)
+    return _probe_command(slot, steps[-1:], slot.spec.power.shutdown or slot.spec.power.startup, image)
 
 
 def build_access_check_command(slot: Node, image: str) -> PowerCommand | None:
     """Return a command that checks every driver of the slot and queries the power state. None if it has no driver."""
     power = slot.spec.power
-    return None if power is None else _probe_command(_probe_steps(slot), power.shutdown or power.startup, image)
+    return None if power is None else _probe_command(slot, _probe_steps(slot), power.shutdown or power.startup, image)
 
 
 def _probe_steps(slot: Node) -> list[DriverStep]:
@@ -156,7 +168,7 @@ def build_mac_lookup_command(slot: Node, image: str) -> PowerCommand | None:
     if power is None or not uses_wake_on_lan(slot):
         return None
     steps = [_with_last_address(driver_steps(power, Action.ON)[0], slot)]
-    return replace(_probe_command(steps, power.startup, image), lan=lan_of_steps(steps))
+    return replace(_probe_command(slot, steps, power.startup, image), lan=lan_of_steps(steps))
 
 
 def with_transcript(probe: PowerCommand) -> PowerCommand:
@@ -168,7 +180,7 @@ def with_transcript(probe: PowerCommand) -> PowerCommand:
     return replace(probe, request=replace(probe.request, steps=steps, debug=True))
 
 
-def _probe_command(steps: Iterable[DriverStep], action_spec: Placement | None, image: str) -> PowerCommand:
+def _probe_command(slot: Node, steps: Sequence[DriverStep], action_spec: Placement | None, image: str) -> PowerCommand:
     pod = MinimalPodSpec(
         image=image,
         command=list(PROBE_COMMAND),
@@ -177,7 +189,7 @@ def _probe_command(steps: Iterable[DriverStep], action_spec: Placement | None, i
         tolerations=action_spec.tolerations if action_spec else [],
         resources=_DRIVER_RESOURCES,
     )
-    return PowerCommand(pod, PowerRequest(Action.QUERY, tuple(steps), _PROBE_TIMEOUT_SECONDS))
+    return PowerCommand(pod, _power_request(slot, Action.QUERY, steps, _PROBE_TIMEOUT_SECONDS))
 
 
 def driver_steps(power: SlotPower, action: Action) -> tuple[DriverStep, ...]:

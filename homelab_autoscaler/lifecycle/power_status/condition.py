@@ -13,9 +13,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from homelab_api import names
 from homelab_api.conditions import new_condition
-from homelab_api.v2alpha1 import SlotCondition
+from homelab_api.v2alpha1 import PowerState, SlotCondition
 from homelab_autoscaler.lifecycle.jobs.client import runs_power_driver, template_annotations
+from homelab_autoscaler.lifecycle.jobs.command import meter_ids
+from homelab_autoscaler.lifecycle.power_status.meters import record_meter_verdict
 from homelab_autoscaler.lifecycle.snapshot import job_ended_at
+from homelab_autoscaler.power.meter import VERDICT_SUFFIX, MeterVerdict
 from homelab_autoscaler.power.request import INCOMPLETE_MARKER, Action, PowerRequest
 
 if TYPE_CHECKING:
@@ -26,7 +29,7 @@ if TYPE_CHECKING:
     from homelab_api.meta import Condition
     from homelab_autoscaler.lifecycle.jobs.pods import DriverExit, JobPodInspector
     from homelab_autoscaler.lifecycle.snapshot import SlotSnapshot
-    from homelab_autoscaler.runtime import Lister
+    from homelab_autoscaler.runtime import Client, Lister
 
 
 class ProbeOutcome(StrEnum):
@@ -57,7 +60,8 @@ class DeviceAnswer(NamedTuple):
 class PowerConditionTracker:
     """Keeps the latest answer of each slot's power device for the next status write. Thread-safe."""
 
-    def __init__(self, pods: JobPodInspector) -> None:
+    def __init__(self, client: Client, pods: JobPodInspector) -> None:
+        self._client = client
         self._pods = pods
         self._lock = threading.Lock()
         # Both are keyed by the slot's (namespace, name).
@@ -68,8 +72,8 @@ class PowerConditionTracker:
         """Call `record` unless this Job's result was already recorded."""
         is_new = self._recorded_job_uids.get(snapshot.key) != job.uid
         if is_new and runs_power_driver(job):
-            self._recorded_job_uids[snapshot.key] = job.uid
             self.record(snapshot, job)
+            self._recorded_job_uids[snapshot.key] = job.uid
 
     def catch_up(self, snapshot: SlotSnapshot, since: datetime | None) -> None:
         """After a restart, record the slot's latest Job, which the previous process may not have reported.
@@ -106,11 +110,16 @@ class PowerConditionTracker:
         return self._pods.last_problem(job) or "the probe Job ended without a result"
 
     def record(self, snapshot: SlotSnapshot, job: Job) -> DeviceAnswer | None:
-        """Record and return a finished Job's driver result. None for a script, or if the pod is gone."""
+        """Record and return a finished Job's driver result. None for a script, or if the pod is gone.
+
+        Raises:
+            ConflictError: The slot changed, so the Job's verdict on its meters was not written.
+        """
         result = self._pods.driver_exit(job)
         if result is None:
             return None
-        message = result.message or "the Job was terminated before the driver reported a result"
+        self._record_meters(snapshot, job, result)
+        message = VERDICT_SUFFIX.sub("", result.message) or "the Job was terminated before the driver reported a result"
         status: bool | None = None  # The condition's status: True if on, False if off and None for Unknown.
         if result.reported_power is None:
             reason = "NotQueried" if result.sent_nothing else "NotConfirmed"
@@ -122,6 +131,13 @@ class PowerConditionTracker:
                 SlotCondition.POWER, status, reason, f"Job {job.name}: {message}"
             )
         return DeviceAnswer(result.reported_power, message, _outcome(snapshot, result))
+
+    def _record_meters(self, snapshot: SlotSnapshot, job: Job, result: DriverExit) -> None:
+        verdict = MeterVerdict.from_message(result.message)
+        is_probe = job.metadata.labels.get(names.LABEL_JOB_TYPE) == names.JOB_TYPE_PROBE
+        if is_probe and result.reported_power is Action.OFF and meter_ids(snapshot.slot):
+            verdict.unreliable |= snapshot.power is PowerState.ON  # A Job cannot see that the Node is Ready.
+        record_meter_verdict(self._client, snapshot.slot, verdict, job_ended_at(job) or snapshot.now)
 
     def current_condition(self, snapshot: SlotSnapshot) -> Condition | None:
         """Return the `Power` condition to write, or None if there is nothing to write.

@@ -241,7 +241,8 @@ def test_impossible_power_draw_neither_removes_power_nor_is_reported(runner, tmp
         plug.machine.on = True
         monkeypatch.setattr(type(plug.machine), "watts", watts)
         for action in (Action.OFF, Action.ON):
-            assert runner.switch(plug, action, idleBelowWatts=8) is ExitCode.SETTING
+            assert runner.switch(plug, action, idleBelowWatts=8) is ExitCode.REJECTED
+            assert "no plausible" in runner.messages[-1]
     assert plug.commands() == []
 
 

@@ -146,10 +146,10 @@ def test_job_reports_an_invalid_request_or_secret_as_a_setting_error(bmc, main):
 
 
 @pytest.mark.parametrize(
-    ("timeout", "command_times", "end_time"), [(40, [1.5, 16.5, 26.5], 30), (210, [1.5, 85.5, 146.5], 201)]
+    ("timeout", "command_times", "end_time"), [(40, [1.5, 16.5, 26.5], 30), (210, [1.5, 79.5, 143.5], 201)]
 )
 def test_steps_share_the_timeout_and_continue_after_an_unconfirmed_result(bmc, timeout, command_times, end_time):
-    """The deadline is 10 s before the timeout. Each later step gets an equal share, at most 60 s."""
+    """The deadline is 10 s before the timeout. Each later step gets an equal share, at most 60 s plus waits."""
     waits, commands = [], []
     clock = SimpleNamespace(monotonic=lambda: 1000 + sum(waits), wait=waits.append)
     bmc.machine.command = lambda **_: commands.append(sum(waits))

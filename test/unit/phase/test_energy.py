@@ -102,8 +102,11 @@ def test_boot_counts_from_job_unsuspend_if_known(unsuspended_at, hours):
         (20, 19.99, 1, "declared"),
         (0, 900, 1, "declared"),
         (2000, 900, 1, "declared"),
+        (0, 0, 1, "declared"),
+        (20, 20, 1, "declared"),
+        (20, 0, 1, "declared"),
     ],
-    ids=["increased", "reset", "small drop", "false zero", "another plug"],
+    ids=["increased", "reset", "small drop", "false zero", "another plug", "no meter", "stuck", "stuck at zero"],
 )
 def test_implausible_meter_readings_fall_back_to_estimate(first, last, kwh, source):
     on = record_state(new_slot(idle=1000), EnergyState.ON, NOON, startup_joules=round(first * JOULES_PER_KWH))
@@ -223,7 +226,8 @@ def test_tally_counts_only_the_time_inside_the_requested_interval(interval, expe
 @pytest.mark.parametrize(
     ("first", "last", "seconds", "joules"),
     [
-        (1000, 1000, 60, 0),
+        (1000, 1000, 60, None),
+        (1000, 1001, 60, 1),
         (1000, 900, 60, None),
         (1000, 899, 60, 899),
         (None, 1000, 60, None),

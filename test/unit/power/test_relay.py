@@ -12,19 +12,26 @@ from homelab_autoscaler.power.driver import (
     SettingError,
     UnconfirmedError,
 )
+from homelab_autoscaler.power.evidence import Evidence, ForceOffPolicy
 from homelab_autoscaler.power.relay import POWER_CYCLE_PAUSE, RelaySwitcher
-from homelab_autoscaler.power.switching import IDLE_PERIOD, ForceOffPolicy
+
+IDLE_PERIOD = 30
 
 DEADLINE = 290.0
 IDLE_WATTS = 8.0
 
 
+def switcher(device, deadline=DEADLINE):
+    """Return a switcher whose meter an earlier Job has verified."""
+    return RelaySwitcher(device, deadline, Evidence(device.context, [ForceOffPolicy().meter_id]))
+
+
 def power_on(device, **policy):
-    return RelaySwitcher(device, DEADLINE).power_on(ForceOffPolicy(**policy))
+    return switcher(device).power_on(ForceOffPolicy(**policy))
 
 
 def power_off(device, **policy):
-    return RelaySwitcher(device, DEADLINE).power_off(ForceOffPolicy(**policy))
+    return switcher(device).power_off(ForceOffPolicy(**policy))
 
 
 def standby_watts(plug):
@@ -149,10 +156,9 @@ def test_power_cycle_waits_30_seconds_for_idle_10_without_power_and_60_for_the_b
 @pytest.mark.parametrize(
     ("draws", "failure", "deadline", "message", "gives_up_at"),
     [
-        (60.0, None, 51, "still draws 60 W", 22.5),
-        (60.0, None, 50, "still draws 60 W", 22.5),
-        (2.0, None, 21, "was low for less than 30s", 22.5),
-        (2.0, None, 20, "was low for less than 30s", 22.5),
+        (60.0, None, 51, "still draws 60 W", 52.5),
+        (2.0, None, 21, "too few low reports", 22.5),
+        (2.0, None, 20, "too few low reports", 22.5),
         (2.0, BusyError("busy"), 21, "busy", 22.5),
         (2.0, BusyError("busy"), 20, "busy", 22.5),
     ],
@@ -163,7 +169,7 @@ def test_relay_stays_on_if_idle_cannot_be_confirmed_before_the_deadline(
     plug.draws = draws
     plug.errors["watts"] = failure
     with pytest.raises(CommandRejectedError, match=message):
-        RelaySwitcher(plug, deadline).power_off(ForceOffPolicy(idle_below_watts=IDLE_WATTS))
+        switcher(plug, deadline).power_off(ForceOffPolicy(idle_below_watts=IDLE_WATTS))
     assert plug.command_log == []
     assert plug.time.now == gives_up_at
 
@@ -187,16 +193,17 @@ def test_open_relay_must_show_less_than_five_watts_before_the_deadline(plug):
 @pytest.mark.parametrize("relay", [DeviceState.ON, DeviceState.OFF])
 def test_power_on_is_unconfirmed_without_an_idle_threshold(plug, relay):
     plug.power = relay
-    switcher = RelaySwitcher(plug, DEADLINE)
-    switcher.power_on(ForceOffPolicy())
-    assert not switcher.confirmed
+    relay_switcher = switcher(plug)
+    relay_switcher.power_on(ForceOffPolicy())
+    assert not relay_switcher.confirmed
 
 
 def test_plug_without_a_meter_cannot_confirm_that_the_machine_runs(plug):
     plug.draws = None
-    assert RelaySwitcher(plug, DEADLINE).read_state(ForceOffPolicy(idle_below_watts=IDLE_WATTS)) is DeviceState.UNKNOWN
+    with pytest.raises(SettingError, match="no power draw"):
+        switcher(plug).read_state(ForceOffPolicy(idle_below_watts=IDLE_WATTS))
     plug.power = DeviceState.OFF
-    with pytest.raises(UnconfirmedError, match="the meter gives no reading"):
+    with pytest.raises(SettingError, match="no power draw"):
         power_on(plug, idle_below_watts=IDLE_WATTS)
 
 

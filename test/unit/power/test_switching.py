@@ -17,8 +17,9 @@ from homelab_autoscaler.power.driver import (
     UnconfirmedError,
     UnreachableError,
 )
+from homelab_autoscaler.power.evidence import ForceOffPolicy
 from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
-from homelab_autoscaler.power.switching import ForceOffPolicy, PowerSwitcher
+from homelab_autoscaler.power.switching import PowerSwitcher
 
 DEADLINE = 290.0
 SETTLING = [None] * 3

@@ -3767,10 +3767,10 @@ spec:
                                   messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'''
                                   rule: 'self.matches(''^[0-9A-Fa-f]{64}$'')'
                             cutRunning:
-                              description: 'Power off regardless of power draw. Files that are being written may be lost.'
+                              description: 'Remove power without a meter, unless an earlier step failed to shut down the machine. Data may be lost.'
                               type: boolean
                             idleBelowWatts:
-                              description: 'Power off only after every reading for 30 seconds is below this value. Required unless `cutRunning` is set.'
+                              description: 'Remove power only after a working meter stays below this value. Required unless `cutRunning` is set.'
                               format: int64
                               maximum: 1000
                               minimum: 1
@@ -4082,10 +4082,10 @@ spec:
                                 - message: 'a topic must belong to one plug: remove the + or #'
                                   rule: '!self.contains(''+'') && !self.contains(''#'')'
                             cutRunning:
-                              description: 'Power off regardless of power draw. Files that are being written may be lost.'
+                              description: 'Remove power without a meter, unless an earlier step failed to shut down the machine. Data may be lost.'
                               type: boolean
                             idleBelowWatts:
-                              description: 'Power off only after every reading for 30 seconds is below this value. Required unless `cutRunning` is set.'
+                              description: 'Remove power only after a working meter stays below this value. Required unless `cutRunning` is set.'
                               format: int64
                               maximum: 1000
                               minimum: 1
@@ -4207,7 +4207,7 @@ spec:
                                   messageExpression: '''"'' + self + ''" is not a SHA-256 fingerprint: use 64 hexadecimal digits without colons'''
                                   rule: 'self.matches(''^[0-9A-Fa-f]{64}$'')'
                             cutRunning:
-                              description: 'Power off regardless of power draw. Files that are being written may be lost.'
+                              description: 'Remove power without a meter, unless an earlier step failed to shut down the machine. Data may be lost.'
                               type: boolean
                             energyEntity:
                               description: 'Home Assistant total energy sensor, for example `sensor.rack_1_energy`.'
@@ -4220,7 +4220,7 @@ spec:
                               minLength: 1
                               type: string
                             idleBelowWatts:
-                              description: 'Power off only after every reading for 30 seconds is below this value. Required unless `cutRunning` is set.'
+                              description: 'Remove power only after a working meter stays below this value. Required unless `cutRunning` is set.'
                               format: int64
                               maximum: 1000
                               minimum: 1
@@ -4421,7 +4421,7 @@ spec:
                                   messageExpression: '''"'' + self + ''" is not a numeric OID: use the form 1.3.6.1.4.1.9.{outlet}'''
                                   rule: 'self.matches(''^[.]?1[.][0-9]([.]([0-9]{1,10}|[{](outlet|group)[}]))+$'')'
                             cutRunning:
-                              description: 'Power off regardless of power draw. Files that are being written may be lost.'
+                              description: 'Remove power without a meter, unless an earlier step failed to shut down the machine. Data may be lost.'
                               type: boolean
                             group:
                               default: 1
@@ -4431,7 +4431,7 @@ spec:
                               minimum: 0
                               type: integer
                             idleBelowWatts:
-                              description: 'Power off only after every reading for 30 seconds is below this value. Required unless `cutRunning` is set.'
+                              description: 'Remove power only after a working meter stays below this value. Required unless `cutRunning` is set.'
                               format: int64
                               maximum: 1000
                               minimum: 1
@@ -6084,6 +6084,23 @@ spec:
                   format: date-time
                   maxLength: 64
                   type: string
+                meters:
+                  description: 'The power meters that a Job may trust before it removes power.'
+                  properties:
+                    verified:
+                      description: 'For each meter that has read `idleBelowWatts` or more, a hash of its device''s settings.'
+                      items:
+                        maxLength: 16
+                        type: string
+                      maxItems: 8
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    withdrawnAt:
+                      description: 'When `verified` was last cleared, because a meter contradicted the state of the machine.'
+                      format: date-time
+                      maxLength: 64
+                      type: string
+                  type: object
                 observedGeneration:
                   description: 'Generation of the spec that this status describes.'
                   format: int64

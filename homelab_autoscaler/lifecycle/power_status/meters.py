@@ -1,0 +1,36 @@
+"""Records in a slot's `status.meters` which power meters have measured its running machine.
+
+The record is written before the Job's result is acted on. After a crash, the operator therefore reads the same Job
+again, and no later Job is created from an outdated record. See docs/concepts/removing-power.md.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from homelab_api.v2alpha1.node import MeterRecord
+from homelab_autoscaler.lifecycle.jobs.command import meter_ids
+
+if TYPE_CHECKING:
+    from datetime import datetime
+
+    from homelab_api.v2alpha1 import Node
+    from homelab_autoscaler.power.meter import MeterVerdict
+    from homelab_autoscaler.runtime import Client
+
+
+def record_meter_verdict(client: Client, slot: Node, verdict: MeterVerdict, ended_at: datetime) -> None:
+    """Apply the verdict of a Job that ended at `ended_at`. Applying it again changes nothing.
+
+    Raises:
+        ConflictError: The slot changed since it was read.
+    """
+    record = slot.status.meters or MeterRecord()
+    is_after_withdrawal = record.withdrawn_at is None or ended_at > record.withdrawn_at
+    if verdict.unreliable and (record.verified or is_after_withdrawal):
+        updated = MeterRecord(verified=[], withdrawn_at=ended_at if is_after_withdrawal else record.withdrawn_at)
+    elif verdict.verified and is_after_withdrawal:
+        updated = MeterRecord(verified=sorted(meter_ids(slot) & {*record.verified, *verdict.verified}))
+    else:
+        return
+    client.patch_status(slot, {"meters": updated.to_json()}, resource_version=slot.metadata.resource_version)

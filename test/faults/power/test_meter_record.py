@@ -1,0 +1,76 @@
+"""The operator keeps the verdicts of power Jobs on a meter in the slot's status, and passes them to later Jobs."""
+
+import pytest
+from virtual.request_hooks import RequestHook
+
+from homelab_api import names
+from homelab_api.core import Job
+from homelab_api.v2alpha1 import Node
+from homelab_autoscaler.lifecycle.jobs.client import template_annotations
+from homelab_autoscaler.lifecycle.jobs.command import build_power_command
+from homelab_autoscaler.lifecycle.power_status.probes import ProbeRecord
+from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
+from homelab_autoscaler.runtime import MergePatch
+
+pytestmark = pytest.mark.faults
+
+PLUG = {"kind": "shelly", "address": "http://plug", "idleBelowWatts": 8}
+SSH = {"host": "machine", "secretName": "ssh", "hostKey": "ssh-ed25519 AAAAAAAAAAAA"}
+METER = DriverStep("plug", PLUG).meter_id
+POWER = {"startup": {"plug": PLUG}, "shutdown": {"sequence": [{"ssh": SSH}, {"plug": PLUG}]}}
+
+
+@pytest.fixture
+def claim(cluster):
+    """The claim of a running machine whose startup Job has verified the meter."""
+    cluster.add_machine(slot={"startupPodSpec": None, "shutdownPodSpec": None, "power": POWER}, boot_seconds=2)
+    cluster.set_power_script("on", "m", termination_message=f"on: plug: on [meter verified {METER}] [meter 1.000 Wh]")
+    ready = cluster.claim_and_wait_until_ready()
+    assert cluster.slot().status.meters.verified == [METER]
+    return ready
+
+
+def shutdown_requests(cluster):
+    created = [write for write in cluster.writes() if (write.resource, write.verb) == ("jobs", "create")]
+    jobs = [Job.from_json(write.after) for write in created if "shutdown" in write.name]
+    return [PowerRequest.from_json(template_annotations(job)[names.ANNOTATION_POWER_REQUEST]) for job in jobs]
+
+
+def probe(cluster, trigger, message):
+    cluster.set_power_script("ask", "m", commands_sent=0, termination_message=message)
+    cluster.client.patch(Node, "m", "lab", MergePatch({"metadata": {"annotations": {names.ANNOTATION_PROBE: trigger}}}))
+    cluster.until(
+        "answered", lambda: ProbeRecord.read(cluster.slot()).answer.startswith(message.partition(" [")[0]), within=60
+    )
+
+
+@pytest.mark.matrix
+@pytest.mark.parametrize("crashes_before_write", [True, False])
+def test_retry_does_not_trust_a_meter_that_the_failed_job_found_unreliable(cluster, claim, crashes_before_write):
+    message = "not confirmed: plug: power was not removed [meter unreliable]"
+    cluster.set_power_script("off", "m", commands_sent=0, code=14, termination_message=message)
+    hook = RequestHook(
+        cluster,
+        lambda _method, _target, body: b'"withdrawnAt"' in (body or b""),
+        before=crashes_before_write,
+        kills_operator=True,
+    )
+    cluster.delete_claim(claim)
+    cluster.until("crashed", lambda: hook.triggered, within=120)
+    cluster.kill_operator()
+    cluster.start()
+    cluster.until("retried", lambda: len(shutdown_requests(cluster)) == 2, within=900, step=10)
+    assert [request.verified_meters for request in shutdown_requests(cluster)] == [(METER,), ()]
+
+
+@pytest.mark.usefixtures("claim")
+def test_probe_withdraws_the_record_while_the_node_is_ready_and_can_restore_it(cluster):
+    probe(cluster, "1", "off: plug: the machine is off")
+    assert cluster.slot().status.meters.verified == []
+    cluster.kill_operator()
+    cluster.start()
+    cluster.run(20)
+    assert cluster.slot().status.meters.verified == [], "the older startup Job does not restore the record"
+    probe(cluster, "2", f"on: plug: the machine is on [meter verified {METER}] [meter 60.0 W]")
+    request = build_power_command(cluster.slot(), Action.ON, "image").request
+    assert (request.verified_meters, request.machine_ports) == ((METER,), (("machine", 22),))
