@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+import re
+from typing import Annotated, Final
 
 from pydantic import Field
 
 from homelab_api.meta import KubeModel
 from homelab_api.schema import Bounds, ListType, OneOf
 
+SECRET_PLACEHOLDER: Final = re.compile(r"\$\(secret\.([-.\w]+)\)")
+"""Stands for a value of the Secret. Helm would replace `{{ KEY }}` in a manifest, and Flux `${KEY}`."""
 _Expression = Annotated[str | None, Bounds(min_length=1, max_length=256)]
 _StateValues = Annotated[
     list[Annotated[str, Bounds(min_length=1, max_length=128)]], ListType("atomic"), Bounds(min_items=1, max_items=8)

@@ -1,4 +1,4 @@
-"""Reports the results of probes: whether power control works, and whether Wake-on-LAN MAC addresses are correct.
+"""Checks the power devices: the results of probes, devices that slots share, meters and Wake-on-LAN MAC addresses.
 
 Probes run as Jobs, like power operations, so they test whether a device is reachable from the cluster, not from the
 user's computer.
@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding
 from homelab_autoscaler.lifecycle.jobs.command import wake_on_lan_mac
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
+from homelab_autoscaler.slot.device_conflicts import devices_of_slot, find_device_conflicts, index_by_device
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -44,6 +45,24 @@ def check_power_control(state: DoctorState) -> Iterator[Finding]:
         if result.outcome is ProbeOutcome.INCOMPLETE:
             command = f"homelab-autoscaler power test {slot.name}"
             yield check.skipped(f"The power command was not checked. To test it, run `{command}`.", name)
+
+
+def check_shared_devices(state: DoctorState) -> Iterator[Finding]:
+    """Check that no two slots use the same power device."""
+    check, index = DoctorCheck.SHARED_DEVICES, index_by_device(state.slots)
+    problems = [
+        check.failed(
+            f"{conflict.path}: {conflict.device} is also used by slot {state.name_of(conflict.other)}.",
+            state.name_of(slot),
+            fix="A device can have only one slot. Correct or delete one of them.",
+        )
+        for slot in state.slots
+        for conflict in find_device_conflicts(slot, index)[:1]
+    ]
+    if any(device for slot in state.slots for device in devices_of_slot(slot)):
+        yield from problems or [check.passed("No two slots use the same device. Host names are not resolved.")]
+    else:
+        yield check.skipped("No machine uses a power driver.")
 
 
 def check_mac_addresses(state: DoctorState) -> Iterator[Finding]:

@@ -32,6 +32,7 @@ class DoctorCheck(StrEnum):
     JOB_PLACEMENT = "JobPlacement"
     BOOT_TIME = "BootTime"
     POWER_CONTROL = "PowerControl"
+    SHARED_DEVICES = "SharedDevices"
     MAC_ADDRESSES = "MACAddresses"
     NODE_OBJECTS = "NodeObjects"
     RECLAIM_AGENT = "ReclaimAgent"

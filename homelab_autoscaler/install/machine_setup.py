@@ -5,6 +5,7 @@ They can be run more than once.
 
 from __future__ import annotations
 
+import hashlib
 import shlex
 from typing import TYPE_CHECKING, Final
 
@@ -32,23 +33,33 @@ for card in $cards; do systemctl --quiet enable --now "wake-on-lan@$card"; done
 """
 
 
+_ALLOWED_COMMANDS: Final = ".ssh/homelab-autoscaler-commands"
+"""Has the SHA-256 of each command that the key may run. sshd uses one line per key, but a host can serve many slots."""
+
+
 def ssh_commands(settings: JsonObject, public_key: str) -> str:
-    """Return commands that create the user if necessary, authorize the key and allow `systemctl poweroff`.
+    """Return commands that create the user if necessary, and authorize the key for the slot's command only.
 
     Args:
-        settings: The settings of the SSH driver. With a custom command, the permissions are left to the user.
+        settings: The settings of the SSH driver. With a custom command, the sudo rules are left to the user.
         public_key: The key in the format of authorized_keys.
     """
     user, powers_off = settings.get("user", "root"), not settings.get("command")
     needs_sudo = powers_off and user != "root"
-    options = "restrict"
     if powers_off:
         # The pattern matches the driver's default command. A login test or another slot's command must not power off.
         power_off = "sudo -n systemctl poweroff" if needs_sudo else "systemctl poweroff"
         dispatch = f"case $SSH_ORIGINAL_COMMAND in *set?--?systemctl?poweroff*) exec {power_off};; esac"
-        options += f""",command="sh -c '{dispatch}; echo This key can only power off. >&2; exit 126'\""""
+        dispatch += "; echo This key can only power off. >&2"
+    else:
+        requested = r"\"$SSH_ORIGINAL_COMMAND\""
+        dispatch = (
+            f"printf %s {requested} | sha256sum | grep -qsxFf - {_ALLOWED_COMMANDS} && exec $SHELL -c {requested}; "
+            "echo This key cannot run this command. Run homelab-autoscaler init again to allow it. >&2"
+        )
+    options = f"""restrict,command="sh -c '{dispatch}; exit 126'\""""
     commands = f"""\
-# Let the operator log in{" and only power the machine off" if powers_off else " and run any command as this user"}.
+# Let the operator log in and only {"power the machine off" if powers_off else "run the slot's command"}.
 user={shlex.quote(user)}
 key={shlex.quote(f"{options} {public_key}")}
 id "$user" >/dev/null 2>&1 || useradd --system --create-home --shell /bin/sh --password '*' "$user"
@@ -56,6 +67,15 @@ cd "$(getent passwd "$user" | cut -d: -f6)"
 install -d -m 700 -o "$user" .ssh
 grep -qsxF "$key" .ssh/authorized_keys || printf '\\n%s\\n' "$key" >>.ssh/authorized_keys
 chmod 600 .ssh/authorized_keys && chown "$user" .ssh/authorized_keys
+[ "$(grep -m 1 -F {shlex.quote(public_key.split()[1])} .ssh/authorized_keys)" = "$key" ] ||
+  echo "Warning: sshd uses an earlier line for this key in $PWD/.ssh/authorized_keys. Remove it, or use another key."
+"""
+    if not powers_off:
+        checksum = shlex.quote(f"{hashlib.sha256(settings['command'].encode()).hexdigest()}  -")
+        commands += f"""\
+grep -qsxF {checksum} {_ALLOWED_COMMANDS} ||
+  echo {checksum} >>{_ALLOWED_COMMANDS}
+chmod 644 {_ALLOWED_COMMANDS}
 """
     if needs_sudo:
         commands += """\

@@ -13,7 +13,7 @@ from pydantic.alias_generators import to_pascal, to_snake
 
 from homelab_api import drivers
 from homelab_api.crd.openapi import object_schema
-from homelab_api.driver_catalog import DRIVERS, SHUTDOWN_DRIVERS, STARTUP_DRIVERS
+from homelab_api.driver_catalog import DRIVERS, SHUTDOWN_DRIVERS, STARTUP_DRIVERS, is_relay
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -31,6 +31,14 @@ _SHUTDOWN_WAIT_SECONDS: Final = 60
 def driver_schema(driver: str) -> JsonObject:
     """Return the OpenAPI schema of a driver's settings, as in the slot's CRD."""
     return object_schema(getattr(drivers, to_pascal(to_snake(driver))))
+
+
+def field_schema(driver: str, path: str) -> JsonObject:
+    """Return the schema of the field at a dotted path, such as `powerOn.method`. It is empty if there is none."""
+    schema = driver_schema(driver)
+    for name in path.split("."):
+        schema = schema.get("properties", {}).get(name) or schema.get("additionalProperties") or {}
+    return schema
 
 
 def find_driver(text: str) -> str | None:
@@ -73,8 +81,9 @@ class PowerMethod:
             return {self.on: on_settings}
         # SSH powers on through another host, so its two operations have different settings.
         is_same_device = self.on == self.off != "ssh"
-        shutdown: JsonObject = {self.off: on_settings if is_same_device else settings_for(self.off, "shutdown")}
-        if DRIVERS[self.on].relay and not DRIVERS[self.off].relay:
+        off_settings = on_settings if is_same_device else settings_for(self.off, "shutdown")
+        shutdown: JsonObject = {self.off: off_settings}
+        if is_relay(self.on, on_settings) and not is_relay(self.off, off_settings):
             # The machine boots when its power returns, so the relay must remove power after the shutdown.
             wait = {"thenWaitSeconds": _SHUTDOWN_WAIT_SECONDS} if on_settings.get("cutRunning") else {}
             shutdown = {"sequence": [shutdown | wait, {self.on: on_settings}]}

@@ -49,6 +49,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     pool.check_boot_times,
     pool.check_node_objects,
     devices.check_power_control,
+    devices.check_shared_devices,
     devices.check_mac_addresses,
     pool.check_reclaim_agents,
     pool.check_conditions,

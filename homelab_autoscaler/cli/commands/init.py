@@ -40,7 +40,8 @@ def init(
         typer.Option(
             "--set",
             metavar="[NODE:]DRIVER.FIELD=VALUE",
-            help="A driver setting or user name, such as ipmi.address=10.0.0.21. For ssh+ssh, write startup or "
+            help="A driver setting or user name, such as ipmi.address=10.0.0.21 or http.powerOn.path=/on. "
+            "For ssh+ssh, write startup or "
             "shutdown as the DRIVER. Can be repeated.",
         ),
     ] = None,

@@ -8,11 +8,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import typer
-from pydantic import TypeAdapter, ValidationError
+import yaml
+from pydantic import JsonValue, TypeAdapter, ValidationError
 
 from homelab_api.driver_catalog import DRIVERS
 from homelab_autoscaler.cli.errors import CommandError, UsageError
-from homelab_autoscaler.install.power_method import PowerMethod, driver_schema, find_driver
+from homelab_autoscaler.install.power_method import PowerMethod, driver_schema, field_schema, find_driver
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable
@@ -24,7 +25,12 @@ T = TypeVar("T")
 PUBLIC_SECRET_KEYS: Final = frozenset({"username", "tokenId"})
 """Keys of a Secret that are not confidential. `--set` accepts them, and prompts show them."""
 _OPERATIONS: Final = ("startup", "shutdown")
-_TYPES: Final[dict[str, type]] = {"integer": int, "boolean": bool}
+_TYPES: Final[dict[str, tuple[Any, str]]] = {
+    "integer": (int, "a whole number"),
+    "boolean": (bool, "true or false"),
+    "object": (dict[str, JsonValue], "a YAML object, such as {method: POST, path: /on}"),
+}
+"""For each OpenAPI type, the Python type and its description."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,18 +74,18 @@ class Terminal:
 
 
 def convert(driver: str, name: str, text: str) -> Any:
-    """Convert text to the type of a driver's field.
+    """Convert text to the type of a driver's field. `name` can be a dotted path, and an object is written as YAML.
 
     Raises:
         UsageError: The text is not of that type.
     """
-    kind = driver_schema(driver)["properties"][name]["type"]
+    kind = field_schema(driver, name)["type"]
     if kind == "array":
         return text.split(",")
+    python_type, expected = _TYPES.get(kind, (str, "text"))
     try:
-        return TypeAdapter(_TYPES.get(kind, str)).validate_python(text)
-    except ValidationError:
-        expected = "true or false" if kind == "boolean" else "a whole number"
+        return TypeAdapter(python_type).validate_python(yaml.safe_load(text) if kind == "object" else text)
+    except (ValidationError, yaml.YAMLError):
         raise UsageError(f'{driver}.{name} must be {expected}, not "{text}"') from None
 
 
@@ -154,9 +160,19 @@ class Flags:
 
     def settings(self, node: str, driver: str, operation: Operation) -> JsonObject:
         """Return the fields that `--set` gives to one of the node's drivers."""
-        fields = driver_schema(driver)["properties"]
-        values = self._take(node, (driver, operation), lambda entry: entry.flag == "--set" and entry.name in fields)
-        return {name: convert(driver, name, text) for name, text in values.items()}
+        values = self._take(
+            node, (driver, operation), lambda entry: entry.flag == "--set" and bool(field_schema(driver, entry.name))
+        )
+        settings: JsonObject = {}
+        for name in sorted(values):  # An object comes before its fields, which therefore override it.
+            *parents, last = name.split(".")
+            target = settings
+            for parent in parents:
+                if not isinstance(target.get(parent), dict):
+                    target[parent] = {}
+                target = target[parent]
+            target[last] = convert(driver, name, values[name])
+        return settings
 
     def secret_values(self, node: str, driver: str, operation: Operation, keys: Collection[str]) -> dict[str, str]:
         """Return the values that the flags give to these keys of a driver's Secret."""

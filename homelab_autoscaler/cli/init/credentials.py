@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import json
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.core import Secret
 from homelab_api.driver_catalog import DRIVERS
+from homelab_api.http_requests import SECRET_PLACEHOLDER
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.init.answers import PUBLIC_SECRET_KEYS, read_secret_file
 from homelab_autoscaler.cli.init.discovery import import_asyncssh
@@ -21,6 +23,20 @@ _SSH_KEY: Final = "ssh-privatekey"
 _OPTIONAL_KEYS: Final = {"ssh": ("passphrase",), "plug": ("username",)}
 _FILE_SUFFIXES: Final = (".crt", ".key")
 """Keys with these suffixes hold PEM text, so a prompt asks for a file."""
+
+
+def _required_login(driver: str, settings: JsonObject) -> tuple[str, ...] | None:
+    """Return the Secret's keys if the settings determine them, or None if the user can choose how to log in."""
+    if settings.get("kind") == "homeassistant":
+        return ("token",)
+    if driver == "http":
+        auth_keys = {None: (), "bearer": ("token",)}.get(settings.get("auth"), ("username", "password"))
+        return tuple(dict.fromkeys([*auth_keys, *SECRET_PLACEHOLDER.findall(json.dumps(settings))]))
+    if driver == "snmp" and settings.get("version") in {"v1", "v2c"}:
+        return ("community",)
+    if driver == "snmp" and settings.keys() & {"version", "authProtocol", "privProtocol"}:
+        return ("username", "authPassword", *(() if settings.get("privProtocol") == "none" else ("privPassword",)))
+    return None
 
 
 class Credentials:
@@ -42,8 +58,10 @@ class Credentials:
         Raises:
             UsageError: A value is missing, or differs from the one in the existing Secret.
         """
-        is_home_assistant = settings.get("kind") == "homeassistant"
-        logins = (("token",),) if is_home_assistant else DRIVERS[driver].secret_keys
+        required_login = _required_login(driver, settings)
+        logins = DRIVERS[driver].secret_keys if required_login is None else (required_login,)
+        if required_login == ():
+            return False
         keys = [key for login in logins for key in login]
         values = self._flags.secret_values(node, driver, operation, [*keys, *_OPTIONAL_KEYS.get(driver, ())])
         if (existing := self._read(name)) is not None:
@@ -56,7 +74,7 @@ class Credentials:
             return True
         if driver == "ssh" and _SSH_KEY not in values:
             values[_SSH_KEY] = import_asyncssh().generate_private_key("ssh-ed25519").export_private_key().decode()
-        is_required = is_home_assistant or "secretName" in settings
+        is_required = required_login is not None or "secretName" in settings
         for login in [login for login in logins if values.keys() >= {login[0]}] or logins:
             # An empty first value selects the next way to log in, or no login at all.
             can_skip = not values and (login != logins[-1] or not is_required)

@@ -72,10 +72,11 @@ def lookup_slot(node: CoreNode, wake_on_lan: JsonObject, sender: CoreNode | None
     The real slot cannot be used, because with a wrong MAC address it could be powered off and never wake again. This
     slot cannot be claimed, and neither its node nor its shutdown host exists.
     """
-    startup: JsonObject = {"wakeOnLan": {**wake_on_lan, "mac": "02:00:00:00:00:00"}}
+    unique = secrets.token_bytes(3)  # No two slots may have the same MAC address or host.
+    startup: JsonObject = {"wakeOnLan": {**wake_on_lan, "mac": f"02:00:00:{unique.hex(':')}"}}
     if sender is not None and LABEL_HOSTNAME in sender.metadata.labels:
         startup["nodeSelector"] = {LABEL_HOSTNAME: sender.metadata.labels[LABEL_HOSTNAME]}
-    name = f"mac-lookup-{secrets.token_hex(3)}"
+    name = f"mac-lookup-{unique.hex()}"
     return {
         "metadata": {
             "name": name,
@@ -85,7 +86,7 @@ def lookup_slot(node: CoreNode, wake_on_lan: JsonObject, sender: CoreNode | None
         "spec": {
             "kubernetesNodeName": f"{name}.invalid",
             "paused": True,
-            "power": {"startup": startup, "shutdown": {"talos": {"node": "unused.invalid", "secretName": "unused"}}},
+            "power": {"startup": startup, "shutdown": {"talos": {"node": f"{name}.invalid", "secretName": "unused"}}},
         },
     }
 

@@ -14,7 +14,7 @@ from homelab_autoscaler.doctor.cluster import is_lease_held
 from homelab_autoscaler.install.lookup import find_operator_namespace
 from homelab_autoscaler.install.permissions import LEADER_LEASE
 from homelab_autoscaler.install.pool import exclusion_reason
-from homelab_autoscaler.runtime import ApiError, InvalidError, KindNotServedError, NotFoundError
+from homelab_autoscaler.runtime import ApiError, ForbiddenError, InvalidError, KindNotServedError, NotFoundError
 
 if TYPE_CHECKING:
     from homelab_api.meta import JsonObject, KubeObject
@@ -93,7 +93,9 @@ class Installation:
         """Raise CommandError if the API server would reject the object."""
         try:
             self.client.create_json(kind, body, self.namespace, dry_run=True)
-        except InvalidError as error:
+        except (InvalidError, ForbiddenError) as error:
+            if isinstance(error, ForbiddenError) and not error.causes():
+                raise  # A missing permission. The webhook's rejections have causes.
             problems = "; ".join(f"{cause.field}: {cause.message}" for cause in error.causes() if "." in cause.field)
             raise UsageError(f"{body['metadata']['name']} is invalid: {problems or error.message}") from error
         except NotFoundError as error:

@@ -25,10 +25,11 @@ from homelab_autoscaler.cli.yaml_files import as_yaml, read_documents
 from homelab_autoscaler.doctor.devices import CHECK_OUTCOMES
 from homelab_autoscaler.install import machine_setup
 from homelab_autoscaler.install.pool import group_manifest, pool_warnings, slot_manifest, slot_name
-from homelab_autoscaler.install.power_method import PowerMethod, driver_schema, suggested_methods
+from homelab_autoscaler.install.power_method import PowerMethod, field_schema, suggested_methods
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
 from homelab_autoscaler.power.request import Action
+from homelab_autoscaler.slot.device_conflicts import find_device_conflicts, index_by_device
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -51,7 +52,7 @@ _METHOD_DESCRIPTIONS: Final = {
     "mqtt+ssh": "a smart plug on MQTT, shut down over SSH",
     "proxmox": "a Proxmox VE virtual machine",
     "wakeOnLan+talos": "Wake-on-LAN, shut down through the Talos API",
-    "snmp+ssh": "a PDU outlet, shut down over SSH",
+    "snmp+ssh": "a PDU outlet or a PoE port, shut down over SSH",
 }
 
 
@@ -229,6 +230,7 @@ class Init:
                 lambda driver, operation: DeviceForm(self._session, node, method, driver, operation).fill(name, pool)
             )
             body = slot_manifest(node, name, pool, installation.namespace, power)
+            self._check_devices(Node.from_json(body))
             installation.validate(Node, body)
             return body
 
@@ -236,6 +238,14 @@ class Init:
         self._to_write.append(body)
         self._slots[node_name] = Node.from_json(body)
         return self._slots[node_name]
+
+    def _check_devices(self, slot: Node) -> None:
+        """Raise UsageError if another slot uses the same device. The webhook cannot see slots that are not applied."""
+        for conflict in find_device_conflicts(slot, index_by_device(self._slots.values())):
+            raise UsageError(
+                f"{slot.name}: {conflict.path}: {conflict.problem}. Give each machine its own device, for example "
+                f"with --set {slot.spec.kubernetes_node_name}:DRIVER.FIELD=VALUE."
+            )
 
     def _ask_method(self, node_name: str) -> PowerMethod:
         if not self._terminal.is_interactive:
@@ -264,10 +274,7 @@ class Init:
         method = flags.method(node_name)
         differs = method is not None and {method.on, method.off} != {step.driver for _, step in steps}
         for operation, step in steps:
-            fields = driver_schema(step.driver)["properties"]
-            for name, value in flags.settings(node_name, step.driver, operation).items():
-                current = step.settings.get(name, fields[name].get("default"))
-                differs |= current not in (value, f"http://{value}", f"https://{value}")
+            differs |= _contradicts(step.driver, step.settings, flags.settings(node_name, step.driver, operation))
         if differs:
             raise UsageError(
                 f"{node_name} already has other power settings, and init does not overwrite them. Edit the slot "
@@ -384,6 +391,18 @@ def _steps(slot: Node) -> Iterator[tuple[Operation, DriverStep]]:
     if slot.spec.power is not None:
         yield from (("startup", step) for step in driver_steps(slot.spec.power, Action.ON))
         yield from (("shutdown", step) for step in driver_steps(slot.spec.power, Action.OFF))
+
+
+def _contradicts(driver: str, current: JsonObject, wanted: JsonObject, prefix: str = "") -> bool:
+    """Return whether a field in `wanted` has another value in a driver's current settings."""
+
+    def differs(name: str, value: object) -> bool:
+        if isinstance(value, dict):
+            return _contradicts(driver, current.get(name) or {}, value, f"{prefix}{name}.")
+        actual = current.get(name, field_schema(driver, prefix + name).get("default"))
+        return actual not in (value, f"http://{value}", f"https://{value}")
+
+    return any(differs(name, value) for name, value in wanted.items())
 
 
 def _uses_ssh(slot: Node) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
-from homelab_api.driver_catalog import DRIVERS
+from homelab_api.driver_catalog import DRIVERS, is_relay
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.init import discovery
 from homelab_autoscaler.cli.init.answers import convert
@@ -22,6 +22,10 @@ if TYPE_CHECKING:
     from homelab_autoscaler.install.power_method import Operation, PowerMethod
 
 _SSH_USER: Final = "autoscaler"
+_HTTP_HINT: Final = (
+    "For ESPHome, Turing Pi, MikroTik and others, copy the requests from docs/guides/power/http-recipes.md."
+)
+_HTTP_EXAMPLE: Final = "Write it as YAML, for example {method: POST, path: /relay}."
 _TLS_OPTIONS: Final = frozenset({"caSecretName", "certificateSha256", "insecureSkipVerify"})
 
 
@@ -60,12 +64,15 @@ class DeviceForm:
             self._fill_ssh()
         elif self.driver == "talos":
             self._discover("node", lambda: self.node.internal_ip)
-        for name, field_schema in schema["properties"].items():
-            if name != "secretName" and (name in schema["required"] or "enum" in field_schema):
+        for name in schema["properties"]:
+            if name != "secretName" and name in schema["required"]:
                 self._ask(name)
+        # These drivers have fields that are required only in some configurations.
+        if fill_variant := {"plug": self._fill_plug, "snmp": self._fill_snmp, "http": self._fill_http}.get(self.driver):
+            fill_variant()
         if "certificateSha256" in schema["properties"]:
             self._fill_certificate()
-        if DRIVERS[self.driver].relay:
+        if is_relay(self.driver, self.values):
             self._fill_relay()
         if "secretName" in schema["properties"]:
             # The machines of a pool share one SSH key, so that they all get the same setup commands.
@@ -96,6 +103,42 @@ class DeviceForm:
         port = self.values.get("port", driver_schema("ssh")["properties"]["port"]["default"])
         self._discover("hostKey", lambda: discovery.host_key(self.values["host"], port))
 
+    def _fill_plug(self) -> None:
+        if self.values["kind"] == "homeassistant":
+            self._ask("entity")
+        else:
+            self._offer("entity", "Number of the relay, if the device has several.")
+
+    def _fill_snmp(self) -> None:
+        self._ask("profile")
+        if self.values.get("profile") == "custom":
+            for name in ("commandOid", "onValue", "offValue"):
+                self._ask(name)
+        if "{outlet}" in self.values.get("commandOid", "{outlet}"):
+            self._ask("outlet")
+        self._offer("version")
+        if self.values.get("version") == "v3":
+            self._ask("authProtocol")
+            self._ask("privProtocol")
+
+    def _fill_http(self) -> None:
+        if self.session.terminal.is_interactive:
+            self.session.terminal.print(f"  {_HTTP_HINT}")
+        if self.operation == "startup":
+            self._ask("powerOn", f"Request that powers on. {_HTTP_EXAMPLE}")
+        if self.method.off == "http":
+            self._ask("powerOff", f"Request that powers off. {_HTTP_EXAMPLE}")
+        else:
+            self._offer("powerOff", "Request that removes power after the shutdown, if the machine needs that to boot.")
+        if "powerOff" in self.values:
+            self._ask("offEffect")
+        self._offer(
+            "status", "Request that reads the state, such as {path: /state, onValues: ['1'], offValues: ['0']}."
+        )
+        if "status" in self.values:
+            self._offer("toggle", "Enter true if the requests reverse the state, as a power button does.")
+        self._offer("auth")
+
     def _fill_certificate(self) -> None:
         if "://" not in self.values["address"]:
             scheme = "http" if DRIVERS[self.driver].relay else "https"  # Smart plugs rarely support TLS.
@@ -106,9 +149,6 @@ class DeviceForm:
 
     def _fill_relay(self) -> None:
         """Ask when the relay may remove power. Removing it from a running system always needs the user's consent."""
-        is_home_assistant = self.values.get("kind") == "homeassistant"
-        if is_home_assistant:
-            self._ask("entity")
         if self.values.get("cutRunning"):
             return
         terminal, shuts_down_first = self.session.terminal, self.method.off != self.driver
@@ -118,8 +158,8 @@ class DeviceForm:
             or terminal.confirm("  Does the device measure power?", default=True)
         ):
             self._ask("idleBelowWatts", "Power is removed when the machine draws fewer watts than this, for example 8.")
-            if is_home_assistant:
-                self._ask("powerEntity")
+            for name in self._meter_fields():
+                self._ask(name)
             return
         when = "a minute after the shutdown" if shuts_down_first else "without shutting down the operating system"
         if not terminal.confirm(f"  Remove power {when}? Unsaved data can be lost.", default=False):
@@ -128,6 +168,14 @@ class DeviceForm:
                 f"device that measures power, or accept the risk with --set {self.driver}.cutRunning=true."
             )
         self.values["cutRunning"] = True
+
+    def _meter_fields(self) -> tuple[str, ...]:
+        """Return the fields without which the driver cannot read the power draw."""
+        if self.values.get("kind") == "homeassistant":
+            return ("powerEntity",)
+        if self.values.get("profile") in {"poe", "custom"}:
+            return ("powerOid", "powerDivisor")
+        return ("status", "meter") if self.driver == "http" else ()
 
     def _discover(self, name: str, find: Callable[[], str]) -> None:
         """Set a field that no flag has set to the result of `find`, or else ask for it."""
@@ -143,7 +191,12 @@ class DeviceForm:
             self.session.terminal.print(f"  Found {self.driver}.{name}: {value}")
         self._ask(name)
 
-    def _ask(self, name: str, description: str = "", problem: str = "") -> None:
+    def _offer(self, name: str, description: str = "") -> None:
+        """Ask for an optional field, if there is a terminal."""
+        if self.session.terminal.is_interactive:
+            self._ask(name, description, is_optional=True)
+
+    def _ask(self, name: str, description: str = "", problem: str = "", *, is_optional: bool = False) -> None:
         """Ask for a field that has no value yet. Without a terminal, only a field with a default may be missing."""
         if name in self.values:
             return
@@ -154,7 +207,9 @@ class DeviceForm:
         default = schema.get("default") or None
         if terminal.is_interactive:
             terminal.print(f"  {description}")
-            self.values[name] = convert(self.driver, name, terminal.ask(f"  {self.driver}.{name}", default))
+            question = f"  {self.driver}.{name}{' (Enter to skip)' if is_optional else ''}"
+            if answer := terminal.ask(question, "" if is_optional else default and str(default)):
+                self.values[name] = convert(self.driver, name, answer)
         elif default is None:
             scope = self.operation if self.method.on == self.method.off == "ssh" else self.driver
             raise UsageError(

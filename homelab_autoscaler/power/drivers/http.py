@@ -15,6 +15,7 @@ import requests
 from requests.structures import CaseInsensitiveDict
 
 from homelab_api.drivers import Http, HttpAuth
+from homelab_api.http_requests import SECRET_PLACEHOLDER
 from homelab_autoscaler.power.driver import (
     CommandFailedError,
     DeviceState,
@@ -32,8 +33,6 @@ if TYPE_CHECKING:
 
     from homelab_api.http_requests import HttpCommand, HttpQuery, HttpRequest
 
-_PLACEHOLDER: Final = re.compile(r"\$\(secret\.([-.\w]+)\)")
-"""Helm would replace `{{ KEY }}` in a manifest, and Flux would replace `${KEY}`."""
 _MISSPELLED_PLACEHOLDER: Final = re.compile(r"(\$[({]|\{\{) *secret\b[-.:\w ]*[)}]*")
 _HEADER_NAME: Final = re.compile(r"[-!#$%&'*+.^_`|~0-9A-Za-z]+")
 _WATTS_PER_UNIT: Final = {"W": 1, "mW": 0.001, "kW": 1000}
@@ -191,9 +190,9 @@ class HttpDriver(Driver):
 
 
 def _fill(template: str, value_of: Callable[[str], str]) -> str:
-    if misspelled := _MISSPELLED_PLACEHOLDER.search(_PLACEHOLDER.sub("", template)):
+    if misspelled := _MISSPELLED_PLACEHOLDER.search(SECRET_PLACEHOLDER.sub("", template)):
         raise SettingError(f'"{misspelled[0]}" is not a placeholder. Write $(secret.KEY)')
-    return _PLACEHOLDER.sub(lambda match: value_of(match[1]), template)
+    return SECRET_PLACEHOLDER.sub(lambda match: value_of(match[1]), template)
 
 
 def _escape_for_body(value: str, content_type: str) -> str:

@@ -2,6 +2,7 @@
 
 import re
 import shlex
+import subprocess
 
 import pytest
 from devices.http import Redfish
@@ -101,3 +102,27 @@ def test_key_from_init_can_only_power_off(runner, tmp_path, user):
         assert not (tmp_path / "shell").exists()
         runner.switch(host, Action.OFF, user=user)
         assert host.commands() == ["off", "off"], runner.messages
+
+
+@pytest.mark.partners
+@pytest.mark.requirement("SEC-708")
+def test_key_from_init_runs_only_the_commands_of_the_slots(runner, tmp_path):
+    start, stop = 'echo "it\'s $((1 + 1))" >>/mnt/ran', "for word in a b; do\n  echo $word >>/mnt/ran\ndone\n"
+    with OpenSshMachine(tmp_path, forced_by=None) as host:
+        # The setup and sshd see a temporary directory as the home directory of root.
+        (home := tmp_path / "home").mkdir()
+        for command in (start, stop, start):
+            setup = ssh_commands({"command": command}, (tmp_path / "user.pub").read_text().strip())
+            script = f"mount --bind {home} ~root\n{setup}"
+            done = subprocess.run(["unshare", "--mount", "sh", "-ec", script], check=True, capture_output=True)
+            assert done.stdout == b""
+        pid = (tmp_path / "pid").read_text().strip()
+        subprocess.run(["nsenter", "--mount", f"--target={pid}", "mount", "--bind", home, "/root"], check=True)
+        (tmp_path / "allowed").write_text((home / ".ssh/authorized_keys").read_text())
+
+        for command in (start, stop):
+            assert runner.switch(host, Action.ON, command=command, otherHost=True) is ExitCode.DONE, runner.messages
+        for command in ("echo other >>/mnt/ran", f"{start}; true", f"{start}\ntrue", ""):
+            assert runner.switch(host, Action.OFF, command=command) is ExitCode.REJECTED
+
+        assert ((tmp_path / "ran").read_text(), host.commands()) == ("it's 2\na\nb\n", [])
