@@ -2,6 +2,7 @@
 
 import getpass
 import hashlib
+import json
 import re
 import ssl
 import subprocess
@@ -12,11 +13,13 @@ import yaml
 from devices.ipmi import IpmiBmc
 from devices.openssh import OpenSshMachine
 from devices.sushy import SushyBmc
+from doc_snippets import code_blocks
 from installed.cluster import InstalledCluster
 from terminal import run_in_terminal
 
 from homelab_api.core import CoreNode, Secret
-from homelab_api.v2alpha1 import Group, Node
+from homelab_api.driver_catalog import DRIVERS
+from homelab_api.v2alpha1 import Group, Node, SlotPower
 from homelab_autoscaler.install.roles import POOLS_NAMESPACE
 
 pytestmark = [pytest.mark.timeout(400), pytest.mark.slow]
@@ -40,8 +43,8 @@ class Lab:
         self.cluster.pool().until("the node is Ready", lambda: self.cluster.pool().is_node_ready(name))
         return name
 
-    def device(self, kind):
-        folder = self.folder / kind.driver
+    def device(self, kind, suffix=""):
+        folder = self.folder / f"{kind.driver}{suffix}"
         folder.mkdir()
         return kind(folder)
 
@@ -50,6 +53,10 @@ class Lab:
         done = subprocess.run(command, cwd=self.folder, input=stdin, capture_output=True, text=True, check=False)
         assert done.returncode == code, done.stdout + done.stderr
         return done
+
+    def doctor(self):
+        command = [*COMMAND[:-1], "doctor", "--no-probe", "--output=json", f"--kubeconfig={self.cluster.kubeconfig}"]
+        return json.loads(subprocess.run(command, capture_output=True, text=True, check=False).stdout)
 
     def init_in_terminal(self, *dialogue):
         return run_in_terminal(self._command, dialogue, cwd=self.folder)
@@ -133,37 +140,113 @@ def test_terminal_dialogue_pins_the_certificate_and_hides_the_password(lab):
     assert redfish["certificateSha256"] == hashlib.sha256(certificate).hexdigest()
 
 
-SSH = "ssh.hostKey=ssh-ed25519_AAAAC3NzaC1lZDI1NTE5 ssh.host=10.0.0.1"
-OTHER_METHODS = {
-    "plug+ssh": (f"{SSH} plug.kind=shelly plug.address=10.0.0.2 plug.idleBelowWatts=8", ""),
-    "plug": ("plug.kind=homeassistant plug.address=ha:8123 plug.entity=switch.a plug.cutRunning=true", "plug.token"),
-    "mqtt+ssh": (f"{SSH} mqtt.broker=mqtt://a mqtt.commandTopic=a mqtt.stateTopic=b mqtt.idleBelowWatts=8", ""),
-    "snmp+ssh": (f"{SSH} snmp.address=10.0.0.2 snmp.outlet=3 snmp.cutRunning=true", "snmp.community"),
-    "ssh+ssh": (f"{SSH} startup.command=on shutdown.command=off shutdown.otherHost=true", ""),
-    "proxmox": ("proxmox.address=http://pve proxmox.node=a proxmox.vmid=100 proxmox.tokenId=a", "proxmox.token"),
-    "wakeOnLan+talos": ("wakeOnLan.mac=52:54:00:12:34:56 talos.node=a", "talos.ca.crt talos.tls.crt talos.tls.key"),
-}
+SSH = "ssh.hostKey=ssh-ed25519_AAAAC3NzaC1lZDI1NTE5 ssh.host=NODE.invalid"
+WOL = "wakeOnLan.mac=52:54:00:12:34:NUMBER"
+HOME_ASSISTANT = "plug.kind=homeassistant plug.address=ha.invalid:8123"
+HTTP = "http.address=NODE.invalid http.powerOn.path=/on"
+SNMP = f"{SSH} snmp.address=pdu.invalid snmp.cutRunning=true"
+VARIANTS = [
+    ("wakeOnLan+ssh", f"{WOL} {SSH}", ""),
+    ("ssh+ssh", f"{SSH} startup.command=on shutdown.command=off shutdown.otherHost=true", ""),
+    ("ipmi", "ipmi.address=NODE.invalid", "ipmi.username ipmi.password"),
+    (
+        "redfish",
+        "redfish.address=NODE.invalid redfish.legacyTls=true redfish.insecureSkipVerify=true",
+        "redfish.username redfish.password",
+    ),
+    ("amt", "amt.address=http://NODE.invalid", "amt.username amt.password"),
+    ("plug+ssh", f"{SSH} plug.kind=shelly plug.address=NODE.invalid plug.idleBelowWatts=8", ""),
+    ("plug", "plug.kind=tasmota plug.address=NODE.invalid plug.entity=2 plug.cutRunning=true", "plug.password"),
+    ("plug", f"{HOME_ASSISTANT} plug.entity=switch.a plug.cutRunning=true", "plug.token"),
+    ("mqtt+ssh", f"{SSH} mqtt.broker=mqtt://a mqtt.commandTopic=a mqtt.stateTopic=b mqtt.idleBelowWatts=8", ""),
+    ("snmp+ssh", f"{SNMP} snmp.outlet=1", "snmp.username snmp.authPassword snmp.privPassword"),
+    ("snmp+ssh", f"{SNMP} snmp.outlet=2 snmp.version=v1", "snmp.community"),
+    ("snmp+ssh", f"{SNMP} snmp.outlet=3 snmp.profile=poe snmp.privProtocol=none", "snmp.username snmp.authPassword"),
+    (
+        "snmp+ssh",
+        f"{SNMP} snmp.profile=custom snmp.commandOid=1.3.6.1.4.1.9.1 snmp.onValue=1 snmp.offValue=0",
+        "snmp.community",
+    ),
+    ("proxmox", "proxmox.address=http://pve.invalid proxmox.node=a proxmox.vmid=100", "proxmox.tokenId proxmox.token"),
+    ("wakeOnLan+talos", f"{WOL} talos.node=NODE.invalid", "talos.ca.crt talos.tls.crt talos.tls.key"),
+    ("http+ssh", f"{SSH} {HTTP}?key=$(secret.apiKey)", "http.apiKey"),
+    ("http", f"{HTTP} http.powerOff={{path:_/off}} http.offEffect=shutdown http.auth=bearer", "http.token"),
+]
+"""The method, the settings and the Secret's keys of each way to use a driver. In a setting, `_` stands for a space."""
+
+
+def variant_flags(lab, number, method, settings, keys):
+    node = lab.machine(number)
+    (lab.folder / "value").write_text("s3cret")
+    values = settings.replace("NODE", node).replace("NUMBER", f"{number:02}").split()
+    flags = [f"--power={node}:{method}", *(f"--set={node}:{text.replace('_', ' ')}" for text in values)]
+    return flags + [f"--secret-file={node}:{key}=value" for key in keys.split()]
+
+
+def test_variants_cover_every_driver():
+    assert {driver for method, _, _ in VARIANTS for driver in method.split("+")} == set(DRIVERS)
 
 
 @pytest.mark.requirement("SEC-8")
-def test_other_methods_give_valid_slots_and_printed_secrets_without_changing_the_cluster(lab):
-    (lab.folder / "value").write_text("s3cret")
-    flags = []
-    for number, (method, (settings, keys)) in enumerate(OTHER_METHODS.items()):
-        node = lab.machine(number)
-        flags += [f"--power={node}:{method}", *(f"--set={node}:{text.replace('_', ' ')}" for text in settings.split())]
-        flags += [f"--secret-file={node}:{key}=value" for key in keys.split()]
+def test_every_variant_gives_a_slot_and_secrets_that_the_cluster_and_doctor_accept(lab):
+    flags = [flag for number, variant in enumerate(VARIANTS) for flag in variant_flags(lab, number, *variant)]
 
-    secrets = list(yaml.safe_load_all(lab.init(*flags, "--print-secrets").stdout))
+    printed = lab.init(*flags, "--print-secrets").stdout
 
-    assert sorted(key for secret in secrets for key in secret["data"]) == [
-        "ca.crt", "community", "ssh-privatekey", "tls.crt", "tls.key", "token", "token", "tokenId",
-    ]  # fmt: skip
-    assert set(re.findall(r"secretName: (\S+)", lab.file.read_text())) == {body["metadata"]["name"] for body in secrets}
-    ssh_step, relay_step = lab.slots_in_file()[f"{lab.pool}-3"]["power"]["shutdown"]["sequence"]
-    assert (set(ssh_step), set(relay_step)) == ({"ssh", "thenWaitSeconds"}, {"snmp"})
     assert lab.names(Secret) | lab.names(Node) | lab.names(Group) == set()
-    lab.cluster.kubectl("apply", "--dry-run=server", "-f", str(lab.file))
+    secrets = {body["metadata"]["name"]: set(body["data"]) for body in yaml.safe_load_all(printed)}
+    assert set(re.findall(r"secretName: (\S+)", lab.file.read_text())) == set(secrets)
+    slots = lab.slots_in_file()
+    for number, (method, _, keys) in enumerate(VARIANTS):
+        spec = slots[f"{lab.pool}-{number}"]
+        drivers = {driver: settings for _, driver, settings in SlotPower.model_validate(spec["power"]).drivers()}
+        assert set(drivers) == set(method.split("+"))
+        drivers.pop("ssh", None)
+        stored = {f"{name}.{key}" for name, one in drivers.items() for key in secrets.get(one.get("secretName"), ())}
+        assert stored == set(keys.split())
+        if "snmp" in drivers:
+            assert [set(step) for step in spec["power"]["shutdown"]["sequence"]] == [
+                {"ssh", "thenWaitSeconds"},
+                {"snmp"},
+            ]
+
+    assert "cutRunning removes power" in lab.cluster.kubectl("apply", "-f", str(lab.file)).stderr
+    findings = [entry for entry in lab.doctor() if entry["subject"].startswith(lab.pool) or not entry["subject"]]
+    assert [entry["status"] for entry in findings if entry["check"] == "SharedDevices"] == ["PASS"]
+    assert [entry for entry in findings if entry["status"] == "FAIL" and entry["subject"]] == []
+
+
+def test_recipes_for_http_can_be_given_as_flags(lab):
+    recipes, flags = {}, []
+    (lab.folder / "value").write_text("s3cret")
+    for block in code_blocks("guides/power/http-recipes.md", "yaml"):
+        for body in yaml.safe_load_all(block):
+            if body.get("kind") != "Node":
+                continue
+            drivers = {name: one for _, name, one in SlotPower.model_validate(body["spec"]["power"]).drivers()}
+            node = lab.machine(len(recipes))
+            recipes[node] = drivers
+            flags += [f"--power={node}:{'+'.join(drivers)}"]
+            flags += [f"--secret-file={node}:http.{key}=value" for key in ("username", "password")]
+            for driver, settings in drivers.items():
+                texts = {
+                    name: value if isinstance(value, str) else json.dumps(value) for name, value in settings.items()
+                }
+                flags += [f"--set={node}:{driver}.{name}={text}" for name, text in texts.items()]
+
+    lab.init(*flags, "--print-secrets")
+
+    assert recipes
+    for node, spec in lab.slots_in_file().items():
+        assert {name: one for _, name, one in SlotPower.model_validate(spec["power"]).drivers()} == recipes[node]
+
+
+def test_second_machine_on_one_device_is_rejected(lab):
+    first, second = lab.machine("1"), lab.machine("2")
+    flags = ["--power=plug", "--set=plug.kind=shelly", f"--set=plug.address={lab.pool}", "--set=plug.cutRunning=true"]
+
+    assert f"also used by slot {first}" in lab.init(first, second, *flags, code=2).stderr
+    assert not lab.file.exists()
 
 
 @pytest.mark.requirement("SEC-8")
@@ -178,7 +261,8 @@ def test_later_runs_extend_and_apply_the_file_but_overwrite_nothing(lab):
 
         assert "already exists with other values" in lab.init(first, *flags, stdin="another", code=2).stderr
         assert "other power settings" in lab.init(first, "--set=ipmi.address=10.0.0.9", code=2).stderr
-        lab.init(first, second, *flags, "--apply", stdin=password)
+        with lab.device(IpmiBmc, "2") as other:
+            lab.init(first, second, *flags, f"--set={second}:ipmi.port={other.port}", "--apply", stdin=password)
 
     assert lab.file.read_text().startswith(edited)
     assert set(lab.slots_in_file()) == lab.names(Node) == {first, second}
