@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding
 from homelab_autoscaler.lifecycle.jobs.command import wake_on_lan_mac
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
-from homelab_autoscaler.slot.device_conflicts import devices_of_slot, find_device_conflicts, index_by_device
+from homelab_autoscaler.slot.device_conflicts import find_device_conflicts, index_by_device
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -59,10 +59,8 @@ def check_shared_devices(state: DoctorState) -> Iterator[Finding]:
         for slot in state.slots
         for conflict in find_device_conflicts(slot, index)[:1]
     ]
-    if any(device for slot in state.slots for device in devices_of_slot(slot)):
+    if any(slot.spec.power for slot in state.slots):
         yield from problems or [check.passed("No two slots use the same device. Host names are not resolved.")]
-    else:
-        yield check.skipped("No machine uses a power driver.")
 
 
 def check_mac_addresses(state: DoctorState) -> Iterator[Finding]:

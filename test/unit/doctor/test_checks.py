@@ -57,9 +57,13 @@ def slot(name, node_name, conditions=()):
 
 def redfish_slot(*conditions, **more):
     """Return a slot that uses a Redfish power driver."""
-    made = slot("one", "w1", conditions)
-    power = SlotPower.model_validate({"redfish": {"address": "http://bmc", "secretName": "bmc"}, **more})
-    return made.model_copy(update={"spec": made.spec.model_copy(update={"power": power})})
+    return with_power(
+        slot("one", "w1", conditions), {"redfish": {"address": "http://bmc", "secretName": "bmc"}, **more}
+    )
+
+
+def with_power(made, power):
+    return made.model_copy(update={"spec": made.spec.model_copy(update={"power": SlotPower.model_validate(power)})})
 
 
 def condition(kind, status="True", message="said so"):
@@ -101,7 +105,7 @@ def healthy(bundle):
     return DoctorState(
         target=DoctorTarget(("pool",), autoscaler=("kube-system", "ca")),
         groups=(group(),),
-        slots=(slot("one", "w1", [condition("Observed"), condition("NodeKept")]),),
+        slots=(redfish_slot(condition("Observed"), condition("NodeKept")),),
         nodes=(
             node("w1", {names.LABEL_GROUP: "rack", names.LABEL_RECLAIM_AGENT: "enabled"}),
             node("cp", {"node-role.kubernetes.io/control-plane": ""}),
@@ -169,6 +173,10 @@ CASES = {
     "CRD is missing": (
         lambda well: {"crds": {name: crd for name, crd in well.crds.items() if name != SLOTS}},
         (DoctorCheck.CRDS, FAIL, "not installed"),
+    ),
+    "two slots use one BMC": (
+        lambda well: {"slots": (*well.slots, with_power(slot("two", "w2"), {"ipmi": {"address": "bmc."}}))},
+        (DoctorCheck.SHARED_DEVICES, FAIL, "BMC bmc is also used by slot"),
     ),
     "CRD is outdated": (
         lambda well: {"crds": {**well.crds, SLOTS: outdated_crd(well.crds[SLOTS])}},
