@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding
 from homelab_autoscaler.lifecycle.jobs.command import wake_on_lan_mac
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
-from homelab_autoscaler.slot.device_conflicts import find_device_conflicts, index_by_device
+from homelab_autoscaler.slot.device_conflicts import find_lost_device, index_by_device
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -57,7 +57,7 @@ def check_shared_devices(state: DoctorState) -> Iterator[Finding]:
             fix="A device can have only one slot. Correct or delete one of them.",
         )
         for slot in state.slots
-        for conflict in find_device_conflicts(slot, index)[:1]
+        if (conflict := find_lost_device(slot, index))
     ]
     if any(slot.spec.power for slot in state.slots):
         yield from problems or [check.passed("No two slots use the same device. Host names are not resolved.")]

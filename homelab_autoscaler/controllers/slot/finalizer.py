@@ -81,7 +81,10 @@ def _give_up_shutdown(deps: Dependencies, snapshot: SlotSnapshot, conflict: Devi
     for job in snapshot.unfinished_jobs():
         deps.jobs.delete(job)
     if snapshot.may_be_running:
-        message = f"{conflict.path}: {conflict.problem}, so the slot is deleted without powering off its machine"
+        message = (
+            f"{conflict.path}: {conflict.problem}, so this slot is deleted without powering off its machine. Check "
+            "that the device belongs to the other slot's machine"
+        )
         deps.recorder.event(snapshot.slot, "Warning", events.DEVICE_SHARED, message)
     if not _belongs_to_other_slot(deps, snapshot):
         _clean_up_node(deps, snapshot)
