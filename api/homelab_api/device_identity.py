@@ -16,6 +16,8 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 from urllib.parse import parse_qsl, unquote, urlsplit
 
+from homelab_api.http_requests import SECRET_PLACEHOLDER
+
 if TYPE_CHECKING:
     from collections.abc import Collection
 
@@ -25,7 +27,6 @@ _WEB_PORTS: Final = (80, 443)
 _POE_OID: Final = "1.3.6.1.2.1.105.1.1.1.3."
 """pethPsePortAdminEnable of RFC 3621, which is followed by the group and the port."""
 _GENERAL_HEADERS: Final = frozenset({"accept", "authorization", "content-type", "user-agent"})
-_SECRET_PLACEHOLDER: Final = "$(secret."  # noqa: S105 - not a credential
 _SWITCH_WORDS: Final = frozenset({"on", "off", "true", "false", "0", "1"})
 
 
@@ -139,14 +140,14 @@ def _http_request(settings: JsonObject, request: JsonObject) -> Device:
     details += [
         f"{name}: {value}"
         for name, value in (headers.items() if isinstance(headers, dict) else ())
-        if name.lower() not in _GENERAL_HEADERS and _SECRET_PLACEHOLDER not in str(value)
+        if name.lower() not in _GENERAL_HEADERS and not SECRET_PLACEHOLDER.search(str(value))
     ]
     body = _text(request, "body")
     with suppress(ValueError, RecursionError):
         body = json.dumps(json.loads(body), sort_keys=True)
     part = " ".join([*sorted(detail.lower() for detail in details), body.lower()]).strip() or "no parameters"
     address = _url(_text(settings, "address") + path)
-    if _SECRET_PLACEHOLDER in path:  # For example the ID of a webhook.
+    if SECRET_PLACEHOLDER.search(path):  # For example the ID of a webhook.
         return Device("request to", f"{address} with Secret {_text(settings, 'secretName')}", part, is_namespaced=True)
     return Device("request to", address, part)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from enum import StrEnum
 from typing import Annotated, ClassVar
+from urllib.parse import urlsplit
 
 from pydantic import Field
 
@@ -166,6 +167,13 @@ class Amt(HttpDeviceSettings, GracefulShutdownSettings):
 
     secret_name: DnsSubdomain
     """Secret with `username` and `password`."""
+
+    @staticmethod
+    def with_default_port(address: str) -> str:
+        """Return the address with the port of AMT, unless it has a port. Raises ValueError for an invalid port."""
+        url = urlsplit(address)
+        port = 16993 if url.scheme == "https" else 16992
+        return address if url.port else url._replace(netloc=f"{url.netloc}:{port}").geturl()
 
 
 class PlugKind(StrEnum):

@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 
 _SSH_KEY: Final = "ssh-privatekey"
 _OPTIONAL_KEYS: Final = {"ssh": ("passphrase",), "plug": ("username",)}
-_FILE_SUFFIXES: Final = (".crt", ".key")
-"""Keys with these suffixes hold PEM text, so a prompt asks for a file."""
+_FILE_SUFFIXES: Final = (".crt", ".key", "talosconfig")
+"""Keys with these suffixes hold several lines, so a prompt asks for a file."""
 
 
 def _required_login(driver: str, settings: JsonObject) -> tuple[str, ...] | None:

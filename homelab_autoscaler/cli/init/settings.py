@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from homelab_api.driver_catalog import DRIVERS, is_relay
+from homelab_api.drivers import Amt
 from homelab_autoscaler.cli.errors import UsageError
 from homelab_autoscaler.cli.init import discovery
 from homelab_autoscaler.cli.init.answers import convert
@@ -144,6 +146,9 @@ class DeviceForm:
             scheme = "http" if DRIVERS[self.driver].relay else "https"  # Smart plugs rarely support TLS.
             self.values["address"] = f"{scheme}://{self.values['address']}"
         address = self.values["address"]
+        if self.driver == "amt":
+            with suppress(ValueError):  # The discovery reports an invalid address.
+                address = Amt.with_default_port(address)
         if address.startswith("https:") and not _TLS_OPTIONS & self.values.keys():
             self._discover("certificateSha256", lambda: discovery.certificate_fingerprint(address))
 

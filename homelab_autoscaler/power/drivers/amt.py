@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import uuid
 from typing import Final
-from urllib.parse import urlsplit
 
 import requests
 
@@ -26,8 +25,6 @@ from homelab_autoscaler.power.driver import (
 )
 from homelab_autoscaler.power.http_client import DeviceClient, parse_response
 from homelab_autoscaler.power.replies import decode_body, json_field, json_text
-
-_DEFAULT_PORTS: Final = {"http": 16992, "https": 16993}
 
 _CIM: Final = "http://schemas.dmtf.org/wbem/wscim/1/cim-schema/2"
 _STATUS_CLASS: Final = "CIM_AssociatedPowerManagementService"
@@ -70,9 +67,7 @@ class AmtDriver(Driver):
 
     def __init__(self, settings: Amt, context: DriverContext) -> None:
         super().__init__(settings, context)
-        url = urlsplit(settings.address)
-        host = url.netloc if url.port else f"{url.netloc}:{_DEFAULT_PORTS[url.scheme]}"
-        self._address = f"{url.scheme}://{host}{url.path.rstrip('/').removesuffix('/wsman')}"
+        self._address = Amt.with_default_port(settings.address).rstrip("/").removesuffix("/wsman")
         self._http = DeviceClient(
             settings.model_copy(update={"address": self._address}),
             context,

@@ -188,7 +188,8 @@ def test_variants_cover_every_driver():
 
 
 @pytest.mark.requirement("SEC-8")
-def test_every_variant_gives_a_slot_and_secrets_that_the_cluster_and_doctor_accept(lab):
+@pytest.mark.parametrize("runs_doctor", [False, pytest.param(True, marks=pytest.mark.exhaustive)])
+def test_every_variant_gives_a_slot_and_secrets_that_the_cluster_and_doctor_accept(lab, runs_doctor):
     flags = [flag for number, variant in enumerate(VARIANTS) for flag in variant_flags(lab, number, *variant)]
 
     printed = lab.init(*flags, "--print-secrets").stdout
@@ -210,12 +211,16 @@ def test_every_variant_gives_a_slot_and_secrets_that_the_cluster_and_doctor_acce
                 {"snmp"},
             ]
 
-    assert "cutRunning removes power" in lab.cluster.kubectl("apply", "-f", str(lab.file)).stderr
+    applied = lab.cluster.kubectl("apply", f"--dry-run={'none' if runs_doctor else 'server'}", "-f", str(lab.file))
+    assert "cutRunning removes power" in applied.stderr
+    if not runs_doctor:
+        return
     findings = [entry for entry in lab.doctor() if entry["subject"].startswith(lab.pool) or not entry["subject"]]
     assert [entry["status"] for entry in findings if entry["check"] == "SharedDevices"] == ["PASS"]
     assert [entry for entry in findings if entry["status"] == "FAIL" and entry["subject"]] == []
 
 
+@pytest.mark.exhaustive
 def test_recipes_for_http_can_be_given_as_flags(lab):
     recipes, flags = {}, []
     (lab.folder / "value").write_text("s3cret")

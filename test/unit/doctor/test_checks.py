@@ -48,7 +48,7 @@ def node(name, labels=(), *, ready="True", taints=()):
 def slot(name, node_name, conditions=()):
     return Node.from_json(
         {
-            "metadata": {"name": name, "namespace": "pool", "labels": {names.LABEL_GROUP: "rack"}},
+            "metadata": {"name": name, "namespace": "pool", "uid": name, "labels": {names.LABEL_GROUP: "rack"}},
             "spec": {"kubernetesNodeName": node_name, "startupPodSpec": POD, "shutdownPodSpec": POD},
             "status": {"observedGeneration": 1, "conditions": list(conditions)},
         }

@@ -166,6 +166,15 @@ def make_duplicate_node_name(env, slot):
     env.slot("twin", "other", kubernetesNodeName=slot.name)
 
 
+def make_device_taken(env, slot):
+    power = {"ipmi": {"address": "bmc", "secretName": "bmc"}}
+    env.store.change(slot, {"spec": {"power": power}})
+    assert env.pool.view("lab").max_size == 2  # The next change is in another pool, and must reach this view.
+    env.store.change(
+        env.slot("twin", "other", power=power), {"metadata": {"creationTimestamp": "2020-01-01T00:00:00Z"}}
+    )
+
+
 @pytest.mark.requirement("CLAIM-196")
 @pytest.mark.parametrize(
     ("occupy", "message"),
@@ -181,6 +190,7 @@ def make_duplicate_node_name(env, slot):
         (make_exhausted, "boots failed in a row"),
         (make_slot_deleting, "being deleted"),
         (make_duplicate_node_name, "has the same node name as slot twin"),
+        (make_device_taken, "BMC bmc is also used by slot twin"),
     ],
 )
 def test_unavailable_slot_is_not_claimed_or_counted_in_max_size(env, occupy, message):
