@@ -243,7 +243,30 @@ def test_recipes_for_http_can_be_given_as_flags(lab):
 
     assert recipes
     for node, spec in lab.slots_in_file().items():
-        assert {name: one for _, name, one in SlotPower.model_validate(spec["power"]).drivers()} == recipes[node]
+        written = [one for _, name, one in SlotPower.model_validate(spec["power"]).drivers() if name == "http"]
+        assert written[0] == written[-1] == recipes[node]["http"]
+
+
+@pytest.mark.exhaustive
+def test_terminal_dialogue_asks_for_the_requests_of_http(lab):
+    node = lab.machine("m")
+
+    lab.init_in_terminal(
+        ("Which nodes", node),
+        ("Number", "http"),
+        ("http.address", "button.invalid"),
+        ("http.powerOn", "{method: POST, path: /press}"),
+        ("http.powerOff", "{method: POST, path: /press}"),
+        ("http.offEffect", "shutdown"),
+        ("http.status", "{path: /led, onValues: ['ON'], offValues: ['OFF']}"),
+        ("http.toggle", "true"),
+        ("http.auth", ""),
+        ("Apply", "n"),
+    )
+
+    power = lab.slots_in_file()[node]["power"]
+    assert power["startup"] == power["shutdown"]
+    assert (power["shutdown"]["http"]["toggle"], power["shutdown"]["http"]["status"]["onValues"]) == (True, ["ON"])
 
 
 def test_second_machine_on_one_device_is_rejected(lab):
