@@ -63,6 +63,7 @@ nav:
           - guides/power/plug.md
           - guides/power/mqtt.md
           - guides/power/snmp.md
+          - guides/power/poe.md
           - guides/power/http.md
           - guides/power/http-recipes.md
           - guides/power/test.md

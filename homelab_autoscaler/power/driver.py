@@ -26,6 +26,7 @@ _Parsed = TypeVar("_Parsed")
 _REQUEST_SHARE: Final = 0.75
 """The part of the remaining time that one request may take. The rest is for reading the state if it gets no reply."""
 _MIN_REQUEST_TIMEOUT: Final = 2.0
+_QUERY_SHARE: Final = 0.4
 _DEFAULT_TIMEOUT: Final = 60.0
 """Seconds for a driver that is used without a `PowerSwitcher`, which sets the deadline."""
 
@@ -203,6 +204,10 @@ class DriverContext:
     def request_timeout(self) -> float:
         """Return the seconds that a driver may wait for the next answer of its device. Call it for each request."""
         return max(_MIN_REQUEST_TIMEOUT, (self.deadline - self.clock.monotonic()) * _REQUEST_SHARE)
+
+    def query_timeout(self) -> float:
+        """Like `request_timeout`, but shorter, for protocols in which a missing device looks the same as a slow one."""
+        return self.request_timeout() * _QUERY_SHARE
 
     def secret(self, name: str, key: str) -> str:
         """Return a value of a Secret that is one line of text. Raises the errors of `parse_secret`."""

@@ -57,9 +57,11 @@ def http_device(driver_class, **settings):
 
 
 def mqtt_message(data):
-    settings = {"broker": "mqtt://broker", "commandTopic": "set", "stateTopic": "state", "powerField": "ENERGY.Power"}
+    settings = {"broker": "mqtt://broker", "commandTopic": "set", "stateTopic": "state", "powerField": "ENERGY.Power.0"}
+    settings["availabilityTopic"] = "online"
     driver = MqttDriver(MqttDriver.model.model_validate(settings), _Context())
-    driver._on_message(None, None, SimpleNamespace(retain=False, payload=data))
+    for topic in ("state", "online"):
+        driver._on_message(topic, data, False)
 
 
 def power_request(data):

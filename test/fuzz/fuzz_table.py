@@ -214,5 +214,10 @@ TARGETS = (
     http_target("redfish", RedfishDriver, [*as_json(REDFISH), f"{REDIRECT}|{json.dumps(REDFISH)}"]),
     http_target("amt", AmtDriver, [f"{AMT_LOGIN}|{AMT}", f'<?xml version="1.0" encoding="utf-8"?>{AMT}']),
     http_target("proxmox", ProxmoxDriver, [PROXMOX], node="pve", vmid=100),
-    Target("mqtt", devices.mqtt_message, (), as_json({"state": "ON", "ENERGY": {"Power": 1.5}})),
+    Target(
+        "mqtt",
+        devices.mqtt_message,
+        (),
+        as_json({"state": "ON", "ENERGY": {"Power": [1.5]}, "last_seen": "2026-01-01T10:00:00Z"}),
+    ),
 )

@@ -1,64 +1,58 @@
-"""Driver for a smart plug behind an MQTT broker, for example with Zigbee2MQTT or Tasmota.
+"""Driver for a smart plug behind an MQTT broker, for example with Zigbee2MQTT, Tasmota or Shelly firmware.
 
-The driver publishes commands on the command topic, and the plug publishes its state and watts on the state topic. If
-there is a query topic, a message on it asks the plug to publish its state now.
+The driver publishes commands on the command topic, and the plug publishes its state and watts. If there is a query
+topic, a message on it asks the plug to publish them now.
 
-Retained messages are ignored, because the plug may have been disconnected long ago. MQTT 5 is required, because its
-acknowledgement (PUBACK) reports whether the MQTT user may publish the command. See MQTT 5.0, sections 3.4 and 4.3.2.
+A message is not always news from the plug. The broker repeats retained messages, and Zigbee2MQTT adds its cached values
+to every message. See "MQTT messages" in docs/design/power-drivers.md.
 """
 
 from __future__ import annotations
 
-import contextlib
-import ssl
-from threading import Condition
+import json
+import math
+import re
+import time
+from datetime import datetime
+from functools import cached_property
 from typing import TYPE_CHECKING, Final, NamedTuple
-from urllib.parse import urlsplit
-
-from paho.mqtt import client as paho
-from paho.mqtt.enums import CallbackAPIVersion, MQTTErrorCode, MQTTProtocolVersion
-from paho.mqtt.packettypes import PacketTypes
-from paho.mqtt.properties import Properties
 
 from homelab_api.drivers import Mqtt
 from homelab_autoscaler.power.driver import (
-    CommandRejectedError,
     ConnectError,
-    CredentialsError,
     DeviceState,
     Driver,
     DriverContext,
+    NoMeterError,
     SettingError,
     UnconfirmedError,
 )
 from homelab_autoscaler.power.meter import PowerDraw, parse_number
-from homelab_autoscaler.power.replies import decode_json, describe_error, json_field, json_text
-from homelab_autoscaler.power.tls import context_for_ca, tls_error
+from homelab_autoscaler.power.mqtt_client import BrokerClient
+from homelab_autoscaler.power.replies import decode_json, json_text
 
 if TYPE_CHECKING:
-    from paho.mqtt.reasoncodes import ReasonCode
+    from collections.abc import Callable
 
-_PORTS: Final = {"mqtt": 1883, "mqtts": 8883}
 _RESPONSE_TIMEOUT: Final = 5.0
-"""Seconds to wait for a response from the broker or the plug."""
-_MAX_STATE_AGE: Final = 60.0
-"""Seconds for which the last message is trusted if the plug has no query topic."""
-_MAX_PACKET_BYTES: Final = 64 * 1024
-"""A broker can ignore this, and paho has no limit of its own. The Job's watchdog then bounds the memory."""
-_UNSUPPORTED_PROTOCOL_VERSION: Final = 0x84
+"""Seconds to wait for a message before the query is repeated, or before the driver continues without the message."""
+_MAX_MESSAGE_AGE: Final = 60.0
+"""Seconds for which a state is trusted without a query topic, and the limit for Zigbee2MQTT's `last_seen`."""
+_POWER_QUERY_TEST_COUNT, _POWER_QUERY_TEST_TIMEOUT = 5, 3.0
+"""More messages in these seconds than a plug publishes on its own."""
+_ZIGBEE_QUERY_TOPIC: Final = re.compile(r"(.+/get)(/[^/]+)?")
 _STATE_VALUES: Final = {
-    "on": DeviceState.ON,
-    "true": DeviceState.ON,
-    "1": DeviceState.ON,
-    "off": DeviceState.OFF,
-    "false": DeviceState.OFF,
-    "0": DeviceState.OFF,
+    **dict.fromkeys(("on", "true", "1"), DeviceState.ON),
+    **dict.fromkeys(("off", "false", "0"), DeviceState.OFF),
 }
+_OFFLINE_VALUES: Final = frozenset({"offline", "false", "0"})
 
 
-class _PlugStatus(NamedTuple):
-    state: DeviceState
+class _PowerReport(NamedTuple):
+    """A power value. `received_at` is minus infinity if the value may come from a cache."""
+
     watts: float | None
+    received_at: float
 
 
 class MqttDriver(Driver):
@@ -69,48 +63,64 @@ class MqttDriver(Driver):
     def __init__(self, settings: Mqtt, context: DriverContext) -> None:
         super().__init__(settings, context)
         self._settings = settings
-        self._login = None
-        if settings.secret_name:
-            self._login = tuple(context.secret(settings.secret_name, key) for key in ("username", "password"))
-        self._broker = urlsplit(settings.broker)
-        self._tls = None
-        if self._broker.scheme == "mqtts":
-            ca_secret = settings.ca_secret_name
-            self._tls = context_for_ca(context, ca_secret) if ca_secret else ssl.create_default_context()
-        self._client = self._new_client()
-        self._updated = Condition()
-        """Notified by the `_on_*` callbacks, which run in the network thread of paho, the MQTT library."""
-        self._connect_result: ReasonCode | None = None
-        """The broker's rejection of the connection, or else its response to the subscription. None until then."""
-        self._publish_results: dict[int, ReasonCode] = {}
-        """The broker's acknowledgements by message ID, which paho calls `mid`."""
-        self._command_sent = False
-        self._message_count = 0
-        """The number of messages received on the state topic. `_status` waits for it to increase."""
         self._state_values = {
             **_STATE_VALUES,
             settings.on_payload.lower(): DeviceState.ON,
             settings.off_payload.lower(): DeviceState.OFF,
         }
-        self._last_status = _PlugStatus(DeviceState.UNKNOWN, watts=None)
-        self._last_message_at: float | None = None
-        self._power_message = (0.0, 0)
-        """The time and the number of the last message that contained the power draw."""
+        query = settings.query_payload.strip().lower()
+        if settings.query_topic == settings.command_topic and query in {*self._state_values, "2", "toggle"}:
+            raise SettingError("queryPayload would switch the plug, because queryTopic is commandTopic. Change one")
+        zigbee = _ZIGBEE_QUERY_TOPIC.fullmatch(settings.query_topic or "")
+        self._zigbee_topic = zigbee[1] if zigbee else None
+        """The topic on which Zigbee2MQTT accepts a query for any field, or None for other plugs."""
+        self._power_topic = settings.power_topic or settings.state_topic
+        topics = dict.fromkeys(filter(None, (settings.state_topic, self._power_topic, settings.availability_topic)))
+        self._client = BrokerClient(settings, context, list(topics), self._on_message)
+        self._has_sent_command = False
+        # `_on_message` changes the following attributes from another thread.
+        self._state = DeviceState.UNKNOWN
+        self._state_at = -math.inf
+        self._state_count = 0
+        self._has_other_messages = False
+        """Whether a message on the state topic had no state."""
+        self._power: _PowerReport | None = None
+        self._power_count = 0
+        self._previous_power: list[str | None] = []
+        """The power field of the previous message on this connection. Empty before the first message."""
+        self._is_offline = False
+        self._is_outdated = False
 
     def read(self) -> DeviceState:
         """Return the relay state that the plug publishes."""
-        try:
-            return self._status().state
-        except _NoStateError:
-            if self._settings.query_topic or self._command_sent:
-                raise  # The plug should have responded to the query or the command.
+        self._connect()
+        if topic := self._settings.query_topic:
+            # The first message may be Zigbee2MQTT's optimistic echo of a command, or a repeat of its cache.
+            for _ in range(2 if self._zigbee_topic else 1):
+                self._query_state(topic)
+        elif not self._client.wait_for(self._has_recent_state, _RESPONSE_TIMEOUT):
+            if self._has_sent_command or self._is_offline or not self._client.is_connected:
+                raise self._no_state_error()
             return DeviceState.NOT_REPORTED  # Many plugs publish nothing until they are switched.
+        return self._state
 
     def watts(self) -> PowerDraw | None:
-        """Return the power draw that the plug publishes."""
-        watts = self._status().watts
-        reported_at, number = self._power_message
-        return None if watts is None else PowerDraw(watts, self.context.clock.monotonic() - reported_at, str(number))
+        """Return the last power draw that the plug published, after a query if there is a query topic."""
+        self._connect()
+        if self._answers_power_queries and self._query_power(_RESPONSE_TIMEOUT) and self._power is not None:
+            self._power = self._power._replace(received_at=self.context.clock.monotonic())
+        elif topic := self._settings.query_topic:
+            self._query_state(topic)
+        if self._power is None and not self._zigbee_topic:
+            if self._settings.query_topic and self._power_topic == self._settings.state_topic:
+                raise NoMeterError(
+                    f'the message on {self._power_topic} has no number in "{self._settings.power_field}"'
+                )
+            self._client.wait_for(lambda: self._power is not None, _RESPONSE_TIMEOUT)
+        report = self._power
+        if report is None or report.watts is None or self._is_offline:
+            return None
+        return PowerDraw(report.watts, self.context.clock.monotonic() - report.received_at, str(report.received_at))
 
     def power_on(self) -> None:
         """Publish the on payload."""
@@ -120,148 +130,134 @@ class MqttDriver(Driver):
         """Publish the off payload."""
         self._publish_command(self._settings.off_payload)
 
-    def explain_unknown_state(self) -> str:
-        """Explain that the state message has no recognized on or off value."""
-        return f'the message on {self._settings.state_topic} has no on or off value in "{self._settings.state_field}"'
+    def check(self, state: DeviceState) -> str:
+        """Describe the state, and warn of a meter whose cached values the driver cannot trust."""
+        self._connect()
+        if self._settings.idle_below_watts is None or not self._zigbee_topic or self._answers_power_queries:
+            return super().check(state)
+        return (
+            f"{super().check(state)}. Zigbee2MQTT cannot read this plug's meter on request, so idleBelowWatts needs "
+            f'"{self._settings.power_field}" in the plug\'s filtered_cache, and regular reports'
+        )
 
     def close(self) -> None:
-        """Disconnect from the broker. The next read or command connects again."""
-        self._client.disconnect()
-        with contextlib.suppress(AttributeError):  # paho's thread may clear its own reference just before it is joined.
-            self._client.loop_stop()
-        self._client = self._new_client()  # paho closes its internal sockets only when the client is destroyed.
-        self._connect_result = None
-        self._publish_results.clear()  # The new client reuses message IDs.
-
-    def _new_client(self) -> paho.Client:
-        client = paho.Client(
-            CallbackAPIVersion.VERSION2, protocol=MQTTProtocolVersion.MQTTv5, reconnect_on_failure=False
-        )
-        if self._login is not None:
-            client.username_pw_set(*self._login)
-        if self._tls is not None:
-            client.tls_set_context(self._tls)
-        client.on_connect = self._on_connect
-        client.on_subscribe = self._on_subscribe
-        client.on_publish = self._on_publish
-        client.on_message = self._on_message
-        return client
+        """Disconnect from the broker."""
+        self._client.close()
 
     def _connect(self) -> None:
-        """Connect and subscribe to the state topic, unless already connected."""
-        if self._connect_result is not None and self._client.is_connected():
-            return
-        self.close()  # The thread of an earlier attempt would read from the new socket and close it.
-        host = self._broker.hostname or ""
-        port = self._broker.port or _PORTS[self._broker.scheme]
-        properties = Properties(PacketTypes.CONNECT)  # type: ignore[no-untyped-call]
-        properties.MaximumPacketSize = _MAX_PACKET_BYTES  # The broker then skips larger messages.
-        try:
-            self._client.connect(host, port, properties=properties)
-        except ssl.SSLError as error:
-            raise tls_error(host, error, "caSecretName") from error
-        except OSError as error:
-            raise ConnectError(
-                f"cannot connect to {host}:{port} ({describe_error(error)}). Check broker and the network"
-            ) from error
-        self._client.loop_start()
-        with self._updated:
-            self._updated.wait_for(lambda: self._connect_result is not None, _RESPONSE_TIMEOUT)
-        if self._connect_result is None:
-            raise ConnectError(f"the broker at {host}:{port} does not respond. It must support MQTT 5")
-        if self._connect_result.is_failure:
-            reason = self._connect_result
-            self.close()
-            if reason.value == _UNSUPPORTED_PROTOCOL_VERSION:
-                raise SettingError(f"the broker at {host} does not support MQTT 5. Update the broker")
-            raise CredentialsError(
-                f"the broker at {host} denied access ({reason}). Check the Secret and the broker's ACL"
-            )
+        if not self._client.is_connected:
+            self._client.close()
+            self._state_at, self._power, self._previous_power = -math.inf, None, []  # Messages may have been missed.
+            self._client.connect()
 
-    def _status(self) -> _PlugStatus:
-        """Query the plug. Without a query topic, use a recent message or wait for the next one."""
-        self._connect()
-        query_topic = self._settings.query_topic
-        with self._updated:
-            count_before = self._message_count
-            now = self.context.clock.monotonic()
-            is_recent = self._last_message_at is not None and now - self._last_message_at <= _MAX_STATE_AGE
-            if is_recent and not query_topic:
-                return self._last_status
-        if query_topic:
-            self._client.publish(query_topic, self._settings.query_payload)
-        with self._updated:
-            if not self._updated.wait_for(lambda: self._message_count > count_before, _RESPONSE_TIMEOUT):
-                fix = "Check stateTopic and queryTopic" if query_topic else "Set queryTopic"
-                raise _NoStateError(f"the plug published nothing on {self._settings.state_topic}. {fix}")
-            return self._last_status
+    def _has_recent_state(self) -> bool:
+        return self.context.clock.monotonic() - self._state_at <= _MAX_MESSAGE_AGE and not self._is_offline
 
     def _publish_command(self, payload: str) -> None:
         self._connect()
-        with self._updated:
-            self._last_message_at = None  # A state from before the command cannot confirm it.
-        self._command_sent = True
-        sent = self._client.publish(self._settings.command_topic, payload, qos=1)
-        if sent.rc != MQTTErrorCode.MQTT_ERR_SUCCESS:
-            raise UnconfirmedError(f"the connection to the broker was lost ({sent.rc.name})")
-        with self._updated:
-            if not self._updated.wait_for(lambda: sent.mid in self._publish_results, _RESPONSE_TIMEOUT):
-                raise UnconfirmedError("the broker did not confirm the command")
-            result = self._publish_results[sent.mid]
-        if result.is_failure:
-            raise CommandRejectedError(
-                f"the broker rejected the command ({result}). Allow the user to publish to commandTopic"
+        if self._is_offline:
+            raise self._no_state_error()
+        self._state_at = -math.inf  # A state from before the command cannot confirm it.
+        self._has_sent_command = True
+        self._client.publish(self._settings.command_topic, payload)
+
+    def _query(self, topic: str, payload: str, is_answered: Callable[[], bool], seconds: float) -> bool:
+        try:
+            self._client.publish(topic, payload)
+        except UnconfirmedError as error:
+            raise ConnectError(str(error)) from error  # A query changes nothing.
+        return self._client.wait_for(lambda: is_answered() and not self._is_offline, seconds)
+
+    def _query_state(self, topic: str) -> None:
+        """Repeat the query until the plug publishes its state."""
+        count, deadline = self._state_count, time.monotonic() + self.context.query_timeout()
+        while not self._query(
+            topic,
+            self._settings.query_payload,
+            lambda: self._state_count > count,
+            min(_RESPONSE_TIMEOUT, deadline - time.monotonic()),
+        ):
+            if self._has_other_messages and not self._state_count:
+                raise SettingError(
+                    f'the message on {self._settings.state_topic} has no field "{self._settings.state_field}". Check '
+                    "stateField"
+                )
+            if self._is_offline or not self._client.is_connected or time.monotonic() >= deadline:
+                raise self._no_state_error()
+
+    def _query_power(self, seconds: float) -> bool:
+        """Ask Zigbee2MQTT for only the power, so that a reply proves that it has read the meter."""
+        count, payload = self._power_count, json.dumps({self._settings.power_field: ""})
+        return self._query(self._zigbee_topic or "", payload, lambda: self._power_count > count, seconds)
+
+    @cached_property
+    def _answers_power_queries(self) -> bool:
+        """Whether Zigbee2MQTT can read this plug's meter. A single reply could be an unrelated message."""
+        deadline = time.monotonic() + _POWER_QUERY_TEST_TIMEOUT
+        return self._zigbee_topic is not None and all(
+            self._query_power(deadline - time.monotonic()) for _ in range(_POWER_QUERY_TEST_COUNT)
+        )
+
+    def _no_state_error(self) -> ConnectError:
+        if not self._client.is_connected:
+            return ConnectError("the connection to the broker was lost. Check the broker")
+        if self._is_offline:
+            return ConnectError(f"the plug is offline according to {self._settings.availability_topic}. Check the plug")
+        if self._is_outdated:
+            return ConnectError("last_seen in the plug's message is too old. Check the plug and the server's clock")
+        fix = "Check the plug, stateTopic and queryTopic" if self._settings.query_topic else "Set queryTopic"
+        return ConnectError(
+            f"the plug published nothing on {self._settings.state_topic}. {fix}, and allow the user to read the topic"
+        )
+
+    def _on_message(self, topic: str, payload: bytes, is_retained: bool) -> None:  # noqa: FBT001 - a callback
+        settings = self._settings
+        if topic == settings.availability_topic:
+            value = _payload_field(payload, "state") or _payload_field(payload, "") or ""
+            self._is_offline = value.lower() in _OFFLINE_VALUES
+            return
+        if is_retained:
+            return
+        self._is_outdated = _seconds_since(_payload_field(payload, "last_seen")) > _MAX_MESSAGE_AGE
+        if self._is_outdated:
+            return
+        state = _payload_field(payload, settings.state_field) if topic == settings.state_topic else None
+        if state is not None:
+            self._state = self._state_values.get(state.lower(), DeviceState.UNKNOWN)
+            self._state_at = self.context.clock.monotonic()
+            self._state_count += 1
+        elif topic == settings.state_topic:
+            self._has_other_messages = True
+        if topic == self._power_topic and (settings.power_field or state is None):
+            is_direct_reply = settings.query_topic and not self._zigbee_topic
+            self._record_power(
+                _payload_field(payload, settings.power_field), may_be_cached=state is not None and not is_direct_reply
             )
 
-    def _on_connect(
-        self, client: paho.Client, _data: object, _flags: object, code: ReasonCode, _properties: object
-    ) -> None:
-        if code.is_failure:
-            self._set_connect_result(code)
-        else:
-            client.subscribe(self._settings.state_topic, qos=1)
-
-    def _on_subscribe(
-        self, _client: paho.Client, _data: object, _mid: int, codes: list[ReasonCode], _properties: object
-    ) -> None:
-        self._set_connect_result(codes[0])
-
-    def _set_connect_result(self, code: ReasonCode) -> None:
-        with self._updated:
-            self._connect_result = code
-            self._updated.notify_all()
-
-    def _on_publish(
-        self, _client: paho.Client, _data: object, mid: int, code: ReasonCode, _properties: Properties
-    ) -> None:
-        with self._updated:
-            self._publish_results[mid] = code
-            self._updated.notify_all()
-
-    def _on_message(self, _client: paho.Client, _data: object, message: paho.MQTTMessage) -> None:
-        if message.retain or len(message.payload) > _MAX_PACKET_BYTES:
+    def _record_power(self, value: str | None, *, may_be_cached: bool) -> None:
+        """Keep a power value. If it may come from a cache, it is a new report only if the previous message differed."""
+        previous, self._previous_power = self._previous_power, [value]
+        if value is None:
             return
-        state = _payload_field(bytes(message.payload), self._settings.state_field)
-        watts = _payload_field(bytes(message.payload), self._settings.power_field)
-        with self._updated:
-            # A message may contain only one of the two values. The other one keeps its last value.
-            new_state = self._state_values.get(str(state).lower(), self._last_status.state)
-            new_watts = self._last_status.watts if watts is None else parse_number(watts)
-            self._last_status = _PlugStatus(new_state, new_watts)
-            self._message_count += 1
-            self._last_message_at = self.context.clock.monotonic()
-            if watts is not None:
-                self._power_message = (self._last_message_at, self._message_count)
-            self._updated.notify_all()
-
-
-class _NoStateError(ConnectError):
-    """The broker is reachable, but the plug published no state."""
+        if not may_be_cached or (previous and previous != [value]):
+            self._power = _PowerReport(parse_number(value), self.context.clock.monotonic())
+        elif not previous:
+            self._power = _PowerReport(parse_number(value), -math.inf)
+        self._power_count += 1
 
 
 def _payload_field(payload: bytes, path: str) -> str | None:
-    """Return the JSON field at a dotted path, or None if it is missing. An empty path returns the whole payload."""
+    """Return the JSON value at a dotted path, or None if there is none. An empty path returns the whole payload."""
     if not path:
-        return payload.decode("utf-8", "replace")
-    value = json_field(decode_json(payload), *path.split("."))
-    return None if value is None else json_text(value)
+        return payload.decode("utf-8", "replace").strip()
+    return json_text(decode_json(payload), *path.split(".")) or None
+
+
+def _seconds_since(last_seen: str | None) -> float:
+    """Return the age of a time in ISO 8601 or in milliseconds since 1970, or 0 if the text is neither."""
+    if (milliseconds := parse_number(last_seen)) is not None:
+        return time.time() - milliseconds / 1000
+    try:
+        return time.time() - datetime.fromisoformat(last_seen or "").timestamp()
+    except (ValueError, OverflowError):
+        return 0

@@ -1,230 +1,201 @@
-"""Driver for an outlet of a switched power distribution unit (PDU) with SNMP v2c or v3.
+"""Driver for an outlet of a switched power distribution unit (PDU), or for a PoE port of a switch.
 
-No vendor MIB is loaded. The numeric OIDs come from PowerNet-MIB (APC), CPS-MIB (CyberPower), EATON-EPDU-MIB and
-PDU2-MIB (Raritan). See RFC 3416 and RFC 3414.
+No MIB is loaded. The numeric OIDs come from PowerNet-MIB (APC), CPS-MIB (CyberPower), EATON-EPDU-MIB, PDU2-MIB
+(Raritan) and POWER-ETHERNET-MIB (RFC 3621).
 """
 
 from __future__ import annotations
 
-import asyncio
-import socket
-from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final
-
-from pyasn1.type.univ import Integer
-from pysnmp.error import PySnmpError
-from pysnmp.hlapi.v3arch import asyncio as hlapi
-from pysnmp.proto import errind
+import math
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Final
 
 from homelab_api.drivers import Snmp, SnmpProfile
 from homelab_autoscaler.power.driver import (
-    CommandRejectedError,
-    ConnectError,
-    CredentialsError,
+    CommandFailedError,
     DeviceState,
     Driver,
     DriverContext,
     NoMeterError,
     SettingError,
-    UnconfirmedError,
 )
 from homelab_autoscaler.power.meter import PowerDraw
-from homelab_autoscaler.power.replies import describe_error
+from homelab_autoscaler.power.snmp_client import SnmpClient
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-_MAX_ATTEMPTS: Final = 3
-_RESPONSE_TIMEOUT: Final = 2.0
-_PERMISSION_ERRORS: Final = frozenset({4, 6, 16, 17})
-"""The SNMP errors readOnly, noAccess, authorizationError and notWritable."""
-_NO_SUCH_NAME: Final = 2
-"""The SNMP error noSuchName, which means that the OID is unknown."""
-_GENERAL_ERROR, _LAST_ERROR = 5, 18
-"""The SNMP error genErr, which also stands for undefined errors, and the highest error in RFC 3416."""
-_INTEGER_LIMIT: Final = 2**32
-_LOGIN_ERRORS: Final = (
-    errind.UnknownUserName,
-    errind.WrongDigest,
-    errind.DecryptionError,
-    errind.UnsupportedSecurityLevel,
+_TRUE, _FALSE = 1, 2
+"""SNMP's TruthValue."""
+_DELIVERING_POWER: Final = 3
+"""The value of pethPsePortDetectionStatus for a port that powers a device."""
+_DETECTION_TIMEOUT: Final = 60.0
+"""Seconds within which an enabled PoE port must deliver power."""
+_NOT_DELIVERING: Final = (
+    "the PoE port is enabled but delivers no power. Check outlet, the cable and the power budget of the switch"
 )
+_MAX_DECIMAL_DIGITS: Final = 9
 
 
-@dataclass(frozen=True, slots=True)
-class _OutletOids:
-    """A vendor's OIDs for one outlet. In each OID, {} stands for the outlet number.
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Profile:
+    """The OIDs of one outlet. In each OID, `{outlet}` and `{group}` stand for those settings.
 
     Attributes:
         state: The OID of the outlet state.
-        states: The meaning of each state value. Some PDUs have extra values for a delayed command.
+        states: The meaning of each state value.
         on: The OID and value that turn the outlet on.
         off: The OID and value that turn the outlet off.
-        watts: The OID of the power draw. Only PDUs that meter each outlet have it.
+        pending: The OID that is true while a delayed command is about to change the state.
+        detection: The OID that shows whether a PoE port delivers power.
+        watts: The OID of the outlet's own power draw. Only PDUs that meter each outlet have it.
+        watts_available: The OID that is false while `watts` has no meaning.
+        watts_digits: The OID of the number of decimal digits in `watts`.
     """
 
     state: str
-    states: Mapping[int, DeviceState]
+    states: Mapping[float, DeviceState]
     on: tuple[str, int]
     off: tuple[str, int]
-    watts: str
+    pending: str = ""
+    detection: str = ""
+    watts: str = ""
+    watts_available: str = ""
+    watts_digits: str = ""
 
 
-# APC and CyberPower use one OID both to read and to set an outlet's state.
-_APC_OUTLET: Final = "1.3.6.1.4.1.318.1.1.12.3.3.1.1.4.{}"
-_CYBERPOWER_OUTLET: Final = "1.3.6.1.4.1.3808.1.1.3.3.3.1.1.4.{}"
-_EATON_PREFIX: Final = "1.3.6.1.4.1.534.6.6.7.6"
-_RARITAN_PREFIX: Final = "1.3.6.1.4.1.13742.6.4.1.2.1"
-_COMMON_STATES: Final = {1: DeviceState.ON, 2: DeviceState.OFF}
-_PROFILES: Final[Mapping[SnmpProfile, _OutletOids]] = {
-    SnmpProfile.APC: _OutletOids(
-        state=_APC_OUTLET,
-        states=_COMMON_STATES,
-        on=(_APC_OUTLET, 1),
-        off=(_APC_OUTLET, 2),
-        watts="1.3.6.1.4.1.318.1.1.26.9.4.3.1.7.{}",
+def _single_oid_profile(oid: str, **others: str) -> _Profile:
+    """Return a profile in which one OID both reports and sets the state, with 1 for on and 2 for off."""
+    return _Profile(state=oid, states={1: DeviceState.ON, 2: DeviceState.OFF}, on=(oid, 1), off=(oid, 2), **others)
+
+
+_PROFILES: Final[Mapping[SnmpProfile, _Profile]] = {
+    SnmpProfile.APC: _single_oid_profile(
+        "1.3.6.1.4.1.318.1.1.12.3.3.1.1.4.{outlet}",
+        pending="1.3.6.1.4.1.318.1.1.12.3.5.1.1.5.{outlet}",
+        watts="1.3.6.1.4.1.318.1.1.26.9.4.3.1.7.{outlet}",
     ),
-    SnmpProfile.CYBERPOWER: _OutletOids(
-        state=_CYBERPOWER_OUTLET,
-        states=_COMMON_STATES,
-        on=(_CYBERPOWER_OUTLET, 1),
-        off=(_CYBERPOWER_OUTLET, 2),
-        watts="1.3.6.1.4.1.3808.1.1.3.3.5.1.1.8.{}",
+    SnmpProfile.CYBERPOWER: _single_oid_profile(
+        "1.3.6.1.4.1.3808.1.1.3.3.3.1.1.4.{outlet}",
+        pending="1.3.6.1.4.1.3808.1.1.3.3.5.1.1.5.{outlet}",
+        watts="1.3.6.1.4.1.3808.1.1.3.3.5.1.1.8.{outlet}",
     ),
-    SnmpProfile.EATON: _OutletOids(
-        state=f"{_EATON_PREFIX}.6.1.2.0.{{}}",
+    SnmpProfile.EATON: _Profile(
+        state="1.3.6.1.4.1.534.6.6.7.6.6.1.2.0.{outlet}",
         states={0: DeviceState.OFF, 1: DeviceState.ON, 2: DeviceState.POWERING_OFF, 3: DeviceState.POWERING_ON},
         # Each command has its own OID. The value is a delay in seconds.
-        on=(f"{_EATON_PREFIX}.6.1.4.0.{{}}", 0),
-        off=(f"{_EATON_PREFIX}.6.1.3.0.{{}}", 0),
-        watts=f"{_EATON_PREFIX}.5.1.3.0.{{}}",
+        on=("1.3.6.1.4.1.534.6.6.7.6.6.1.4.0.{outlet}", 0),
+        off=("1.3.6.1.4.1.534.6.6.7.6.6.1.3.0.{outlet}", 0),
+        watts="1.3.6.1.4.1.534.6.6.7.6.5.1.3.0.{outlet}",
     ),
-    SnmpProfile.RARITAN: _OutletOids(
-        state=f"{_RARITAN_PREFIX}.3.1.{{}}",
+    SnmpProfile.RARITAN: _Profile(
+        state="1.3.6.1.4.1.13742.6.4.1.2.1.3.1.{outlet}",
         states={7: DeviceState.ON, 8: DeviceState.OFF},
-        on=(f"{_RARITAN_PREFIX}.2.1.{{}}", 1),
-        off=(f"{_RARITAN_PREFIX}.2.1.{{}}", 0),
-        watts="1.3.6.1.4.1.13742.6.5.4.3.1.4.1.{}.5",
+        on=("1.3.6.1.4.1.13742.6.4.1.2.1.2.1.{outlet}", 1),
+        off=("1.3.6.1.4.1.13742.6.4.1.2.1.2.1.{outlet}", 0),
+        # The last number selects the sensor for active power.
+        watts="1.3.6.1.4.1.13742.6.5.4.3.1.4.1.{outlet}.5",
+        watts_available="1.3.6.1.4.1.13742.6.5.4.3.1.2.1.{outlet}.5",
+        watts_digits="1.3.6.1.4.1.13742.6.3.5.4.1.7.1.{outlet}.5",
+    ),
+    SnmpProfile.POE: _single_oid_profile(
+        "1.3.6.1.2.1.105.1.1.1.3.{group}.{outlet}", detection="1.3.6.1.2.1.105.1.1.1.6.{group}.{outlet}"
     ),
 }
 
 
+def _profile(settings: Snmp) -> _Profile:
+    """Return the slot's profile, with its own `powerOid` if it has one."""
+    profile = _PROFILES.get(settings.profile) or _custom_profile(settings)
+    if settings.power_oid:
+        return replace(profile, watts=settings.power_oid, watts_available="", watts_digits="")
+    return profile
+
+
+def _custom_profile(settings: Snmp) -> _Profile:
+    oid, on, off = settings.command_oid, settings.on_value, settings.off_value
+    if oid is None or on is None or off is None:
+        raise SettingError("profile custom requires commandOid, onValue and offValue. Set them")
+    states: dict[float, DeviceState] = {
+        on if settings.state_on_value is None else settings.state_on_value: DeviceState.ON,
+        off if settings.state_off_value is None else settings.state_off_value: DeviceState.OFF,
+    }
+    return _Profile(state=settings.state_oid or oid, states=states, on=(oid, on), off=(oid, off))
+
+
 class SnmpDriver(Driver):
-    """Controls one outlet of a PDU."""
+    """Controls one outlet or PoE port."""
 
     model = Snmp
 
     def __init__(self, settings: Snmp, context: DriverContext) -> None:
         super().__init__(settings, context)
         self._settings = settings
-        self._oids = _PROFILES[settings.profile]
-        self._client = _SnmpClient(settings, context)
+        self._profile = _profile(settings)
+        self._client = SnmpClient(settings, context)
+        self._detection_deadline = math.inf
+        self._has_measured = False
 
     def read(self) -> DeviceState:
-        """Return the outlet's state."""
-        result = self._request(self._oids.state)
-        if result is None:
-            raise SettingError(f"the PDU has no outlet {self._settings.outlet}. Check outlet and profile")
-        return self._oids.states.get(result, DeviceState.UNKNOWN)
+        """Return the outlet's state. A PoE port that is enabled but delivers no power is `PAUSED`."""
+        value = self._get(self._profile.state)
+        if value is None:
+            raise SettingError(
+                f"the device has no outlet state at {self._oid(self._profile.state)}. Check outlet and profile, and "
+                "that the SNMP user or community may read this OID"
+            )
+        state = self._profile.states.get(value, DeviceState.UNKNOWN)
+        if state is DeviceState.UNKNOWN:
+            return state
+        if self._get(self._profile.pending) == _TRUE:
+            return DeviceState.POWERING_OFF if state is DeviceState.ON else DeviceState.POWERING_ON
+        detection = self._get(self._profile.detection)
+        if detection is None or (detection == _DELIVERING_POWER) == (state is DeviceState.ON):
+            return state
+        if state is DeviceState.OFF:
+            return DeviceState.POWERING_OFF
+        if self.context.clock.monotonic() >= self._detection_deadline:
+            self._detection_deadline = math.inf
+            raise CommandFailedError(_NOT_DELIVERING)
+        return DeviceState.PAUSED
 
     def power_on(self) -> None:
         """Turn the outlet on immediately."""
-        self._request(*self._oids.on)
+        self._detection_deadline = self.context.clock.monotonic() + _DETECTION_TIMEOUT
+        self._set(*self._profile.on)
 
     def power_off(self) -> None:
         """Turn the outlet off immediately."""
-        self._request(*self._oids.off)
+        self._set(*self._profile.off)
 
     def watts(self) -> PowerDraw | None:
         """Return the outlet's power draw."""
-        watts = self._request(self._oids.watts)
-        if watts is None:
-            raise NoMeterError("the PDU does not meter this outlet")
-        return PowerDraw(watts)
+        value = self._get(self._profile.watts)
+        # A negative value stands for "not supported". Divided, it would look like the noise of an idle meter.
+        if value is None or value < 0:
+            if self._has_measured:
+                return None
+            place = f"at {self._oid(self._profile.watts)}" if self._profile.watts else "without powerOid"
+            raise NoMeterError(f"the outlet has no power meter {place}")
+        self._has_measured = True
+        digits = self._get(self._profile.watts_digits) or 0
+        if self._get(self._profile.watts_available) == _FALSE or not 0 <= digits <= _MAX_DECIMAL_DIGITS:
+            return None
+        return PowerDraw(value / (self._settings.power_divisor if self._settings.power_oid else 10**digits))
+
+    def check(self, state: DeviceState) -> str:
+        """Describe the state, or a PoE port that delivers no power."""
+        return _NOT_DELIVERING if self.read() is DeviceState.PAUSED else super().check(state)
 
     def close(self) -> None:
         """Close the SNMP client."""
         self._client.close()
 
-    def _request(self, oid: str, value: int | None = None) -> int | None:
-        """Read an OID of the outlet, or write `value` to it. Return its value, or None if the PDU has no such OID."""
-        try:
-            error_status, result = self._client.request(oid.format(self._settings.outlet), value)
-        except ConnectError as failure:
-            if value is None:
-                raise
-            # SNMP uses UDP, so the write may have arrived although there was no response.
-            raise UnconfirmedError(f"no response to the command: {failure}") from failure
-        if error_status in _PERMISSION_ERRORS:
-            raise CredentialsError("the SNMP user or community is read-only. Give it write access")
-        if error_status == _NO_SUCH_NAME:
-            return None
-        if error_status:
-            raise CommandRejectedError(f"the PDU rejected the request (SNMP error {error_status})")
-        return result
+    def _oid(self, template: str) -> str:
+        return template.format(outlet=self._settings.outlet, group=self._settings.group).lstrip(".")
 
+    def _get(self, template: str) -> float | None:
+        return self._client.get(self._oid(template)) if template else None
 
-class _SnmpClient:
-    """A blocking pysnmp client. It uses v3 with SHA-1 and AES-128, or v2c if the Secret has only a community."""
-
-    def __init__(self, settings: Snmp, context: DriverContext) -> None:
-        self._host = settings.address
-        self._port = settings.port
-        community = context.optional_secret(settings.secret_name, "community")
-        if community is not None and context.optional_secret(settings.secret_name, "authPassword") is None:
-            self._login = hlapi.CommunityData("pdu", community)  # "pdu" only names the entry inside pysnmp.
-        else:
-            self._login = hlapi.UsmUserData(
-                *(context.secret(settings.secret_name, key) for key in ("username", "authPassword", "privPassword")),
-                authProtocol=hlapi.USM_AUTH_HMAC96_SHA,
-                privProtocol=hlapi.USM_PRIV_CFB128_AES,
-            )
-        self._runner = asyncio.Runner()
-        self._engine = hlapi.SnmpEngine()
-
-    def request(self, oid: str, value: int | None) -> tuple[int, int | None]:
-        """Read an OID, or write `value` to it.
-
-        Returns:
-            The SNMP error status (0 for success), and the value or None if the OID has no integer value.
-
-        Raises:
-            ConnectError: The PDU did not respond.
-            CredentialsError: The PDU rejected the v3 user or its passwords.
-        """
-        address = f"{self._host}:{self._port}"
-        try:
-            failure, status, _, bindings = self._runner.run(self._send(oid, value))
-        except (OSError, PySnmpError) as error:
-            raise ConnectError(
-                f"no SNMP response from {address} ({describe_error(error)}). Check address and the network"
-            ) from None
-        if isinstance(failure, _LOGIN_ERRORS):
-            raise CredentialsError(
-                f"the PDU rejected the login ({type(failure).__name__}). Check the Secret, and enable SHA and AES"
-            )
-        if failure:
-            # A PDU does not respond to a wrong community, so that looks the same as a network problem.
-            hint = ", and the community in the Secret" if isinstance(self._login, hlapi.CommunityData) else ""
-            cause = type(failure).__name__
-            raise ConnectError(f"no SNMP response from {address} ({cause}). Check address and the network{hint}")
-        result = bindings[0][1] if bindings else None  # Each binding is a pair of OID and value.
-        number = int(result) if isinstance(result, Integer) and abs(int(result)) < _INTEGER_LIMIT else None
-        return int(status) if 0 <= int(status) <= _LAST_ERROR else _GENERAL_ERROR, number
-
-    async def _send(self, oid: str, value: int | None) -> Any:
-        loop = asyncio.get_running_loop()
-        family, _, _, _, address = (await loop.getaddrinfo(self._host, self._port, type=socket.SOCK_DGRAM))[0]
-        transport = hlapi.Udp6TransportTarget if family == socket.AF_INET6 else hlapi.UdpTransportTarget
-        target = await transport.create(address[:2], timeout=_RESPONSE_TIMEOUT, retries=_MAX_ATTEMPTS - 1)
-        if value is None:
-            binding = hlapi.ObjectType(hlapi.ObjectIdentity(oid))
-        else:
-            binding = hlapi.ObjectType(hlapi.ObjectIdentity(oid), hlapi.Integer(value))
-        command = hlapi.get_cmd if value is None else hlapi.set_cmd
-        return await command(self._engine, self._login, target, hlapi.ContextData(), binding, lookupMib=False)
-
-    def close(self) -> None:
-        """Close the socket and the event loop."""
-        self._engine.close_dispatcher()
-        self._runner.close()
+    def _set(self, template: str, value: int) -> None:
+        self._client.set(self._oid(template), value)

@@ -7,7 +7,7 @@ import pytest
 from homelab_api.driver_catalog import is_relay
 from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import DriverContext, StoppedError
-from homelab_autoscaler.power.drivers import snmp, ssh, talos
+from homelab_autoscaler.power.drivers import ssh, talos
 from homelab_autoscaler.power.request import Action, DriverStep, PowerRequest
 
 TIMEOUT = 120
@@ -91,7 +91,5 @@ def runner(tmp_path, monkeypatch):
     # A short timeout is safe, because the kernel accepts connections even when the host is under load.
     monkeypatch.setattr(ssh, "_CONNECT_TIMEOUT", 0.2)
     monkeypatch.setattr(talos, "_CONNECT_TIMEOUT", 0.2)
-    # A late response would cause a retry, and the command would be recorded twice.
-    monkeypatch.setattr(snmp, "_RESPONSE_TIMEOUT", 30)
     yield job_runner
     job_runner.assert_no_secret_leaked()

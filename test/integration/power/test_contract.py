@@ -15,15 +15,15 @@ from devices.talos import TalosMachine
 from homelab_api.driver_catalog import DRIVERS
 from homelab_autoscaler.power import switching
 from homelab_autoscaler.power.driver import ExitCode
-from homelab_autoscaler.power.drivers import snmp, talos
+from homelab_autoscaler.power.drivers import talos
 from homelab_autoscaler.power.request import Action
 
 pytestmark = pytest.mark.requirement("CHANGE-15")
 
-REAL_SERVERS = [IpmiBmc, MqttPlug, Nginx, OpenSshMachine]
+REAL_SERVERS = [IpmiBmc, MqttPlug, Nginx, OpenSshMachine, Pdu]
 """These need real servers from Debian packages, which `make test-partners` installs."""
 DEVICES = [
-    *(ShellyGen1, Shelly, Tasmota, HomeAssistant, Proxmox, Redfish, Amt, Pdu, SshMachine, TalosMachine),
+    *(ShellyGen1, Shelly, Tasmota, HomeAssistant, Proxmox, Redfish, Amt, SshMachine, TalosMachine),
     *(EspHomePlug, EspHomeButton),
     *(pytest.param(kind, marks=pytest.mark.partners) for kind in REAL_SERVERS),
 ]
@@ -70,8 +70,8 @@ def test_wrong_credentials_are_reported_and_send_no_command(runner, device, acti
     assert device.commands() == []
 
 
-def test_unreachable_device_is_not_a_success(runner, device, action, monkeypatch):
-    monkeypatch.setattr(snmp, "_RESPONSE_TIMEOUT", 0.05)
+def test_unreachable_device_is_not_a_success(runner, device, action, limit_requests):
+    limit_requests(0.05)
     device.stop()
     expected = ExitCode.UNREACHABLE if device.runs_on_machine else ExitCode.CONNECTION
     assert runner.switch(device, action) is expected, runner.messages

@@ -10,9 +10,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from devices.http import Redfish
 from devices.ipmi import IpmiBmc
-from devices.mqtt import TOPIC, MqttPlug
 from devices.openssh import OpenSshMachine
-from devices.snmp import Pdu
 from devices.sushy import SushyBmc
 from devices.talos import TalosMachine
 from driver_pages import PageCommand, PageSlot, run_shell
@@ -49,20 +47,6 @@ def test_documented_ipmitool_pods_power_the_machine_on_and_off(tmp_path):
         for pod in ("startupPodSpec", "shutdownPodSpec"):
             run_shell(shlex.join(spec[pod]["command"]), replacements)
         assert bmc.commands() == ["on", "off"]
-
-
-def test_documented_mosquitto_command_shows_the_plug_state(runner, tmp_path):
-    with MqttPlug(tmp_path) as plug:
-        runner.switch(plug, Action.ON)
-        replacements = {"10.0.0.5": f"127.0.0.1 -p {plug.port} -C 1", "change-me": plug.secrets["password"]}
-        assert '"ON"' in PageCommand("mqtt.md", "mosquitto_sub").run({**replacements, "zigbee2mqtt/desk-5": TOPIC})
-
-
-def test_documented_snmpget_command_reads_the_outlet(tmp_path):
-    with Pdu(tmp_path) as pdu:
-        replacements = dict(zip(("autoscaler", "change-me-1", "change-me-2"), pdu.user.values(), strict=True))
-        replacements["10.0.0.51"] = f"127.0.0.1:{pdu.port}"
-        assert "INTEGER: 2" in PageCommand("snmp.md", "snmpget").run(replacements)
 
 
 def test_documented_talosctl_commands_create_working_credentials(tmp_path, monkeypatch):

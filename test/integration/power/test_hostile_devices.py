@@ -23,7 +23,7 @@ from devices.talos import TalosMachine
 
 from homelab_autoscaler.power import tls
 from homelab_autoscaler.power.driver import ConnectError, CredentialsError, ExitCode, PowerError, UnconfirmedError
-from homelab_autoscaler.power.drivers import driver_class, snmp, talos
+from homelab_autoscaler.power.drivers import driver_class, talos
 from homelab_autoscaler.power.replies import MAX_REPLY_BYTES
 from homelab_autoscaler.power.request import ENV_MESSAGE, ENV_REQUEST, ENV_SECRETS, Action, DriverStep, PowerRequest
 from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
@@ -224,8 +224,8 @@ def test_ipmi_does_not_fall_back_to_version_1_5(open_driver):
 
 
 @pytest.mark.requirement("SEC-705")
-def test_snmp_does_not_send_a_community_if_the_secret_has_a_v3_user(open_driver, tmp_path, monkeypatch):
-    monkeypatch.setattr(snmp, "_RESPONSE_TIMEOUT", 0.05)
+def test_snmp_does_not_send_a_community_if_the_secret_has_a_v3_user(open_driver, tmp_path, limit_requests):
+    limit_requests(1)
     pdu, datagrams = Pdu(tmp_path), []
     with serving(socketserver.UDPServer, lambda request, _: datagrams.append(request[0])) as pdu.port:
         with pytest.raises(ConnectError):
@@ -287,12 +287,10 @@ def test_log_of_a_job_contains_only_its_termination_message(runner, tmp_path):
     assert run_job(runner, tmp_path, NOISY_JOB, DriverStep("plug", {})) == (f"{message}\n", "", message)
 
 
-PATIENT_JOB = """
+PROBE_JOB = """
 import sys
 from homelab_autoscaler.cli.__main__ import main
-from homelab_autoscaler.power.drivers import mqtt
 
-mqtt._RESPONSE_TIMEOUT = 45
 sys.exit(main(["power", "probe"]))
 """
 
@@ -302,7 +300,7 @@ def test_job_reports_and_exits_before_a_huge_mqtt_packet_fills_its_memory(runner
     connack, header_of_256_mib_packet = b"\x20\3\0\0\0", b"\x30\xff\xff\xff\x7f"
     with sending(connack + header_of_256_mib_packet, b"x" * 65536) as port:
         settings = {"broker": f"mqtt://127.0.0.1:{port}", "commandTopic": "a", "stateTopic": "b"}
-        *_, message = run_job(runner, tmp_path, PATIENT_JOB, DriverStep("mqtt", settings))
+        *_, message = run_job(runner, tmp_path, PROBE_JOB, DriverStep("mqtt", settings))
     assert message == "connection failed: the device sent too much data before a command was sent"
 
 

@@ -14,7 +14,7 @@ from pyasn1.codec.ber import decoder, encoder
 from pysnmp.proto.api import v2c
 
 from homelab_autoscaler.power.driver import ExitCode, PowerError
-from homelab_autoscaler.power.drivers import driver_class, snmp
+from homelab_autoscaler.power.drivers import driver_class
 from homelab_autoscaler.power.request import Action
 from homelab_autoscaler.runtime.testing import eventually
 
@@ -172,67 +172,41 @@ def test_ssh_server_without_a_common_algorithm_is_not_reported_as_another_host_k
     assert PASSWORD not in runner.messages[-1]
 
 
-def snmp_agent(values, written, error=0):
+def snmp_agent(error):
     """Each response follows an invalid datagram and a response to another request. The driver must ignore both."""
 
     def handle(request, client):
         message, _ = decoder.decode(request[0], asn1Spec=v2c.Message())
-        ((name, value),) = v2c.apiPDU.get_varbinds(v2c.apiMessage.get_pdu(message))
-        if isinstance(value, v2c.Integer):
-            written.append((str(name), int(value)))
+        ((name, _),) = v2c.apiPDU.get_varbinds(v2c.apiMessage.get_pdu(message))
         response = v2c.apiMessage.get_response(message)
         pdu = v2c.apiMessage.get_pdu(response)
-        number, found = v2c.apiPDU.get_request_id(pdu), values.get(str(name))
+        number = v2c.apiPDU.get_request_id(pdu)
         v2c.apiPDU.set_error_status(pdu, error)
         request[1].sendto(b"invalid", client)
-        for request_id, answer in ((-1, 99), (number, found)):
+        for request_id, answer in ((-1, 99), (number, 2)):
             v2c.apiPDU.set_request_id(pdu, request_id)
-            v2c.apiPDU.set_varbinds(pdu, [(name, v2c.NoSuchInstance("") if answer is None else v2c.Integer(answer))])
+            v2c.apiPDU.set_varbinds(pdu, [(name, v2c.Integer(answer))])
             request[1].sendto(encoder.encode(response), client)
 
     return serving(socketserver.UDPServer, handle)
 
 
-APC, CYBERPOWER = "1.3.6.1.4.1.318.1.1.12.3.3.1.1.4.3", "1.3.6.1.4.1.3808.1.1.3.3.3.1.1.4.3"
-EATON, RARITAN = "1.3.6.1.4.1.534.6.6.7.6.6.1.{}.0.3", "1.3.6.1.4.1.13742.6.4.1.2.1.{}.1.3"
-
-
 @pytest.mark.parametrize(
-    ("profile", "state", "states", "commands"),
+    ("error", "method", "expected"),
     [
-        ("apc", APC, {1: "on", 2: "off", 3: "unknown"}, [(APC, 1), (APC, 2)]),
-        ("cyberpower", CYBERPOWER, {1: "on", 2: "off"}, [(CYBERPOWER, 1), (CYBERPOWER, 2)]),
-        (
-            "eaton",
-            EATON.format(2),
-            {0: "off", 1: "on", 2: "powering off", 3: "powering on"},
-            [(EATON.format(n), 0) for n in (4, 3)],
-        ),
-        ("raritan", RARITAN.format(3), {7: "on", 8: "off"}, [(RARITAN.format(2), n) for n in (1, 0)]),
+        (0, "read", ["off"]),
+        (2, "read", "SettingError: no outlet state"),
+        (5, "read", "BusyError: (genErr)"),
+        (16, "read", "CredentialsError: denied access"),
+        (10, "power_on", "CommandRejectedError: (wrongValue)"),
+        (13, "power_on", "BusyError: (resourceUnavailable)"),
+        *((error, "power_on", "UnconfirmedError: answered the command") for error in (5, 14, 99)),
+        *((error, "power_on", "CredentialsError: write access") for error in (2, 6, 17)),
     ],
 )
-def test_snmp_profile_reads_and_writes_the_values_of_its_mib(run, profile, state, states, commands):
-    values, written = {}, []
-    with snmp_agent(values, written) as port:
-        settings = {"address": "127.0.0.1", "port": port, "outlet": 3, "profile": profile}
-        for value, expected in states.items():
-            values[state] = value
-            assert run("snmp", settings, "read") == [expected]
-        assert run("snmp", settings, "power_on power_off watts") == [None, None, None]
-    assert written == commands
-
-
-@pytest.mark.parametrize(
-    ("error", "expected"),
-    [
-        (2, "SettingError: no outlet 3"),
-        (5, "CommandRejectedError: SNMP error 5"),
-        *((error, "CredentialsError: write access") for error in (4, 6, 16, 17)),
-    ],
-)
-def test_snmp_error_status_becomes_a_specific_error(run, error, expected):
-    with snmp_agent({APC: 1}, [], error) as port:
-        assert_result(run("snmp", {"address": "127.0.0.1", "port": port, "outlet": 3}, "read"), expected)
+def test_snmp_error_status_becomes_a_specific_error(run, error, method, expected):
+    with snmp_agent(error) as port:
+        assert_result(run("snmp", {"address": "127.0.0.1", "port": port, "outlet": 3}, method), expected)
 
 
 @pytest.fixture
@@ -242,8 +216,8 @@ def closed_port():
         yield bound.getsockname()[1]
 
 
-def test_unreachable_device_is_a_connection_error_unless_a_command_may_have_arrived(run, closed_port, monkeypatch):
-    monkeypatch.setattr(snmp, "_RESPONSE_TIMEOUT", 0.05)
+def test_unreachable_device_is_a_connection_error_unless_a_command_may_have_arrived(run, closed_port, limit_requests):
+    limit_requests(0.5)
     address = f"127.0.0.1:{closed_port}"
     pdu = {"address": "127.0.0.1", "port": closed_port, "outlet": 3}
     assert_result(run("snmp", pdu, "read"), f"ConnectError: no SNMP response from {address} ")
@@ -282,9 +256,9 @@ def mqtt_broker(states, commands, *, rejects="", unasked=False):
                     send(0x31, b"\0\3out\0" + b'{"state": "ON"}')
                     send(0x90, body[:2] + b"\0" + reason("subscribe"))
                 elif kind == 0x32:  # PUBLISH with QoS 1
-                    commands.append((body[2:5].decode(), body[8:].decode()))
+                    commands.append((body[2:5].decode(), body[8 + body[7] :].decode()))
                     send(0x40, body[5:7] + reason("publish") + b"\0")
-                if states and (unasked or kind == 0x30) and kind != 0x10:
+                if states and (unasked or kind == 0x32) and kind != 0x10:
                     send(0x30, b"\0\3out\0" + states.pop(0).encode())
 
     return serving(socketserver.TCPServer, handle)
@@ -293,12 +267,12 @@ def mqtt_broker(states, commands, *, rejects="", unasked=False):
 @pytest.mark.parametrize(
     ("settings", "states", "methods", "expected"),
     [
-        ({}, ['{"state": "OFF", "power": 3}', "{}", "text"], "read watts read", ["off", 3, "off"]),
+        ({}, ['{"state": "OFF"}'], "read", ["off"]),
         ({}, ['{"state": "ON", "power": "nan"}'], "watts", [None]),
-        ({}, ['{"power": 3}', '{"power": "n/a"}', '{"state": true}'], "read watts read", ["unknown", None, "on"]),
-        ({"stateField": "a.b"}, ['{"a": 1}', '{"a": {"b": 0}}'], "read read", ["unknown", "off"]),
+        ({}, ['{"state": "overpower"}', '{"state": true}'], "read read", ["unknown", "on"]),
+        ({"stateField": "a.b"}, ['{"a": {"b": 0}}'], "read", ["off"]),
         ({"stateField": "", "onPayload": "Up", "offPayload": "Down"}, ["UP", "down"], "read read", ["on", "off"]),
-        ({"queryTopic": None}, ['{"state": "OFF", "power": 3}'], "read watts", ["off", 3]),
+        ({"queryTopic": None}, ['{"state": "OFF"}'], "read", ["off"]),
     ],
 )
 def test_mqtt_state_comes_from_live_messages_and_not_from_retained_ones(run, settings, states, methods, expected):
@@ -313,7 +287,7 @@ def test_mqtt_state_comes_from_live_messages_and_not_from_retained_ones(run, set
         ("connect", "CredentialsError: 127.0.0.1 denied access (Not authorized)", []),
         ("version", "SettingError: does not support MQTT 5", []),
         ("subscribe", "CredentialsError: denied access (Not authorized)", []),
-        ("publish", "CommandRejectedError: rejected the command", ["ON"]),
+        ("publish", "CommandRejectedError: rejected the message", ["ON"]),
     ],
 )
 def test_mqtt_command_succeeds_only_if_the_broker_accepts_every_step(run, rejects, expected, payloads):

@@ -11,7 +11,7 @@ from devices.talos import TalosMachine
 
 from homelab_autoscaler.power import switching
 from homelab_autoscaler.power.driver import ExitCode
-from homelab_autoscaler.power.drivers import mqtt, snmp, ssh, talos
+from homelab_autoscaler.power.drivers import ssh, talos
 from homelab_autoscaler.power.request import Action
 
 SHORT_TIMEOUT = 0.05
@@ -44,14 +44,14 @@ def test_unresponsive_ipmi_bmc_times_out(runner, tmp_path, udp_port):
 
 
 @pytest.mark.parametrize("login", ["secrets", "user"], ids=["v2c", "v3"])
-def test_unresponsive_pdu_times_out(runner, tmp_path, monkeypatch, udp_port, login):
-    monkeypatch.setattr(snmp, "_RESPONSE_TIMEOUT", SHORT_TIMEOUT)
+def test_unresponsive_pdu_times_out(runner, tmp_path, limit_requests, udp_port, login):
+    limit_requests(10 * SHORT_TIMEOUT)
     pdu = Pdu(tmp_path)
     assert runner.switch(pdu, Action.ON, getattr(pdu, login), port=udp_port) is ExitCode.CONNECTION, runner.messages
 
 
-def test_unresponsive_mqtt_broker_times_out(runner, tmp_path, monkeypatch, tcp_port):
-    monkeypatch.setattr(mqtt, "_RESPONSE_TIMEOUT", SHORT_TIMEOUT)
+def test_unresponsive_mqtt_broker_times_out(runner, tmp_path, limit_requests, tcp_port):
+    limit_requests(SHORT_TIMEOUT)
     assert runner.switch(MqttPlug(tmp_path), Action.ON, broker=f"mqtt://127.0.0.1:{tcp_port}") is ExitCode.CONNECTION, (
         runner.messages
     )

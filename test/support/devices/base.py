@@ -38,6 +38,7 @@ class DeviceMachine:
         reports: The next states that `report` returns instead of the real one. During a transition, commands are
             recorded but have no effect.
         reports_after_command: The same, but starting with the next command.
+        load: For a relay, the machine that it supplies, if another device shuts that machine down.
     """
 
     def __init__(self, *, on=False):
@@ -49,6 +50,7 @@ class DeviceMachine:
         self.reports = []
         self.reports_after_command = []
         self.ledger = []
+        self.load = self
 
     def command(self, *, on):
         if self.rejects_commands:
@@ -73,7 +75,7 @@ class DeviceMachine:
 
     @property
     def watts(self):
-        return 60.0 if self.on else 0.0
+        return 60.0 if self.on and self.load.on else 0.0
 
 
 class Outlet(DeviceMachine):

@@ -207,9 +207,10 @@ class EchoingBroker(_ScriptedDevice):
                     send(0x20, b"\0" + result("CONNACK"))
                 elif kind == 0x82:  # SUBSCRIBE
                     send(0x90, body[:2] + b"\0\0")
-                elif kind == 0x32:  # A command
+                elif kind == 0x32 and body[2:5] == b"set":
                     send(0x40, body[5:7] + result("PUBACK"))
-                elif kind == 0x30:  # A query
+                elif kind == 0x32:  # A query
+                    send(0x40, body[5:7])
                     send(0x30, b"\0\3out\0" + json.dumps({"state": text.decode(), "power": MARK}).encode())
 
 

@@ -1,30 +1,47 @@
-"""A mosquitto broker with a simulated Zigbee2MQTT plug."""
+"""A mosquitto broker with simulated plugs. Their topics are those of the examples in docs/guides/power/mqtt.md."""
 
 import contextlib
 import json
 import subprocess
 import threading
 from datetime import UTC, datetime, timedelta
+from types import MappingProxyType
 
 from paho.mqtt import client as paho
 from paho.mqtt.enums import CallbackAPIVersion
 
-from devices.base import Device, RejectedCommandError
+from devices.base import Device, Fault, RejectedCommandError
 from devices.process import ServerProcess, tcp_ready
 from homelab_autoscaler.runtime.certs import create_ca, issue_server_certificate
 from kube_sandbox.net import free_port
 
 _DAY = timedelta(days=1)
-TOPIC = "zigbee2mqtt/rack-1"
+_TIMEOUT = 30
 
 
-class MqttPlug(Device):
-    """A plug behind a broker. To reject commands, it uses a topic that the broker's ACL denies."""
+class _BrokerDevice(Device):
+    """A plug behind a broker. To reject commands, it uses a topic that the broker's ACL denies.
+
+    Like Zigbee2MQTT with some settings, the plug has a persistent session, for which the broker queues messages.
+
+    Attributes:
+        fields: The slot's topics, payloads and fields.
+        last_will: The topic and payload that the broker publishes when the plug is disconnected.
+    """
 
     driver = "mqtt"
+    last_will = ("", "")
+    immune_to = MappingProxyType(
+        {
+            Fault.TRANSITION: "a plug is either on or off",
+            Fault.BUSY: "a plug does not answer a command",
+            Fault.REFUSAL_AFTER_COMMAND: "the broker does not deliver a command that it rejects",
+        }
+    )
 
-    def __init__(self, folder):
+    def __init__(self, folder, **fields):
         super().__init__(folder)
+        self.fields = fields
         self.secrets = {"username": "autoscaler", "password": "s3cret-mqtt"}
         self.wrong_secrets = {"username": "autoscaler", "password": "an0ther"}
         self.port, self.secure_port = free_port(), free_port()
@@ -32,46 +49,58 @@ class MqttPlug(Device):
         signer, stranger = (create_ca(name, now, _DAY) for name in ("home", "other"))
         self.authority, self.stranger = signer.certificate.decode(), stranger.certificate.decode()
         self._key_pair = issue_server_certificate(signer, ["127.0.0.1"], now, _DAY)
-        self._server = None
-        self._plug = paho.Client(CallbackAPIVersion.VERSION2)
-        self._plug.on_connect = lambda client, *_: client.subscribe(f"{TOPIC}/+")
-        self._subscribed = threading.Event()
-        self._plug.on_subscribe = lambda *_: self._subscribed.set()
-        self._plug.on_message = self._on_message
+        self._server = self._plug = None
 
     def settings(self):
-        command = "locked/set" if self.machine.rejects_commands else f"{TOPIC}/set"
-        topics = {"commandTopic": command, "stateTopic": TOPIC, "queryTopic": f"{TOPIC}/get"}
-        return {"broker": f"mqtt://127.0.0.1:{self.port}", "secretName": "device", **topics}
+        locked = {"commandTopic": "locked/set"} if self.machine.rejects_commands else {}
+        return {"broker": f"mqtt://127.0.0.1:{self.port}", "secretName": "device", **self.fields, **locked}
+
+    def receive(self, topic, payload):
+        """Handle a message as the plug's firmware does."""
+        raise NotImplementedError
+
+    def publish(self, topic, payload, *, retain=False):
+        text = payload if isinstance(payload, str) else json.dumps(payload)
+        return self._plug.publish(topic, text, qos=1, retain=retain)
 
     def __enter__(self):
         users, acl, conf = (self.folder / name for name in ("users", "acl", "mosquitto.conf"))
-        for number, (name, password) in enumerate([("plug", "plug"), tuple(self.secrets.values())]):
-            flags = ["-b", "-c"] if not number else ["-b"]
-            subprocess.run(["mosquitto_passwd", *flags, users, name, password], check=True, capture_output=True)
-        acl.write_text(f"user plug\ntopic readwrite #\nuser autoscaler\ntopic readwrite {TOPIC}/#\n")
+        users.write_text("plug:plug\n{username}:{password}\n".format(**self.secrets))
+        acl.write_text("user plug\ntopic readwrite #\nuser autoscaler\ntopic deny locked/#\ntopic readwrite #\n")
         for path in (users, acl):
             path.chmod(0o600)
+        subprocess.run(["mosquitto_passwd", "-U", users], check=True, capture_output=True)
         for name, data in (("tls.crt", self._key_pair.certificate), ("tls.key", self._key_pair.key)):
             (self.folder / name).write_bytes(data)
         conf.write_text(
             f"listener {self.secure_port} 127.0.0.1\ncertfile {self.folder / 'tls.crt'}\n"
             f"keyfile {self.folder / 'tls.key'}\nlistener {self.port} 127.0.0.1\nallow_anonymous false\nuser root\n"
-            f"password_file {users}\nacl_file {acl}\npersistence false\n"
+            f"password_file {users}\nacl_file {acl}\npersistence false\nset_tcp_nodelay true\n"
         )
         self._server = ServerProcess(["mosquitto", "-c", conf], self.folder / "mosquitto.log", tcp_ready(self.port))
+        self.plug_in()
+        return self
+
+    def plug_in(self):
+        """Connect the plug, and return once it has received the messages that the broker queued for it."""
+        subscribed = threading.Event()
+        self._plug = paho.Client(CallbackAPIVersion.VERSION2, "plug", clean_session=False)
+        topics = [(f"{self.fields[field].rpartition('/')[0]}/#", 1) for field in ("commandTopic", "queryTopic")]
+        self._plug.on_connect = lambda client, *_: client.subscribe(topics)
+        self._plug.on_subscribe = lambda *_: subscribed.set()
+        self._plug.on_message = lambda _client, _data, message: self.receive(message.topic, message.payload.decode())
         self._plug.username_pw_set("plug", "plug")
         self._plug.connect("127.0.0.1", self.port)
         self._plug.loop_start()
-        assert self._subscribed.wait(30)
-        return self
+        assert subscribed.wait(_TIMEOUT)
 
     def unplug(self):
-        """Disconnect the plug. The broker keeps its retained state."""
+        """Disconnect the plug. The broker keeps its session and its retained messages."""
         if self._plug is None:
             return
+        self.publish(*self.last_will, retain=True).wait_for_publish(_TIMEOUT)
         self._plug.disconnect()
-        with contextlib.suppress(AttributeError):  # See MqttDriver.close.
+        with contextlib.suppress(AttributeError):  # See BrokerClient.close.
             self._plug.loop_stop()
         self._plug = None  # Destroying the client closes its internal sockets.
 
@@ -81,11 +110,112 @@ class MqttPlug(Device):
             self._server.stop()
             self._server = None
 
-    def _on_message(self, client, _data, message):
-        if message.topic.endswith("/set"):
-            try:
-                self.machine.command(on=message.payload == b"ON")
-            except RejectedCommandError:
-                return
-        state = {"state": self.machine.report(on="ON", off="OFF"), "power": self.machine.watts, "linkquality": 120}
-        client.publish(TOPIC, json.dumps(state), retain=True)
+    def _switch(self, payload):
+        with contextlib.suppress(RejectedCommandError):
+            self.machine.command(on=payload.upper() == "ON")
+
+    def _state(self):
+        return self.machine.report(on="ON", off="OFF")
+
+
+class MqttPlug(_BrokerDevice):
+    """A plug behind Zigbee2MQTT 2.12, as in its lib/extension/publish.ts and lib/state.ts.
+
+    Attributes:
+        cache: The last value of each field. Every message repeats them.
+        filtered_cache: The device option that keeps fields out of the cache.
+        readable: The fields for which the plug's converter supports `/get`.
+    """
+
+    TOPIC = "zigbee2mqtt/desk-5"
+    last_will = (f"{TOPIC}/availability", {"state": "offline"})
+
+    def __init__(self, folder):
+        topic = self.TOPIC
+        super().__init__(folder, commandTopic=f"{topic}/set", stateTopic=topic, queryTopic=f"{topic}/get")
+        self.cache = {"linkquality": 120}
+        self.filtered_cache = set()
+        self.readable = {"state", "power"}
+
+    def report(self, **values):
+        """Publish new values together with the cached ones."""
+        message = self.cache | values
+        self.cache = {field: value for field, value in message.items() if field not in self.filtered_cache}
+        return self.publish(self.TOPIC, message, retain=True)
+
+    def receive(self, topic, payload):
+        if topic == f"{self.TOPIC}/set":
+            self._switch(payload)
+            self.report(state=payload)  # Optimistic: the plug has only acknowledged the command.
+        elif topic == f"{self.TOPIC}/get":
+            for field in json.loads(payload).keys() & self.readable:
+                self.report(**{field: self._state() if field == "state" else self.machine.watts})
+
+
+class TasmotaMqttPlug(_BrokerDevice):
+    """Tasmota, as in its support_command.ino and xdrv_02_9_mqtt.ino.
+
+    Attributes:
+        relays: The number of relays. The machine is on the last one.
+        set_option_26: Call a single relay POWER1 instead of POWER.
+    """
+
+    last_will = ("tele/desk-6/LWT", "Offline")
+
+    def __init__(self, folder):
+        topics = {"commandTopic": "cmnd/desk-6/POWER", "queryTopic": "cmnd/desk-6/STATUS0"}
+        fields = {"stateField": "StatusSTS.POWER", "powerField": "StatusSNS.ENERGY.Power"}
+        super().__init__(folder, **topics, **fields, stateTopic="stat/desk-6/STATUS0")
+        self.relays = 1
+        self.set_option_26 = False
+
+    def sensors(self):
+        watts = [0] * (self.relays - 1) + [self.machine.watts]
+        return {"ENERGY": {"Power": watts if self.relays > 1 else watts[0]}}
+
+    def receive(self, topic, payload):
+        command = topic.removeprefix("cmnd/desk-6/").upper()
+        name = f"POWER{self.relays}" if self.relays > 1 or self.set_option_26 else "POWER"
+        others = {f"POWER{number}": "OFF" for number in range(1, self.relays)}
+        status = {"10": {"StatusSNS": self.sensors()}, "11": {"StatusSTS": {**others, name: self._state()}}}
+        if command == "STATUS0":
+            self.publish("stat/desk-6/STATUS0", status["10"] | status["11"])
+        elif command == "STATUS":
+            for number in status.keys() if payload == "0" else status.keys() & {payload}:
+                self.publish(f"stat/desk-6/STATUS{number}", status[number])
+        elif command in {name, f"POWER{self.relays}"} or (command, self.relays) == ("POWER", 1):
+            if payload.upper() in {"ON", "OFF"}:
+                self._switch(payload)
+            self.publish("stat/desk-6/RESULT", {name: self._state()})
+            self.publish(f"stat/desk-6/{name}", self._state())
+
+
+class ShellyMqttPlug(_BrokerDevice):
+    """A Shelly of the second or a later generation, with MQTT control enabled."""
+
+    last_will = ("desk-8/online", "false")
+
+    def __init__(self, folder):
+        super().__init__(folder, commandTopic="desk-8/command/switch:0", queryTopic="desk-8/command/switch:0")
+
+    def receive(self, topic, payload):
+        if topic == "desk-8/command/switch:0" and payload in {"on", "off"}:
+            self._switch(payload)
+        elif topic == "desk-8/command/switch:0" and payload == "status_update":
+            self.publish("desk-8/status/switch:0", {"id": 0, "output": self.machine.on, "apower": self.machine.watts})
+
+
+class ShellyGen1MqttPlug(_BrokerDevice):
+    """A first-generation Shelly, which publishes each value as plain text on its own topic."""
+
+    last_will = ("shellies/desk-9/online", "false")
+
+    def __init__(self, folder):
+        super().__init__(folder, commandTopic="shellies/desk-9/relay/0/command", queryTopic="shellies/desk-9/command")
+
+    def receive(self, topic, payload):
+        if topic == "shellies/desk-9/relay/0/command" and payload in {"on", "off"}:
+            self._switch(payload)
+        elif topic == "shellies/desk-9/command" and payload == "update":
+            self.publish("shellies/desk-9/relay/0", self._state().lower())
+            self.publish("shellies/desk-9/relay/0/power", f"{self.machine.watts:.2f}")

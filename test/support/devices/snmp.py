@@ -1,108 +1,241 @@
-"""A PDU, using snmpsim behind a UDP proxy that records commands."""
+"""PDUs and a PoE switch, served by net-snmp's snmpd.
 
-import os
+snmpd handles the protocol and the access control. It passes each OID to the test process with `pass_persist`. A UDP
+proxy in front of it loses or changes replies. The OIDs and values are those of the vendors' MIBs.
+"""
+
+import contextlib
 import socket
-import sys
+import socketserver
 import threading
-from pathlib import Path
+from types import MappingProxyType
 
 from pyasn1.codec.ber import decoder, encoder
-from pyasn1.error import PyAsn1Error
-from pysnmp.proto import api
+from pysnmp.proto.api import v2c
 
-from devices.base import Device, RejectedCommandError
+from devices.base import Device, Fault, RejectedCommandError
 from devices.process import ServerProcess, udp_ready
+from devices.scripted import serving
 from kube_sandbox.net import free_port
 
-OUTLET = 3
-STATE_OID = f"1.3.6.1.4.1.318.1.1.12.3.3.1.1.4.{OUTLET}"
-METER_OID = f"1.3.6.1.4.1.318.1.1.26.9.4.3.1.7.{OUTLET}"
 COMMUNITY = "s3cret-community"
-_GENERAL_ERROR = 5
-"""The SNMP error status genErr."""
 _MAX_DATAGRAM_BYTES = 65507
-_V2C = api.PROTOCOL_MODULES[api.SNMP_VERSION_2C]
+_MODULES = "pass_persist,vacm_conf,usmConf,snmpEngine"
 
 
 class Pdu(Device):
-    """An APC PDU. `secrets` has the v2c community, and `user` has the v3 credentials."""
+    """An APC PDU with outlet meters. `secrets` has the community, and `user` has the v3 credentials.
+
+    Attributes:
+        protocols: The v3 user's authentication and privacy protocol. Set it before the device starts.
+        only_v1: Ignore requests of other versions, as old units do. Set it before the device starts.
+        overrides: Values by OID that replace those of the device. None removes the OID.
+        replies_to_lose: The number of replies to a SET that never arrive.
+        error_after_set: The error status of the reply to a SET, although the SET took effect. Only for v2c.
+        delay: Seconds for which each reply is held back.
+    """
 
     driver = "snmp"
+    transport = "udp"
+    immune_to = MappingProxyType({Fault.BUSY: "pass_persist cannot answer resourceUnavailable"})
+    profile = "apc"
+    STATES = MappingProxyType({"on": 1, "off": 2, "powering_off": 1, "powering_on": 2})
+    STATE = "1.3.6.1.4.1.318.1.1.12.3.3.1.1.4.3"
+    PENDING = "1.3.6.1.4.1.318.1.1.12.3.5.1.1.5.3"
+    METER = "1.3.6.1.4.1.318.1.1.26.9.4.3.1.7.3"
 
     def __init__(self, folder):
         super().__init__(folder)
         self.secrets, self.wrong_secrets = {"community": COMMUNITY}, {"community": "reader-0nly"}
-        self.user = {"username": "switcher", "authPassword": "auth-s3cret-1", "privPassword": "priv-s3cret-1"}
-        self._server = self._proxy = None
+        self.user = {"username": "autoscaler", "authPassword": "auth-s3cret-1", "privPassword": "priv-s3cret-1"}
+        self.protocols = ("SHA", "AES")
+        self.only_v1 = False
+        self.overrides = {}
+        self.replies_to_lose = 0
+        self.error_after_set = 0
+        self.delay = 0
         self.port = 0
+        self._reported = ""
+        self._was_set = False
+        self._connections = []
+        self._cleanup = contextlib.ExitStack()
 
     def settings(self):
-        return {"address": "127.0.0.1", "port": self.port, "outlet": OUTLET, "secretName": "device"}
+        agent = {"address": "127.0.0.1", "port": self.port, "secretName": "device"}
+        return {**agent, "outlet": 3, "profile": self.profile}
+
+    def values(self):
+        """Return the values other than the state, each as an integer or as a `pass_persist` type and a value."""
+        return {self.PENDING: 1 if self._reported.startswith("powering") else 2, self.METER: int(self.machine.watts)}
+
+    def writes(self):
+        """Return the OID and value that power on, and those that power off."""
+        return (self.STATE, 1), (self.STATE, 2)
 
     def __enter__(self):
-        data = self.folder / "outlets"
-        data.mkdir()
-        for community in (COMMUNITY, "self"):
-            (data / f"{community}.snmprec").write_text(f"{STATE_OID}|2:writecache|value=2\n{METER_OID}|66|0\n")
-        (data / "reader-0nly.snmprec").write_text(
-            f"{STATE_OID}|2:error|op=set,status=notwritable,value=2\n{METER_OID}|66|0\n"
+        values_port = self._cleanup.enter_context(serving(socketserver.ThreadingTCPServer, self._serve_values))
+        script, config = self.folder / "values.sh", self.folder / "snmpd.conf"
+        script.write_text(f"exec 3<>/dev/tcp/127.0.0.1/{values_port}\ncat <&0 >&3 &\ncat <&3\nkill $!\n")
+        name, auth_password, priv_password = self.user.values()
+        auth, priv = self.protocols
+        config.write_text(
+            f"rwcommunity {COMMUNITY}\nrocommunity {self.wrong_secrets['community']}\n"
+            f"createUser {name} {auth} {auth_password} {'' if priv == 'none' else f'{priv} {priv_password}'}\n"
+            f"rwuser {name} {'auth' if priv == 'none' else 'priv'}\n"
+            + "[snmp] disableSNMPv2c yes\n" * self.only_v1
+            + "".join(f"pass_persist {tree} /bin/bash {script}\n" for tree in (".1.3.6.1.2.1.105", ".1.3.6.1.4.1"))
         )
-        backend_port = free_port()
+        self._agent = ("127.0.0.1", free_port())
         command = [
-            Path(sys.executable).with_name("snmpsim-command-responder"),
-            *(f"--data-dir={data}", f"--cache-dir={self.folder / 'cache'}"),
-            *(f"--v3-user={self.user['username']}", f"--v3-auth-key={self.user['authPassword']}"),
-            *("--v3-auth-proto=SHA", f"--v3-priv-key={self.user['privPassword']}", "--v3-priv-proto=AES"),
-            f"--agent-udpv4-endpoint=127.0.0.1:{backend_port}",
-            *(("--process-user=root", "--process-group=root") if os.geteuid() == 0 else ()),
+            *("env", "MIBS=", f"SNMP_PERSISTENT_DIR={self.folder / 'state'}", "/usr/sbin/snmpd"),
+            *("-f", "-Lo", "-r", "-C", "-c", config, "-I", _MODULES, "udp:{}:{}".format(*self._agent)),
         ]
-        self._server = ServerProcess(command, self.folder / "snmpsim.log", udp_ready(backend_port))
-        self._proxy = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        self._proxy.bind(("127.0.0.1", free_port()))
-        self.port = self._proxy.getsockname()[1]
-        self._thread = threading.Thread(target=self._serve, args=(self._proxy, backend_port), daemon=True)
-        self._thread.start()
+        self._cleanup.callback(ServerProcess(command, self.folder / "snmpd.log", udp_ready(self._agent[1])).stop)
+        self.port = self._cleanup.enter_context(serving(socketserver.UDPServer, self._forward))
         return self
 
     def stop(self):
-        if self._server is not None:
-            self._server.stop()
-            self._server = None
-            with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as last:
-                last.sendto(b"", ("127.0.0.1", self.port))
-            self._thread.join()
-            self._proxy.close()
+        for connection in self._connections:  # This ends the scripts, which would outlive snmpd.
+            with contextlib.suppress(OSError):
+                connection.shutdown(socket.SHUT_RDWR)
+        self._cleanup.close()
 
-    def _serve(self, proxy, backend_port):
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as backend:
-            backend.connect(("127.0.0.1", backend_port))
-            backend.settimeout(60)
-            while True:
-                request, sender = proxy.recvfrom(_MAX_DATAGRAM_BYTES)
-                if not request:
-                    return
-                response = self._intercept_set(request)
-                if response is None:
-                    backend.send(request)
-                    response = backend.recv(_MAX_DATAGRAM_BYTES)
-                proxy.sendto(response, sender)
+    def _forward(self, request, client):
+        datagram, listener = request
+        with socket.socket(type=socket.SOCK_DGRAM) as agent, contextlib.suppress(OSError):
+            agent.settimeout(2)
+            agent.sendto(datagram, self._agent)
+            reply = agent.recv(_MAX_DATAGRAM_BYTES)
+            was_set, self._was_set = self._was_set, False
+            if was_set and self.replies_to_lose:
+                self.replies_to_lose -= 1
+                return
+            if was_set and self.error_after_set:
+                message, _ = decoder.decode(reply, asn1Spec=v2c.Message())
+                v2c.apiPDU.set_error_status(v2c.apiMessage.get_pdu(message), self.error_after_set)
+                reply = encoder.encode(message)
+            threading.Event().wait(self.delay)
+            listener.sendto(reply, client)
 
-    def _intercept_set(self, request):
-        """Record a SET request. Return the proxy's own response, or None to forward the request to snmpsim."""
+    def _serve_values(self, connection, _client):
+        """Speak the `pass_persist` protocol of snmpd.conf(5)."""
+        self._connections.append(connection)
+        with contextlib.suppress(OSError, StopIteration), connection.makefile() as stream:
+            lines = filter(None, map(str.strip, stream))
+            for request in lines:
+                if request == "PING":
+                    reply = "PONG"
+                elif request == "set":
+                    reply = self._set(next(lines)[1:], next(lines))
+                else:
+                    reply = self._get(next(lines)[1:], is_next=request == "getnext")
+                connection.sendall(f"{reply}\n".encode())
+
+    def _get(self, oid, *, is_next):
+        commands = {name: -1 for name, _ in self.writes()}  # snmpd writes only an OID that it can read.
+        if oid == self.STATE and not is_next:
+            self._reported = self.machine.report(unknown="unknown", **{state: state for state in self.STATES})
+        values = commands | self.values() | {self.STATE: self.STATES.get(self._reported, 99)} | self.overrides
+        values = {name: value for name, value in values.items() if value is not None}
+        if is_next:
+            oid = min((name for name in values if _arcs(name) > _arcs(oid)), key=_arcs, default=None)
+        if oid not in values:
+            return "NONE"
+        kind, value = values[oid] if isinstance(values[oid], tuple) else ("integer", values[oid])
+        return f".{oid}\n{kind}\n{value}"
+
+    def _set(self, oid, typed_value):
+        on, off = ((name, f"integer {value}") for name, value in self.writes())
+        if (oid, typed_value) not in {on, off}:
+            return "wrong-value" if oid in {on[0], off[0]} else "not-writable"
         try:
-            message, _ = decoder.decode(request, asn1Spec=_V2C.Message())
-        except PyAsn1Error:  # Version 3 messages are encrypted, so they are only forwarded.
-            return None
-        pdu = _V2C.apiMessage.get_pdu(message)
-        if not pdu.isSameTypeWith(_V2C.SetRequestPDU()) or COMMUNITY.encode() not in request:
-            return None
-        ((_, value),) = _V2C.apiPDU.get_varbinds(pdu)
-        response = _V2C.apiMessage.get_response(message)
-        response_pdu = _V2C.apiMessage.get_pdu(response)
-        _V2C.apiPDU.set_varbinds(response_pdu, _V2C.apiPDU.get_varbinds(pdu))
-        try:
-            self.machine.command(on=int(value) == 1)
+            self.machine.command(on=(oid, typed_value) == on)
         except RejectedCommandError:
-            _V2C.apiPDU.set_error_status(response_pdu, _GENERAL_ERROR)
-            return encoder.encode(response)
-        return encoder.encode(response) if self.machine.ignores_commands else None
+            return "inconsistent-value"
+        self._was_set = True
+        return "DONE"
+
+
+def _arcs(oid):
+    return [int(arc) for arc in oid.split(".")]
+
+
+class CyberPowerPdu(Pdu):
+    profile = "cyberpower"
+    STATE = "1.3.6.1.4.1.3808.1.1.3.3.3.1.1.4.3"
+    PENDING = "1.3.6.1.4.1.3808.1.1.3.3.5.1.1.5.3"
+    METER = "1.3.6.1.4.1.3808.1.1.3.3.5.1.1.8.3"
+
+
+class EatonPdu(Pdu):
+    profile = "eaton"
+    STATES = MappingProxyType({"off": 0, "on": 1, "powering_off": 2, "powering_on": 3})
+    STATE = "1.3.6.1.4.1.534.6.6.7.6.6.1.2.0.3"
+    METER = "1.3.6.1.4.1.534.6.6.7.6.5.1.3.0.3"
+
+    def values(self):
+        return {self.METER: int(self.machine.watts)}
+
+    def writes(self):
+        return ("1.3.6.1.4.1.534.6.6.7.6.6.1.4.0.3", 0), ("1.3.6.1.4.1.534.6.6.7.6.6.1.3.0.3", 0)
+
+
+class RaritanPdu(Pdu):
+    """Its meter has one decimal digit."""
+
+    profile = "raritan"
+    STATES = MappingProxyType({"on": 7, "off": 8})
+    STATE = "1.3.6.1.4.1.13742.6.4.1.2.1.3.1.3"
+    METER = "1.3.6.1.4.1.13742.6.5.4.3.1.4.1.3.5"
+    METER_IS_AVAILABLE = "1.3.6.1.4.1.13742.6.5.4.3.1.2.1.3.5"
+
+    def values(self):
+        return {
+            self.METER: ("gauge", int(self.machine.watts * 10)),
+            self.METER_IS_AVAILABLE: 1,
+            "1.3.6.1.4.1.13742.6.3.5.4.1.7.1.3.5": ("gauge", 1),
+        }
+
+    def writes(self):
+        return tuple(("1.3.6.1.4.1.13742.6.4.1.2.1.2.1.3", value) for value in (1, 0))
+
+
+class LiebertPdu(Pdu):
+    """A unit without a profile, whose states differ from its commands. The OIDs are those of fence_emerson."""
+
+    profile = "custom"
+    STATES = MappingProxyType({"on": 2, "off": 1})
+    STATE = "1.3.6.1.4.1.476.1.42.3.8.50.20.1.95.1.1.3"
+    COMMAND = "1.3.6.1.4.1.476.1.42.3.8.50.20.1.100.1.1.3"
+
+    def settings(self):
+        values = {"onValue": 1, "offValue": 0, "stateOnValue": 2, "stateOffValue": 1}
+        return {
+            **super().settings(),
+            "outlet": None,
+            "commandOid": self.COMMAND,
+            "stateOid": f".{self.STATE}",
+            **values,
+        }
+
+    def values(self):
+        return {}
+
+    def writes(self):
+        return (self.COMMAND, 1), (self.COMMAND, 0)
+
+
+class PoeSwitch(Pdu):
+    """Port 3 of a switch with POWER-ETHERNET-MIB and Cisco's meter, which counts milliwatts."""
+
+    profile = "poe"
+    immune_to = MappingProxyType({**Pdu.immune_to, Fault.TRANSITION: "a port has no delayed commands"})
+    STATE = "1.3.6.1.2.1.105.1.1.1.3.1.3"
+    DETECTION = "1.3.6.1.2.1.105.1.1.1.6.1.3"
+    METER = "1.3.6.1.4.1.9.9.402.1.2.1.1.9.1.3"
+
+    def values(self):
+        return {
+            self.DETECTION: 3 if self.machine.on else 1,
+            self.METER: ("gauge", int(self.machine.watts * 100)),
+        }

@@ -1,0 +1,228 @@
+"""A connection to an MQTT broker on which no message is kept for later.
+
+MQTT 5 is required. Its acknowledgement (PUBACK) reports whether the user may publish a message and whether any client
+subscribes to it, and its messages can expire. See MQTT 5.0, sections 3.3.2.3.3 and 3.4.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ssl
+import time
+from threading import Condition
+from typing import TYPE_CHECKING, Final
+from urllib.parse import urlsplit
+
+from paho.mqtt import client as paho
+from paho.mqtt.enums import CallbackAPIVersion, MQTTProtocolVersion
+from paho.mqtt.packettypes import PacketTypes
+from paho.mqtt.properties import Properties
+from paho.mqtt.subscribeoptions import SubscribeOptions
+
+from homelab_autoscaler.power.driver import (
+    BusyError,
+    CommandRejectedError,
+    ConnectError,
+    CredentialsError,
+    SettingError,
+    UnconfirmedError,
+)
+from homelab_autoscaler.power.replies import decode_json, describe_error
+from homelab_autoscaler.power.tls import context_for_ca, tls_error
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from paho.mqtt.reasoncodes import ReasonCode
+
+    from homelab_api.drivers import Mqtt
+    from homelab_autoscaler.power.driver import DriverContext
+
+_PORTS: Final = {"mqtt": 1883, "mqtts": 8883}
+_MESSAGE_EXPIRY: Final = 3
+"""Seconds for which the broker may keep a message for a disconnected plug. A late command could cause harm."""
+_MAX_PACKET_BYTES: Final = 64 * 1024
+"""A broker can ignore this, and paho has no limit of its own. The Job's watchdog then bounds the memory."""
+_STOP_CHECK_INTERVAL: Final = 1.0
+_NO_SUBSCRIBERS: Final = 0x10
+_UNSUPPORTED_PROTOCOL_VERSION: Final = 0x84
+_TEMPORARY_FAILURES: Final = frozenset({0x88, 0x89, 0x97, 0x9F})
+"""Server unavailable, server busy, quota exceeded and connection rate exceeded."""
+
+
+class BrokerClient:
+    """Publishes messages, and passes the messages on some topics to a callback.
+
+    Args:
+        settings: The broker's address and Secrets.
+        context: The Job's context.
+        topics: The topics to subscribe to.
+        on_message: Receives the topic, the payload and whether the message was retained. It runs in the network thread
+            of paho, the MQTT library, and never at the same time as a condition of `wait_for`.
+    """
+
+    def __init__(
+        self, settings: Mqtt, context: DriverContext, topics: list[str], on_message: Callable[[str, bytes, bool], None]
+    ) -> None:
+        self._context = context
+        self._topics = topics
+        self._deliver = on_message
+        self._login = None
+        if settings.secret_name:
+            self._login = tuple(context.secret(settings.secret_name, key) for key in ("username", "password"))
+        broker = urlsplit(settings.broker)
+        self._host, self._port = broker.hostname or "", broker.port or _PORTS[broker.scheme]
+        self._tls = None
+        if broker.scheme == "mqtts":
+            ca_secret = settings.ca_secret_name
+            self._tls = context_for_ca(context, ca_secret) if ca_secret else ssl.create_default_context()
+        self._client = self._new_client()
+        self._updated = Condition()
+        self._connect_result: ReasonCode | None = None
+        """The broker's rejection of the connection, or else its response to the subscription. None until then."""
+        self._is_closed = True
+        self._publish_results: dict[int, ReasonCode] = {}
+        """The broker's acknowledgements by message ID, which paho calls `mid`."""
+
+    @property
+    def is_connected(self) -> bool:
+        """Whether messages on the topics are being received."""
+        return self._connect_result is not None and not self._is_closed
+
+    def connect(self) -> None:
+        """Start a new session and subscribe to the topics."""
+        self.close()  # The thread of an earlier attempt would read from the new socket and close it.
+        address = f"{self._host}:{self._port}"
+        properties = Properties(PacketTypes.CONNECT)  # type: ignore[no-untyped-call]
+        properties.MaximumPacketSize = _MAX_PACKET_BYTES  # The broker then skips larger messages.
+        self._context.transcript.sent("CONNECT and SUBSCRIBE", *self._topics)
+        try:
+            self._client.connect(self._host, self._port, clean_start=True, properties=properties)
+        except ssl.SSLError as error:
+            raise tls_error(self._host, error, "caSecretName") from error
+        except OSError as error:
+            raise ConnectError(
+                f"cannot connect to {address} ({describe_error(error)}). Check broker and the network"
+            ) from error
+        self._is_closed = False
+        self._client.loop_start()
+        self.wait_for(lambda: self._connect_result is not None, self._context.query_timeout())
+        result = self._connect_result
+        if result is None:
+            raise ConnectError(f"the broker at {address} does not respond. It must support MQTT 5")
+        self._context.transcript.received(result)
+        if result.is_failure:
+            self.close()
+            if result.value == _UNSUPPORTED_PROTOCOL_VERSION:
+                raise SettingError(f"the broker at {self._host} does not support MQTT 5. Update the broker")
+            if result.value in _TEMPORARY_FAILURES:
+                raise BusyError(f"the broker at {self._host} is busy ({result}). Check the broker")
+            raise CredentialsError(
+                f"the broker at {self._host} denied access ({result}). Check the Secret and the broker's ACL"
+            )
+
+    def publish(self, topic: str, payload: str) -> None:
+        """Publish a message that is neither retained nor sent again after a reconnect.
+
+        Raises:
+            UnconfirmedError: The broker did not acknowledge the message.
+            ConnectError: No client subscribes to the topic.
+            CommandRejectedError: The broker rejected the message.
+        """
+        properties = Properties(PacketTypes.PUBLISH)  # type: ignore[no-untyped-call]
+        properties.MessageExpiryInterval = _MESSAGE_EXPIRY
+        self._context.raise_if_stopped()
+        self._context.transcript.sent("PUBLISH", topic, payload)
+        message_id = self._client.publish(topic, payload, qos=1, properties=properties).mid
+        if not self._wait(lambda: message_id in self._publish_results, self._context.query_timeout()):
+            self.close()
+            raise UnconfirmedError(f"the broker did not acknowledge the message to {topic}. Check the broker")
+        result = self._publish_results.pop(message_id)
+        if result.value:
+            self._context.transcript.received("PUBACK", result)
+        if result.value == _NO_SUBSCRIBERS:
+            raise ConnectError(f"no client subscribes to {topic}. Check the topic, and that the plug is online")
+        if result.is_failure:
+            kind = BusyError if result.value in _TEMPORARY_FAILURES else CommandRejectedError
+            raise kind(f"the broker rejected the message ({result}). Allow the user to publish to {topic}")
+
+    def wait_for(self, condition: Callable[[], bool], seconds: float) -> bool:
+        """Wait until the condition holds, the time is up or the connection is lost. Return whether it holds."""
+        deadline = time.monotonic() + seconds
+        while not self._wait(condition, min(_STOP_CHECK_INTERVAL, deadline - time.monotonic())):
+            if self._is_closed or time.monotonic() >= deadline:
+                return False
+            self._context.raise_if_stopped()
+        return True
+
+    def close(self) -> None:
+        """Disconnect from the broker, and discard the messages that it has not acknowledged."""
+        self._client.disconnect()
+        with contextlib.suppress(AttributeError):  # paho's thread may clear its own reference just before it is joined.
+            self._client.loop_stop()
+        self._client = self._new_client()  # paho closes its internal sockets only when the client is destroyed.
+        self._connect_result = None
+        self._publish_results.clear()  # The new client reuses message IDs.
+
+    def _wait(self, condition: Callable[[], bool], seconds: float) -> bool:
+        with self._updated:
+            self._updated.wait_for(lambda: condition() or self._is_closed, seconds)
+            return condition()
+
+    def _new_client(self) -> paho.Client:
+        client = paho.Client(
+            CallbackAPIVersion.VERSION2, protocol=MQTTProtocolVersion.MQTTv5, reconnect_on_failure=False
+        )
+        if self._login is not None:
+            client.username_pw_set(*self._login)
+        if self._tls is not None:
+            client.tls_set_context(self._tls)
+        client.on_connect = self._on_connect
+        client.on_disconnect = self._on_disconnect
+        client.on_subscribe = self._on_subscribe
+        client.on_publish = self._on_publish
+        client.on_message = self._on_message
+        return client
+
+    def _on_connect(
+        self, client: paho.Client, _data: object, _flags: object, code: ReasonCode, _properties: object
+    ) -> None:
+        if code.is_failure:
+            self._set_connect_result(code)
+        else:
+            # Without noLocal, a command on a topic that also carries the state would confirm itself.
+            client.subscribe([(topic, SubscribeOptions(noLocal=True)) for topic in self._topics])
+
+    def _on_disconnect(self, *_: object) -> None:
+        with self._updated:
+            self._is_closed = True
+            self._updated.notify_all()
+
+    def _on_subscribe(
+        self, _client: paho.Client, _data: object, _mid: int, codes: list[ReasonCode], _properties: object
+    ) -> None:
+        self._set_connect_result(max(codes, key=lambda code: code.is_failure))
+
+    def _set_connect_result(self, code: ReasonCode) -> None:
+        with self._updated:
+            self._connect_result = code
+            self._updated.notify_all()
+
+    def _on_publish(self, _client: paho.Client, _data: object, mid: int, code: ReasonCode, _properties: object) -> None:
+        with self._updated:
+            self._publish_results[mid] = code
+            self._updated.notify_all()
+
+    def _on_message(self, _client: paho.Client, _data: object, message: paho.MQTTMessage) -> None:
+        payload = bytes(message.payload)
+        if len(payload) > _MAX_PACKET_BYTES or message.topic not in self._topics:
+            return
+        if self._context.transcript.is_recording:
+            data = decode_json(payload)
+            label = "retained" if message.retain else ""
+            self._context.transcript.received(
+                message.topic, label, data=payload.decode("utf-8", "replace") if data is None else data
+            )
+        with self._updated:
+            self._deliver(message.topic, payload, bool(message.retain))
+            self._updated.notify_all()
