@@ -9,8 +9,10 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
+from homelab_api.meta import format_time
+from homelab_api.v2alpha1.node import MeterRecord
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck, Finding
-from homelab_autoscaler.lifecycle.jobs.command import wake_on_lan_mac
+from homelab_autoscaler.lifecycle.jobs.command import meter_ids, wake_on_lan_mac
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
 from homelab_autoscaler.slot.device_conflicts import find_lost_device, index_by_device
 
@@ -61,6 +63,23 @@ def check_shared_devices(state: DoctorState) -> Iterator[Finding]:
     ]
     if any(slot.spec.power for slot in state.slots):
         yield from problems or [check.passed("No two slots use the same device. Host names are not resolved.")]
+
+
+def check_power_meters(state: DoctorState) -> Iterator[Finding]:
+    """Check that each meter for `idleBelowWatts` has measured its running machine. Only then are low values trusted."""
+    check = DoctorCheck.POWER_METERS
+    for slot in filter(meter_ids, state.slots):
+        record = slot.status.meters or MeterRecord()
+        if meter_ids(slot) <= set(record.verified):
+            yield check.passed("The power meter has measured the running machine.", state.name_of(slot))
+            continue
+        since = f" since it gave a wrong reading at {format_time(record.withdrawn_at)}" if record.withdrawn_at else ""
+        yield check.warning(
+            f"The power meter has not been seen at or above idleBelowWatts{since}. Until it is, power is not removed.",
+            state.name_of(slot),
+            fix=f"While the machine is on, run `homelab-autoscaler power status {slot.name}`. If this warning stays, "
+            "check that the device measures power, and that the machine draws more than idleBelowWatts.",
+        )
 
 
 def check_mac_addresses(state: DoctorState) -> Iterator[Finding]:

@@ -33,6 +33,7 @@ class DoctorCheck(StrEnum):
     BOOT_TIME = "BootTime"
     POWER_CONTROL = "PowerControl"
     SHARED_DEVICES = "SharedDevices"
+    POWER_METERS = "PowerMeters"
     MAC_ADDRESSES = "MACAddresses"
     NODE_OBJECTS = "NodeObjects"
     RECLAIM_AGENT = "ReclaimAgent"

@@ -163,9 +163,9 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
     leases = _read_if_permitted(lambda: client.list(Lease, _NODE_LEASE_NAMESPACE).items)
     return DoctorState(
         target=target,
-        groups=_list_in_pools(client, Group, target),
-        slots=_list_in_pools(client, Node, target),
-        claims=_list_in_pools(client, NodeClaim, target),
+        groups=list_in_pools(client, Group, target),
+        slots=list_in_pools(client, Node, target),
+        claims=list_in_pools(client, NodeClaim, target),
         nodes=nodes,
         local_clock_skew=local_clock_skew,
         crds=None if crds is None else {crd.name: crd for crd in crds},
@@ -185,7 +185,8 @@ def read_doctor_state(client: Client, clock: Clock, target: DoctorTarget) -> Doc
     )
 
 
-def _list_in_pools(client: Client, kind: type[K], target: DoctorTarget) -> tuple[K, ...]:
+def list_in_pools(client: Client, kind: type[K], target: DoctorTarget) -> tuple[K, ...]:
+    """List the objects of a kind in the pools' namespaces."""
     try:
         return tuple(obj for namespace in target.namespaces for obj in client.list(kind, namespace).items)
     except KindNotServedError:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
+from homelab_api.v2alpha1 import Node
 from homelab_autoscaler.cli.app import single_command_app
 from homelab_autoscaler.cli.connection import (
     AllNamespacesOption,
@@ -25,7 +26,7 @@ from homelab_autoscaler.cli.program import as_invoked
 from homelab_autoscaler.doctor import autoscaler, devices, pool
 from homelab_autoscaler.doctor import cluster as installation
 from homelab_autoscaler.doctor.finding import CheckOutcome
-from homelab_autoscaler.doctor.state import DoctorTarget, read_doctor_state
+from homelab_autoscaler.doctor.state import DoctorTarget, list_in_pools, read_doctor_state
 from homelab_autoscaler.lifecycle.jobs.command import uses_wake_on_lan
 from homelab_autoscaler.lifecycle.power_status.probes import MAC_PROBE_PREFIX
 
@@ -50,6 +51,7 @@ CHECKS: Final[tuple[Callable[[DoctorState], Iterable[Finding]], ...]] = (
     pool.check_node_objects,
     devices.check_power_control,
     devices.check_shared_devices,
+    devices.check_power_meters,
     devices.check_mac_addresses,
     pool.check_reclaim_agents,
     pool.check_conditions,
@@ -110,6 +112,7 @@ def doctor(
                 if sys.stderr.isatty():
                     typer.echo(f"Probing machines (up to {PROBE_TIMEOUT:.0f}s)...", err=True)
                 state = replace(state, probes=probe_in_all_namespaces(client, clock, state.slots))
+                state = replace(state, slots=list_in_pools(client, Node, target))  # A probe can verify a meter.
             if check_mac:
                 slots = [slot for slot in state.slots if uses_wake_on_lan(slot)]
                 mac_probes = probe_in_all_namespaces(client, clock, slots, request_prefix=MAC_PROBE_PREFIX)

@@ -89,6 +89,18 @@ def convert(driver: str, name: str, text: str) -> Any:
         raise UsageError(f'{driver}.{name} must be {expected}, not "{text}"') from None
 
 
+def contradicts(driver: str, current: JsonObject, wanted: JsonObject, prefix: str = "") -> bool:
+    """Return whether a field in `wanted` has another value in a driver's current settings."""
+
+    def differs(name: str, value: object) -> bool:
+        if isinstance(value, dict):
+            return contradicts(driver, current.get(name) or {}, value, f"{prefix}{name}.")
+        actual = current.get(name, field_schema(driver, prefix + name).get("default"))
+        return actual not in (value, f"http://{value}", f"https://{value}")
+
+    return any(differs(name, value) for name, value in wanted.items())
+
+
 def read_secret_file(path: str, what: str) -> str:
     """Return the content of a file, or of stdin for "-". Errors omit the path, which could be a mistyped password."""
     try:

@@ -16,6 +16,7 @@ from pydantic import ValidationError
 from homelab_api.core import Secret
 from homelab_api.v2alpha1 import Group, Node, SlotPhase
 from homelab_autoscaler.cli.errors import CommandError, UsageError
+from homelab_autoscaler.cli.init.answers import contradicts
 from homelab_autoscaler.cli.init.discovery import lookup_slot
 from homelab_autoscaler.cli.init.settings import DeviceForm
 from homelab_autoscaler.cli.lookup import unreconciled_slots_warning
@@ -25,7 +26,7 @@ from homelab_autoscaler.cli.yaml_files import as_yaml, read_documents
 from homelab_autoscaler.doctor.devices import CHECK_OUTCOMES
 from homelab_autoscaler.install import machine_setup
 from homelab_autoscaler.install.pool import group_manifest, pool_warnings, slot_manifest, slot_name
-from homelab_autoscaler.install.power_method import PowerMethod, field_schema, suggested_methods
+from homelab_autoscaler.install.power_method import PowerMethod, suggested_methods
 from homelab_autoscaler.lifecycle.jobs.command import driver_steps
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
 from homelab_autoscaler.power.request import Action
@@ -53,6 +54,7 @@ _METHOD_DESCRIPTIONS: Final = {
     "proxmox": "a Proxmox VE virtual machine",
     "wakeOnLan+talos": "Wake-on-LAN, shut down through the Talos API",
     "snmp+ssh": "a PDU outlet or a PoE port, shut down over SSH",
+    "http+ssh": "any HTTP API (ESPHome, Turing Pi, MikroTik). For a power button, enter http",
 }
 
 
@@ -274,7 +276,7 @@ class Init:
         method = flags.method(node_name)
         differs = method is not None and {method.on, method.off} != {step.driver for _, step in steps}
         for operation, step in steps:
-            differs |= _contradicts(step.driver, step.settings, flags.settings(node_name, step.driver, operation))
+            differs |= contradicts(step.driver, step.settings, flags.settings(node_name, step.driver, operation))
         if differs:
             raise UsageError(
                 f"{node_name} already has other power settings, and init does not overwrite them. Edit the slot "
@@ -391,18 +393,6 @@ def _steps(slot: Node) -> Iterator[tuple[Operation, DriverStep]]:
     if slot.spec.power is not None:
         yield from (("startup", step) for step in driver_steps(slot.spec.power, Action.ON))
         yield from (("shutdown", step) for step in driver_steps(slot.spec.power, Action.OFF))
-
-
-def _contradicts(driver: str, current: JsonObject, wanted: JsonObject, prefix: str = "") -> bool:
-    """Return whether a field in `wanted` has another value in a driver's current settings."""
-
-    def differs(name: str, value: object) -> bool:
-        if isinstance(value, dict):
-            return _contradicts(driver, current.get(name) or {}, value, f"{prefix}{name}.")
-        actual = current.get(name, field_schema(driver, prefix + name).get("default"))
-        return actual not in (value, f"http://{value}", f"https://{value}")
-
-    return any(differs(name, value) for name, value in wanted.items())
 
 
 def _uses_ssh(slot: Node) -> bool:

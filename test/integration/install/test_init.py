@@ -217,6 +217,7 @@ def test_every_variant_gives_a_slot_and_secrets_that_the_cluster_and_doctor_acce
         return
     findings = [entry for entry in lab.doctor() if entry["subject"].startswith(lab.pool) or not entry["subject"]]
     assert [entry["status"] for entry in findings if entry["check"] == "SharedDevices"] == ["PASS"]
+    assert {entry["status"] for entry in findings if entry["check"] == "PowerMeters"} == {"WARN"}
     assert [entry for entry in findings if entry["status"] == "FAIL" and entry["subject"]] == []
 
 

@@ -12,6 +12,7 @@ from homelab_api.core.admission import ValidatingWebhookConfiguration
 from homelab_api.core.apps import Deployment
 from homelab_api.crd import definitions
 from homelab_api.v2alpha1 import Group, Node, NodeClaim, SlotPower
+from homelab_api.v2alpha1.node import SlotStatus
 from homelab_autoscaler.cli.commands.doctor import run_checks
 from homelab_autoscaler.doctor.finding import CheckOutcome, DoctorCheck
 from homelab_autoscaler.doctor.state import INVALID_TEST_FIELD, CrdWithSchemas, DoctorState, DoctorTarget
@@ -20,6 +21,7 @@ from homelab_autoscaler.install.policies.agent import agent_policies
 from homelab_autoscaler.install.policies.operator_jobs import JOBS_POLICY
 from homelab_autoscaler.install.policies.wake_on_lan import wake_on_lan_policies
 from homelab_autoscaler.install.roles import InstallNamespaces
+from homelab_autoscaler.lifecycle.jobs.command import meter_ids
 from homelab_autoscaler.lifecycle.power_status.condition import ProbeOutcome
 from homelab_autoscaler.lifecycle.power_status.probes import ProbeResult
 from homelab_autoscaler.runtime import ApiError, ForbiddenError
@@ -136,9 +138,23 @@ def findings(inputs, check):
 def test_healthy_cluster_passes_every_check(healthy):
     results = run_checks(healthy)
     assert [entry for entry in results if entry.status is not CheckOutcome.PASS] == []
-    assert {entry.check for entry in results} == set(DoctorCheck) - {DoctorCheck.MAC_ADDRESSES}, (
-        "MAC addresses are checked only on request"
-    )
+    assert {entry.check for entry in results} == set(DoctorCheck) - {
+        DoctorCheck.MAC_ADDRESSES,
+        DoctorCheck.POWER_METERS,
+    }, "MAC addresses are checked only on request, and meters only if a slot uses one"
+
+
+def test_meter_passes_only_if_it_was_verified_with_the_current_settings(healthy):
+    def metered(watts):
+        return with_power(slot("one", "w1"), {"startup": {"plug": {"address": "http://a", "idleBelowWatts": watts}}})
+
+    def outcome(verified):
+        status = SlotStatus.model_validate({"meters": verified and {"verified": sorted(meter_ids(verified))}})
+        checked = metered(8).model_copy(update={"status": status})
+        results = run_checks(replace(healthy, slots=(checked,)))
+        return [entry.status for entry in results if entry.check is DoctorCheck.POWER_METERS]
+
+    assert (outcome(None), outcome(metered(9)), outcome(metered(8))) == ([WARN], [WARN], [PASS])
 
 
 def test_nothing_passes_if_nothing_could_be_read():
