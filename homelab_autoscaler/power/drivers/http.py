@@ -112,10 +112,10 @@ class HttpDriver(Driver):
         return None if value is None else PowerDraw(value * _WATTS_PER_UNIT[meter.unit])
 
     def check(self, state: DeviceState) -> str:
-        """Describe the state. Without a `status` request, the device is not contacted."""
+        """Describe the state, which only a `status` request can read."""
         if self._settings.status is None:
             self.context.probe_incomplete = True
-            return "the settings are valid (no request sent, because status is not set)"
+            return "the settings are valid. Set status to also check the login and the state"
         return super().check(state)
 
     def close(self) -> None:
