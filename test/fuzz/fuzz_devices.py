@@ -20,8 +20,8 @@ class _Context(DriverContext):
     def __init__(self):
         super().__init__((), SimpleNamespace(monotonic=lambda: 0.0, wait=lambda _: None))
 
-    def optional_secret(self, name, key):
-        return "secret"
+    def _read_secret(self, name, key):
+        return b"secret"
 
 
 def http_device(driver_class, **settings):

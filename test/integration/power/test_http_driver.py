@@ -219,6 +219,7 @@ def test_probe_prefers_http_to_a_plug_only_if_it_reports_the_machine_itself(http
     assert (probe({"wakeOnLan": {}}) is not None) == ("status" in http)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("slot", "kind"),
     [
@@ -276,6 +277,7 @@ def test_post_without_a_body_has_the_content_length_that_esphome_requires(runner
     assert [headers["Content-Length"] for _, headers in api.requests] == ["0"]
 
 
+@pytest.mark.slow
 def test_turing_pi_node_that_is_wrongly_reported_as_off_is_still_shut_down(runner, tmp_path):
     """After a failed flash, the BMC reports a running node as off.
 
