@@ -77,7 +77,8 @@ test: $(TEST_ENV) ## Run the short test suite; use this before each commit
 .PHONY: test-all
 test-all: ## Run all suites that need no container engine (needs root and micromamba)
 	@for suite in test test-slow test-exhaustive test-cluster test-partners test-chart test-security test-web-ui \
-		test-monitoring test-kinds test-runtime test-newest-python; do $(MAKE) --no-print-directory $$suite || exit; done
+		test-monitoring test-kinds test-runtime test-newest-python test-home-assistant; \
+		do $(MAKE) --no-print-directory $$suite || exit; done
 
 .PHONY: e2e
 e2e: $(TEST_ENV) $(if $(filter --publish,$(ARGS)),test-publish-tools) ## Run the end-to-end tests on kind with Docker or Podman (OFFLINE=1: without a registry, needs root)
@@ -244,6 +245,18 @@ $(NEWEST)/.installed: $(TEST_LOCKS:%=requirements/%.lock) $(PROJECT_ENV)
 .PHONY: test-newest-python
 test-newest-python: $(NEWEST)/.installed ## Run the unit tests on the newest supported Python (needs micromamba)
 	@$(NEWEST)/bin/python -m pytest --suite=short test/unit
+
+# Home Assistant needs a newer Python and pins its own libraries, so it has a separate environment and no lock file.
+HOME_ASSISTANT_VERSION ?= 2026.12.2
+HOME_ASSISTANT := $(abspath $(VENV))/home-assistant-$(HOME_ASSISTANT_VERSION)
+
+$(HOME_ASSISTANT)/bin/hass: | $(INSTALLED)-installer
+	@test -x $(HOME_ASSISTANT)/bin/python || $(CONDA) $(HOME_ASSISTANT) --no-pyc python=$(NEWEST_PYTHON) python-gil
+	@$(UV) pip install --quiet --no-config --python $(HOME_ASSISTANT)/bin/python homeassistant==$(HOME_ASSISTANT_VERSION)
+
+.PHONY: test-home-assistant
+test-home-assistant: $(TEST_ENV) $(HOME_ASSISTANT)/bin/hass ## Test the power driver against a real Home Assistant (needs micromamba)
+	@HOME_ASSISTANT_PYTHON=$(HOME_ASSISTANT)/bin/python $(BIN)/python -m pytest -m home_assistant test/integration/power $(ARGS)
 
 ##@ Other checks
 

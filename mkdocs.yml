@@ -61,6 +61,7 @@ nav:
           - guides/power/talos.md
           - guides/power/proxmox.md
           - guides/power/plug.md
+          - guides/power/home-assistant.md
           - guides/power/mqtt.md
           - guides/power/snmp.md
           - guides/power/poe.md

@@ -60,6 +60,17 @@ class DriverCapabilities:
     secret_keys: tuple[tuple[str, ...], ...] = (("username", "password"),)
 
 
+HOME_ASSISTANT_ACTIONS: Final = {"button": "press", "input_button": "press", "script": "turn_on"}
+"""The domains of Home Assistant entities that have no power state, and the service that triggers each of them."""
+PLUG_IS_BUTTON: Final = SettingsCondition(
+    lambda settings: (
+        settings.get("toggle") is True or str(settings.get("entity")).partition(".")[0] in HOME_ASSISTANT_ACTIONS
+    ),
+    "(has({0}.toggle) && {0}.toggle || has({0}.entity) && "
+    f"{{0}}.entity.matches('^({'|'.join(HOME_ASSISTANT_ACTIONS)})[.]'))",
+)
+"""Whether a `plug` is a button, a script or a momentary switch, for which on and off are the same action."""
+
 DRIVERS: Final = {
     "wakeOnLan": DriverCapabilities(
         devices=device_identity.wake_on_lan, powers_on=True, powers_off=False, probe_rank=None, secret_keys=()
@@ -83,7 +94,14 @@ DRIVERS: Final = {
         powers_on=True,
         powers_off=True,
         probe_rank=4,
+        probe_if=lambda settings: "stateEntity" in settings or not PLUG_IS_BUTTON.holds(settings),
         relay=True,
+        relay_if=SettingsCondition(
+            lambda settings: (
+                settings["offEffect"] == "cutPower" if "offEffect" in settings else not PLUG_IS_BUTTON.holds(settings)
+            ),
+            f"has({{0}}.offEffect) ? {{0}}.offEffect == 'cutPower' : !{PLUG_IS_BUTTON.cel}",
+        ),
         secret_keys=(("password",),),
     ),
     "mqtt": DriverCapabilities(devices=device_identity.mqtt, powers_on=True, powers_off=True, probe_rank=5, relay=True),

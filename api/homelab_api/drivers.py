@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 
 from pydantic import Field
 
+from homelab_api.driver_catalog import PLUG_IS_BUTTON
 from homelab_api.http_requests import HttpCommand, HttpMeter, HttpStatus
 from homelab_api.meta import KubeModel
 from homelab_api.schema import Bounds, CelRule, DnsSubdomain, ExplicitDefault, LabelValue, ListType, OneOf
@@ -185,6 +186,13 @@ class PlugKind(StrEnum):
     HOME_ASSISTANT = "homeassistant"
 
 
+class OffEffect(StrEnum):
+    """What a power-off request does to a running machine."""
+
+    SHUTDOWN = "shutdown"
+    CUT_POWER = "cutPower"
+
+
 _RELAY_RULES = (
     CelRule(
         "!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)",
@@ -203,7 +211,7 @@ class Relay(KubeModel):
 
 
 class Plug(HttpDeviceSettings, Relay):
-    """Settings for a smart plug with an HTTP API, or for any plug controlled through Home Assistant."""
+    """Settings for a smart plug with an HTTP API, or for a switch, button or script in Home Assistant."""
 
     rules: ClassVar[tuple[CelRule, ...]] = (
         *HttpDeviceSettings.rules,
@@ -212,12 +220,31 @@ class Plug(HttpDeviceSettings, Relay):
             "self.kind != 'homeassistant' || (has(self.entity) && has(self.secretName))",
             "kind homeassistant requires entity and secretName: set both",
         ),
+        CelRule(
+            "self.kind == 'homeassistant' || !(has(self.stateEntity) || has(self.toggle) || has(self.offEffect))",
+            "stateEntity, toggle and offEffect require kind homeassistant: remove them",
+        ),
+        CelRule(
+            f"!{PLUG_IS_BUTTON.cel.format('self')} || has(self.stateEntity) || has(self.toggle) && !self.toggle",
+            "a button or script could reverse the power state: set stateEntity, or toggle: false if it cannot",
+        ),
+        CelRule(
+            f"!has(self.idleBelowWatts) || !{PLUG_IS_BUTTON.cel.format('self')} "
+            "&& (!has(self.offEffect) || self.offEffect == 'cutPower')",
+            "idleBelowWatts requires a switch that removes power: remove it, and set stateEntity",
+        ),
     )
 
     kind: PlugKind
     """API of the device. A Gen1 Shelly with a password needs `shelly-gen1`, which sends the password unencrypted."""
     entity: Annotated[str | None, Bounds(min_length=1, max_length=255)] = None
-    """Home Assistant switch, for example `switch.rack_1`. For other kinds, the relay number (default: the first)."""
+    """Home Assistant switch, button or script. For other kinds, the relay number (default: the first)."""
+    state_entity: Annotated[str | None, Bounds(min_length=1, max_length=255)] = None
+    """Home Assistant entity that is on while the machine is on, for example a binary sensor on its power LED."""
+    toggle: bool | None = None
+    """Triggering `entity` reverses the power state. Default: true for a button or script, false for a switch."""
+    off_effect: OffEffect | None = None
+    """Whether `entity` shuts down or removes power. Default for a switch: `cutPower`. Others have no default."""
     power_entity: Annotated[str | None, Bounds(min_length=1, max_length=255)] = None
     """Home Assistant power sensor, for example `sensor.rack_1_power`."""
     energy_entity: Annotated[str | None, Bounds(min_length=1, max_length=255)] = None
@@ -232,13 +259,6 @@ class HttpAuth(StrEnum):
     BASIC = "basic"
     DIGEST = "digest"
     BEARER = "bearer"
-
-
-class OffEffect(StrEnum):
-    """What a power-off request does to a running machine."""
-
-    SHUTDOWN = "shutdown"
-    CUT_POWER = "cutPower"
 
 
 class Http(HttpDeviceSettings, Relay):

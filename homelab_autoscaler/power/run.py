@@ -231,7 +231,7 @@ def _run_step(action: Action, step: DriverStep, context: DriverContext, evidence
 @contextmanager
 def _open_driver(step: DriverStep, context: DriverContext) -> Iterator[tuple[Driver, ForceOffPolicy]]:
     """Provide the step's driver and policy, and prefix errors with the driver's name."""
-    driver_type = driver_class(step.driver)
+    driver_type = driver_class(step.driver, step.settings)
     try:
         settings = driver_type.model.model_validate(step.settings)
     except ValidationError as error:

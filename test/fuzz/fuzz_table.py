@@ -15,6 +15,7 @@ from homelab_api.externalgrpc import externalgrpc_pb2 as pb
 from homelab_autoscaler.notifications.receiver import DeliveryError
 from homelab_autoscaler.power.driver import PowerError
 from homelab_autoscaler.power.drivers.amt import AmtDriver
+from homelab_autoscaler.power.drivers.home_assistant import HomeAssistantDriver
 from homelab_autoscaler.power.drivers.http import HttpDriver
 from homelab_autoscaler.power.drivers.plug import PlugDriver
 from homelab_autoscaler.power.drivers.proxmox import ProxmoxDriver
@@ -209,7 +210,7 @@ TARGETS = (
     http_target("shelly", PlugDriver, [*as_json(SHELLY), f"{DIGEST}|{json.dumps(SHELLY)}"], kind="shelly"),
     http_target("shelly_gen1", PlugDriver, as_json(SHELLY_GEN1), kind="shelly-gen1"),
     http_target("tasmota", PlugDriver, as_json(TASMOTA), kind="tasmota"),
-    http_target("home_assistant", PlugDriver, as_json(HOME_ASSISTANT), kind="homeassistant", **SENSORS),
+    http_target("home_assistant", HomeAssistantDriver, as_json(HOME_ASSISTANT), kind="homeassistant", **SENSORS),
     http_target("http", HttpDriver, [*as_json(HTTP_REPLY), f"{DIGEST}|{json.dumps(HTTP_REPLY)}"], **HTTP_SETTINGS),
     http_target("redfish", RedfishDriver, [*as_json(REDFISH), f"{REDIRECT}|{json.dumps(REDFISH)}"]),
     http_target("amt", AmtDriver, [f"{AMT_LOGIN}|{AMT}", f'<?xml version="1.0" encoding="utf-8"?>{AMT}']),

@@ -18,6 +18,7 @@ from pydantic.alias_generators import to_snake
 
 from homelab_api.driver_catalog import (
     DRIVERS,
+    PLUG_IS_BUTTON,
     RELAY_DRIVERS,
     SHUTDOWN_DRIVERS,
     STARTUP_DRIVERS,
@@ -126,6 +127,13 @@ def _http_request_rule(request: str) -> CelRule:
     )
 
 
+_BUTTON_EFFECT_RULE: Final = CelRule(
+    f"!has(self.plug) || has(self.plug.offEffect) || !{PLUG_IS_BUTTON.cel.format('self.plug')}",
+    "set offEffect to shutdown if the button or script asks the operating system to shut down, or else to cutPower",
+    field_path=".plug",
+)
+
+
 class Placement(KubeModel):
     """Timeout and scheduling constraints of a driver's Job."""
 
@@ -188,6 +196,7 @@ class PowerStep(KubeModel):
     rules: ClassVar[tuple[CelRule, ...]] = (
         _exactly_one(SHUTDOWN_DRIVERS),
         _http_request_rule("powerOff"),
+        _BUTTON_EFFECT_RULE,
         *(_relay_in_sequence_rule(name) for name in RELAY_DRIVERS),
     )
 
@@ -223,6 +232,7 @@ class PowerOff(Placement):
         _force_off_timeout_rule(),
         _sequence_force_off_timeout_rule(),
         _http_request_rule("powerOff"),
+        _BUTTON_EFFECT_RULE,
         *(_relay_alone_rule(name) for name in RELAY_DRIVERS),
     )
 

@@ -811,11 +811,28 @@ spec:
                             - tasmota
                             - homeassistant
                           entity:
-                            description: 'Home Assistant switch, for example `switch.rack_1`. For other kinds, the
-                              relay number (default: the first).'
+                            description: 'Home Assistant switch, button or script. For other kinds, the relay number
+                              (default: the first).'
                             type: string
                             maxLength: 255
                             minLength: 1
+                          stateEntity:
+                            description: Home Assistant entity that is on while the machine is on, for example a
+                              binary sensor on its power LED.
+                            type: string
+                            maxLength: 255
+                            minLength: 1
+                          toggle:
+                            description: 'Triggering `entity` reverses the power state. Default: true for a button
+                              or script, false for a switch.'
+                            type: boolean
+                          offEffect:
+                            description: 'Whether `entity` shuts down or removes power. Default for a switch: `cutPower`.
+                              Others have no default.'
+                            type: string
+                            enum:
+                            - shutdown
+                            - cutPower
                           powerEntity:
                             description: Home Assistant power sensor, for example `sensor.rack_1_power`.
                             type: string
@@ -850,6 +867,16 @@ spec:
                           message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
                         - rule: self.kind != 'homeassistant' || (has(self.entity) && has(self.secretName))
                           message: 'kind homeassistant requires entity and secretName: set both'
+                        - rule: self.kind == 'homeassistant' || !(has(self.stateEntity) || has(self.toggle) || has(self.offEffect))
+                          message: 'stateEntity, toggle and offEffect require kind homeassistant: remove them'
+                        - rule: '!(has(self.toggle) && self.toggle || has(self.entity) && self.entity.matches(''^(button|input_button|script)[.]''))
+                            || has(self.stateEntity) || has(self.toggle) && !self.toggle'
+                          message: 'a button or script could reverse the power state: set stateEntity, or toggle:
+                            false if it cannot'
+                        - rule: '!has(self.idleBelowWatts) || !(has(self.toggle) && self.toggle || has(self.entity)
+                            && self.entity.matches(''^(button|input_button|script)[.]'')) && (!has(self.offEffect)
+                            || self.offEffect == ''cutPower'')'
+                          message: 'idleBelowWatts requires a switch that removes power: remove it, and set stateEntity'
                       mqtt:
                         description: Use a smart plug through an MQTT broker.
                         type: object
@@ -2058,6 +2085,17 @@ spec:
                             type: string
                             maxLength: 255
                             minLength: 1
+                          stateEntity:
+                            type: string
+                            maxLength: 255
+                            minLength: 1
+                          toggle:
+                            type: boolean
+                          offEffect:
+                            type: string
+                            enum:
+                            - shutdown
+                            - cutPower
                           powerEntity:
                             type: string
                             maxLength: 255
@@ -2086,6 +2124,16 @@ spec:
                           message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
                         - rule: self.kind != 'homeassistant' || (has(self.entity) && has(self.secretName))
                           message: 'kind homeassistant requires entity and secretName: set both'
+                        - rule: self.kind == 'homeassistant' || !(has(self.stateEntity) || has(self.toggle) || has(self.offEffect))
+                          message: 'stateEntity, toggle and offEffect require kind homeassistant: remove them'
+                        - rule: '!(has(self.toggle) && self.toggle || has(self.entity) && self.entity.matches(''^(button|input_button|script)[.]''))
+                            || has(self.stateEntity) || has(self.toggle) && !self.toggle'
+                          message: 'a button or script could reverse the power state: set stateEntity, or toggle:
+                            false if it cannot'
+                        - rule: '!has(self.idleBelowWatts) || !(has(self.toggle) && self.toggle || has(self.entity)
+                            && self.entity.matches(''^(button|input_button|script)[.]'')) && (!has(self.offEffect)
+                            || self.offEffect == ''cutPower'')'
+                          message: 'idleBelowWatts requires a switch that removes power: remove it, and set stateEntity'
                       mqtt:
                         description: Remove power with a smart plug through an MQTT broker.
                         type: object
@@ -2982,6 +3030,17 @@ spec:
                                   type: string
                                   maxLength: 255
                                   minLength: 1
+                                stateEntity:
+                                  type: string
+                                  maxLength: 255
+                                  minLength: 1
+                                toggle:
+                                  type: boolean
+                                offEffect:
+                                  type: string
+                                  enum:
+                                  - shutdown
+                                  - cutPower
                                 powerEntity:
                                   type: string
                                   maxLength: 255
@@ -3010,6 +3069,18 @@ spec:
                                 message: 'idleBelowWatts and cutRunning are mutually exclusive: remove one of them'
                               - rule: self.kind != 'homeassistant' || (has(self.entity) && has(self.secretName))
                                 message: 'kind homeassistant requires entity and secretName: set both'
+                              - rule: self.kind == 'homeassistant' || !(has(self.stateEntity) || has(self.toggle)
+                                  || has(self.offEffect))
+                                message: 'stateEntity, toggle and offEffect require kind homeassistant: remove them'
+                              - rule: '!(has(self.toggle) && self.toggle || has(self.entity) && self.entity.matches(''^(button|input_button|script)[.]''))
+                                  || has(self.stateEntity) || has(self.toggle) && !self.toggle'
+                                message: 'a button or script could reverse the power state: set stateEntity, or
+                                  toggle: false if it cannot'
+                              - rule: '!has(self.idleBelowWatts) || !(has(self.toggle) && self.toggle || has(self.entity)
+                                  && self.entity.matches(''^(button|input_button|script)[.]'')) && (!has(self.offEffect)
+                                  || self.offEffect == ''cutPower'')'
+                                message: 'idleBelowWatts requires a switch that removes power: remove it, and set
+                                  stateEntity'
                             mqtt:
                               description: Use a smart plug through an MQTT broker.
                               type: object
@@ -3636,8 +3707,14 @@ spec:
                           - rule: '!has(self.http) || has(self.http.powerOff)'
                             message: 'http has no request for this operation: set powerOff'
                             fieldPath: .http
-                          - rule: '!has(self.plug) || has(self.plug.idleBelowWatts) || (has(self.plug.cutRunning)
-                              && self.plug.cutRunning)'
+                          - rule: '!has(self.plug) || has(self.plug.offEffect) || !(has(self.plug.toggle) && self.plug.toggle
+                              || has(self.plug.entity) && self.plug.entity.matches(''^(button|input_button|script)[.]''))'
+                            message: set offEffect to shutdown if the button or script asks the operating system
+                              to shut down, or else to cutPower
+                            fieldPath: .plug
+                          - rule: '!(has(self.plug) && (has(self.plug.offEffect) ? self.plug.offEffect == ''cutPower''
+                              : !(has(self.plug.toggle) && self.plug.toggle || has(self.plug.entity) && self.plug.entity.matches(''^(button|input_button|script)[.]''))))
+                              || has(self.plug.idleBelowWatts) || (has(self.plug.cutRunning) && self.plug.cutRunning)'
                             message: 'plug could remove power from a running machine: set idleBelowWatts to wait
                               for the shutdown, or set cutRunning: true'
                             fieldPath: .plug
@@ -3816,7 +3893,14 @@ spec:
                     - rule: '!has(self.http) || has(self.http.powerOff)'
                       message: 'http has no request for this operation: set powerOff'
                       fieldPath: .http
-                    - rule: '!has(self.plug) || (has(self.plug.cutRunning) && self.plug.cutRunning)'
+                    - rule: '!has(self.plug) || has(self.plug.offEffect) || !(has(self.plug.toggle) && self.plug.toggle
+                        || has(self.plug.entity) && self.plug.entity.matches(''^(button|input_button|script)[.]''))'
+                      message: set offEffect to shutdown if the button or script asks the operating system to shut
+                        down, or else to cutPower
+                      fieldPath: .plug
+                    - rule: '!(has(self.plug) && (has(self.plug.offEffect) ? self.plug.offEffect == ''cutPower''
+                        : !(has(self.plug.toggle) && self.plug.toggle || has(self.plug.entity) && self.plug.entity.matches(''^(button|input_button|script)[.]''))))
+                        || (has(self.plug.cutRunning) && self.plug.cutRunning)'
                       message: 'plug alone removes power from a running machine: put it last in a sequence after
                         ssh, or set cutRunning: true'
                       fieldPath: .plug
@@ -3855,7 +3939,9 @@ spec:
                     || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds)) || (has(self.ipmi) && has(self.ipmi.hardIfNoSoft)
                     && self.ipmi.hardIfNoSoft) || (has(self.redfish) && has(self.redfish.hardIfNoSoft) && self.redfish.hardIfNoSoft)
                     || (has(self.amt) && has(self.amt.hardIfNoSoft) && self.amt.hardIfNoSoft) || (has(self.proxmox)
-                    && has(self.proxmox.hardIfNoSoft) && self.proxmox.hardIfNoSoft) || (has(self.shutdown) && (has(self.shutdown.plug)
+                    && has(self.proxmox.hardIfNoSoft) && self.proxmox.hardIfNoSoft) || (has(self.shutdown) && ((has(self.shutdown.plug)
+                    && (has(self.shutdown.plug.offEffect) ? self.shutdown.plug.offEffect == ''cutPower'' : !(has(self.shutdown.plug.toggle)
+                    && self.shutdown.plug.toggle || has(self.shutdown.plug.entity) && self.shutdown.plug.entity.matches(''^(button|input_button|script)[.]''))))
                     || has(self.shutdown.mqtt) || has(self.shutdown.snmp) || (has(self.shutdown.http) && (has(self.shutdown.http.offEffect)
                     && self.shutdown.http.offEffect == ''cutPower'')) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardAfterSeconds))
                     || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardAfterSeconds)) || (has(self.shutdown.amt)
@@ -3864,16 +3950,20 @@ spec:
                     || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardIfNoSoft) && self.shutdown.redfish.hardIfNoSoft)
                     || (has(self.shutdown.amt) && has(self.shutdown.amt.hardIfNoSoft) && self.shutdown.amt.hardIfNoSoft)
                     || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardIfNoSoft) && self.shutdown.proxmox.hardIfNoSoft)
-                    || (has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, has(one.plug) || has(one.mqtt)
-                    || has(one.snmp) || (has(one.http) && (has(one.http.offEffect) && one.http.offEffect == ''cutPower''))
-                    || (has(one.ipmi) && has(one.ipmi.hardAfterSeconds)) || (has(one.redfish) && has(one.redfish.hardAfterSeconds))
+                    || (has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, (has(one.plug) && (has(one.plug.offEffect)
+                    ? one.plug.offEffect == ''cutPower'' : !(has(one.plug.toggle) && one.plug.toggle || has(one.plug.entity)
+                    && one.plug.entity.matches(''^(button|input_button|script)[.]'')))) || has(one.mqtt) || has(one.snmp)
+                    || (has(one.http) && (has(one.http.offEffect) && one.http.offEffect == ''cutPower'')) || (has(one.ipmi)
+                    && has(one.ipmi.hardAfterSeconds)) || (has(one.redfish) && has(one.redfish.hardAfterSeconds))
                     || (has(one.amt) && has(one.amt.hardAfterSeconds)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds))
                     || (has(one.ipmi) && has(one.ipmi.hardIfNoSoft) && one.ipmi.hardIfNoSoft) || (has(one.redfish)
                     && has(one.redfish.hardIfNoSoft) && one.redfish.hardIfNoSoft) || (has(one.amt) && has(one.amt.hardIfNoSoft)
                     && one.amt.hardIfNoSoft) || (has(one.proxmox) && has(one.proxmox.hardIfNoSoft) && one.proxmox.hardIfNoSoft)))))
-                    || (has(self.startup) && (has(self.startup.plug) || has(self.startup.mqtt) || has(self.startup.snmp)
-                    || (has(self.startup.http) && (has(self.startup.http.offEffect) && self.startup.http.offEffect
-                    == ''cutPower'')))))'
+                    || (has(self.startup) && ((has(self.startup.plug) && (has(self.startup.plug.offEffect) ? self.startup.plug.offEffect
+                    == ''cutPower'' : !(has(self.startup.plug.toggle) && self.startup.plug.toggle || has(self.startup.plug.entity)
+                    && self.startup.plug.entity.matches(''^(button|input_button|script)[.]'')))) || has(self.startup.mqtt)
+                    || has(self.startup.snmp) || (has(self.startup.http) && (has(self.startup.http.offEffect) &&
+                    self.startup.http.offEffect == ''cutPower'')))))'
                   message: 'a sleeping machine loses its memory if power is removed: remove sleep, or remove hardAfterSeconds,
                     hardIfNoSoft and any plug or PDU'
                   fieldPath: .sleep

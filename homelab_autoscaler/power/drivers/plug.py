@@ -1,7 +1,7 @@
-"""Driver for a smart plug with an HTTP API: Shelly, Tasmota, or any plug behind Home Assistant.
+"""Driver for a smart plug with an HTTP API: Shelly or Tasmota.
 
 Some plugs report success without switching, so the relay state is always read back. The requests follow Shelly's Gen1
-and Gen2+ API references, Tasmota's command reference and Home Assistant's REST API.
+and Gen2+ API references and Tasmota's command reference.
 """
 
 from __future__ import annotations
@@ -16,7 +16,6 @@ from homelab_autoscaler.power.driver import (
     BusyError,
     CommandFailedError,
     CommandRejectedError,
-    ConnectError,
     CredentialsError,
     DeviceState,
     Driver,
@@ -273,60 +272,10 @@ class _Tasmota(_Relay):
         return json_field(values, self._index - 1) if len(values) == len(self._relays()) else None
 
 
-class _HomeAssistant(_Relay):
-    """A switch entity in Home Assistant. The API answers a command with 200 even if the entity does not exist."""
-
-    def __init__(self, settings: Plug, context: DriverContext) -> None:
-        super().__init__(settings, context)
-        token = context.header_secret(settings.secret_name or "", "token")
-        self._http = DeviceClient(settings, context, {"Authorization": f"Bearer {token}"})
-        self._entity = settings.entity or ""
-        if "." not in self._entity:
-            raise SettingError(f'entity "{self._entity}" is not a Home Assistant entity ID, such as switch.rack_1')
-
-    def turn(self, *, on: bool) -> None:
-        domain = self._entity.partition(".")[0]
-        service = "turn_on" if on else "turn_off"
-        self._http.request("POST", f"/api/services/{domain}/{service}", {"entity_id": self._entity})
-
-    def _entity_state(self, entity: str) -> tuple[str, str]:
-        """Return the entity's state and unit of measurement."""
-        try:
-            response = _require_object(self._http.get(f"/api/states/{quote(entity)}"), "Home Assistant")
-        except BusyError:
-            raise  # A subclass of CommandRejectedError. The caller retries it.
-        except CommandRejectedError as error:
-            raise SettingError(f"Home Assistant has no {entity} ({error}). Check entity and powerEntity") from error
-        state = json_text(response, "state")
-        if state in {"unavailable", "unknown"}:
-            raise ConnectError(f"Home Assistant reports that {entity} is {state}. Check the plug")
-        return state, json_text(response, "attributes", "unit_of_measurement")
-
-    def status(self) -> _RelayStatus:
-        switch_state, _ = self._entity_state(self._entity)
-        relay_state = _parse_state(switch_state)
-        if self._settings.power_entity is None:
-            return _RelayStatus(relay_state, watts=None)
-        reading, unit = self._entity_state(self._settings.power_entity)
-        watts = parse_number(reading)
-        if watts is not None and unit == "kW":
-            watts *= 1000
-        return _RelayStatus(relay_state, watts)
-
-    def watt_hours(self) -> float | None:
-        if self._settings.energy_entity is None:
-            return None
-        state, unit = self._entity_state(self._settings.energy_entity)
-        value = parse_number(state)
-        factor = _WATT_HOURS_PER_UNIT.get(unit)
-        return None if value is None or factor is None else value * factor
-
-
 _RELAY_CLASSES: Final[Mapping[PlugKind, type[_Relay]]] = {
     PlugKind.SHELLY: _Shelly,
     PlugKind.SHELLY_GEN1: _Shelly,
     PlugKind.TASMOTA: _Tasmota,
-    PlugKind.HOME_ASSISTANT: _HomeAssistant,
 }
 
 

@@ -15,6 +15,7 @@ PDU = {"address": "10.0.0.51", "secretName": "pdu", "outlet": 3, "cutRunning": T
 CUSTOM_PDU = {**PDU, "profile": "custom", "commandOid": "1.3.6.1.{outlet}", "onValue": 1, "offValue": 0}
 HTTP = {"address": "http://10.0.0.47", "powerOn": {"path": "/on"}, "powerOff": {"path": "/off"}}
 HTTP_RELAY = {**HTTP, "offEffect": "cutPower"}
+SCRIPT = {**PLUG, "kind": "homeassistant", "secretName": "ha", "entity": "script.off", "toggle": False}
 
 
 def power_spec(shutdown, startup=None):
@@ -62,6 +63,13 @@ def power_spec(shutdown, startup=None):
             "plug",
             "requires entity and secretName",
         ),
+        (power_spec({"plug": SCRIPT}), "shutdown.plug", "set offEffect"),
+        (power_spec({"sequence": [{"ssh": SSH}, {"plug": SCRIPT}]}), "sequence[1].plug", "set offEffect"),
+        (power_spec({"plug": {**SCRIPT, "offEffect": "cutPower"}}), "shutdown.plug", "plug alone removes power"),
+        (power_spec({"ssh": SSH}, {"plug": {**SCRIPT, "toggle": None}}), "startup.plug", "set stateEntity"),
+        (power_spec({"ssh": SSH}, {"plug": {**SCRIPT, "entity": "switch.a", "toggle": True}}), "plug", "stateEntity"),
+        (power_spec({"ssh": SSH}, {"plug": {**SCRIPT, "idleBelowWatts": 8}}), "startup.plug", "requires a switch"),
+        (power_spec({"plug": {**PLUG, "offEffect": "shutdown"}}), "shutdown.plug", "require kind homeassistant"),
         (power_spec({"mqtt": {**MQTT, "broker": "10.0.0.5"}}), "mqtt.broker", "use mqtts://HOST"),
         (power_spec({"mqtt": {**MQTT, "caSecretName": "ca", "cutRunning": True}}), "mqtt", "no effect without TLS"),
         (power_spec({"mqtt": {**MQTT, "stateTopic": "a/+"}}), "mqtt.stateTopic", "remove the + or #"),

@@ -2,8 +2,9 @@
 
 import pytest
 from devices.amt import Amt
+from devices.home_assistant import HomeAssistant, HomeAssistantButton
 from devices.hostile import ECHOING_DEVICES, leaked
-from devices.http import HomeAssistant, Proxmox, Redfish, Shelly, ShellyGen1, Tasmota
+from devices.http import Proxmox, Redfish, Shelly, ShellyGen1, Tasmota
 from devices.http_apis import EspHomeButton, EspHomePlug, Nginx
 from devices.ipmi import IpmiBmc
 from devices.mqtt import MqttPlug
@@ -24,7 +25,7 @@ REAL_SERVERS = [IpmiBmc, MqttPlug, Nginx, OpenSshMachine, Pdu]
 """These need real servers from Debian packages, which `make test-partners` installs."""
 DEVICES = [
     *(ShellyGen1, Shelly, Tasmota, HomeAssistant, Proxmox, Redfish, Amt, SshMachine, TalosMachine),
-    *(EspHomePlug, EspHomeButton),
+    *(EspHomePlug, EspHomeButton, HomeAssistantButton),
     *(pytest.param(kind, marks=pytest.mark.partners) for kind in REAL_SERVERS),
 ]
 

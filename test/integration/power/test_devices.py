@@ -3,7 +3,8 @@
 import pwd
 
 import pytest
-from devices.http import HomeAssistant, Proxmox, Redfish, Shelly
+from devices.home_assistant import HomeAssistant
+from devices.http import Proxmox, Redfish, Shelly
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
 from typer.testing import CliRunner

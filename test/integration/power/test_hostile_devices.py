@@ -40,7 +40,7 @@ def open_driver(runner):
     with contextlib.ExitStack() as cleanup:
 
         def open_(name, settings, secrets=LOGIN):
-            kind = driver_class(name)
+            kind = driver_class(name, settings)
             driver = kind(kind.model.model_validate({"secretName": "device", **settings}), runner.context(secrets))
             return cleanup.enter_context(contextlib.closing(driver))
 

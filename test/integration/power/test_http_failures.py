@@ -1,12 +1,10 @@
-"""Failures of HTTP devices, and a check of the Home Assistant simulator against recorded responses."""
+"""Failures of HTTP devices."""
 
-import json
 import threading
 from datetime import timedelta
-from pathlib import Path
 
 import pytest
-from devices.http import HomeAssistant, Proxmox, Redfish, Shelly
+from devices.http import Proxmox, Redfish, Shelly
 from devices.sushy import SushyBmc
 
 from homelab_autoscaler.power.driver import ExitCode
@@ -38,18 +36,3 @@ def test_expired_certificate_is_named_in_the_message(runner, tmp_path):
     with SushyBmc(tmp_path, age=timedelta(days=3)) as bmc:
         assert runner.switch(bmc, Action.ON, {**bmc.secrets, "ca.crt": bmc.authority}) is ExitCode.CREDENTIALS
     assert "expired" in runner.messages[-1]
-
-
-def is_subset(simulated, real):
-    if isinstance(simulated, dict):
-        return all(is_subset(value, real[key]) for key, value in simulated.items())
-    return simulated == real
-
-
-def test_home_assistant_simulator_matches_recorded_responses(tmp_path):
-    simulated = HomeAssistant(tmp_path)
-    for real in json.loads(Path(__file__).with_name("home-assistant-2024.3.3.json").read_text()):
-        status, response = simulated.answer(real["method"], real["path"], {}, real["body"])
-        assert status == real["status"]
-        # No driver reads the body of a service call's response.
-        assert real["method"] == "POST" or is_subset(response, real["answer"])

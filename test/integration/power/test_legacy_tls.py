@@ -7,7 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 from devices.amt import Amt
-from devices.http import HomeAssistant, Redfish
+from devices.home_assistant import HomeAssistant
+from devices.http import Redfish
 from devices.process import ServerProcess, tcp_ready
 from driver_pages import PageCommand
 

@@ -1,7 +1,8 @@
 """Meter readings reach the operator in the termination message, in the same units for every vendor."""
 
 import pytest
-from devices.http import HomeAssistant, Shelly, ShellyGen1, Tasmota
+from devices.home_assistant import HomeAssistant
+from devices.http import Shelly, ShellyGen1, Tasmota
 
 from homelab_autoscaler.power import run
 from homelab_autoscaler.power.driver import ExitCode

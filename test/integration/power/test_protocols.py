@@ -26,7 +26,7 @@ def run(runner):
     """Call driver methods in order. Return one result per method, or the first error as `Type: message`."""
 
     def call(name, settings, methods):
-        kind = driver_class(name)
+        kind = driver_class(name, settings)
         try:
             driver = kind(kind.model.model_validate({"secretName": "device", **settings}), runner.context(SECRET))
             with contextlib.closing(driver):

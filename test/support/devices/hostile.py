@@ -16,6 +16,7 @@ from pysnmp.proto.api import v2c
 
 from devices import amt, http
 from devices.base import Device
+from devices.home_assistant import HomeAssistant
 from devices.http_apis import EspHomePlug
 from devices.scripted import ipmi_bmc, serving
 from devices.ssh import SshMachine
@@ -63,7 +64,7 @@ _JSON_FIELDS = {
     http.ShellyGen1: ("relays", "ison", "power", "total"),
     http.Shelly: ("output", "apower", "aenergy"),
     http.Tasmota: ("StatusSTS", "POWER", "ENERGY", "Power"),
-    http.HomeAssistant: ("state", "attributes"),
+    HomeAssistant: ("state", "attributes"),
     EspHomePlug: ("state", "value"),
     http.Proxmox: ("data", "status", "exitstatus"),
     http.Redfish: ("Members", "@odata.id", "PowerState", "target", "ResetType@Redfish.AllowableValues"),

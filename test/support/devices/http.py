@@ -44,7 +44,7 @@ class HttpDevice(Device):
             def do_POST(self):
                 device.serve(self, "POST")
 
-        self._server = ThreadingHTTPServer(("127.0.0.1", free_port()), Handler)
+        self._server = ThreadingHTTPServer(("127.0.0.1", self.port or free_port()), Handler)
         self._server.daemon_threads = True
         threading.Thread(target=self._server.serve_forever, kwargs={"poll_interval": 0.01}, daemon=True).start()
         self.port = self._server.server_port
@@ -199,41 +199,6 @@ class Tasmota(HttpDevice):
 
     def rejection_response(self):
         return 200, {"Command": "Unknown"}
-
-
-class HomeAssistant(HttpDevice):
-    """Home Assistant. As in the recorded responses, a service call for an unknown entity returns 200."""
-
-    driver = "plug"
-    immune_to = RELAY_HAS_NO_TRANSITION
-
-    def __init__(self, folder):
-        super().__init__(folder)
-        self.secrets, self.wrong_secrets = {"token": PASSWORD}, {"token": "an0ther-secret"}
-
-    def settings(self):
-        entities = {"entity": "switch.rack_1", "powerEntity": "sensor.rack_1_power"}
-        entities["energyEntity"] = "sensor.rack_1_energy"
-        return {"kind": "homeassistant", "address": self.address, "secretName": "device", **entities}
-
-    def challenge(self, request, method, path, query):
-        return None if request.headers.get("Authorization") == f"Bearer {PASSWORD}" else ""
-
-    def answer(self, method, path, query, body):
-        if path.startswith("/api/services/switch/turn_"):
-            if body["entity_id"] == "switch.rack_1":
-                self.machine.command(on=path.endswith("_on"))
-            return 200, []
-        if path == "/api/states/switch.rack_1":
-            return 200, {
-                "entity_id": "switch.rack_1",
-                "state": self.machine.report(on="on", off="off", unknown="unknown"),
-            }
-        if path == "/api/states/sensor.rack_1_power":
-            return 200, {"state": str(self.machine.watts), "attributes": {"unit_of_measurement": "W"}}
-        if path == "/api/states/sensor.rack_1_energy":
-            return 200, {"state": "1.25", "attributes": {"unit_of_measurement": "kWh"}}
-        return 404, {"message": "Entity not found."}
 
 
 class Proxmox(HttpDevice):

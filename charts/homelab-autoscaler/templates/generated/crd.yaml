@@ -2208,6 +2208,11 @@ spec:
                               type: string
                             legacyTls:
                               type: boolean
+                            offEffect:
+                              enum:
+                                - shutdown
+                                - cutPower
+                              type: string
                             powerEntity:
                               maxLength: 255
                               minLength: 1
@@ -2219,6 +2224,12 @@ spec:
                               x-kubernetes-validations:
                                 - messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
                                   rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                            stateEntity:
+                              maxLength: 255
+                              minLength: 1
+                              type: string
+                            toggle:
+                              type: boolean
                           required:
                             - address
                             - kind
@@ -2230,6 +2241,12 @@ spec:
                               rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                             - message: 'kind homeassistant requires entity and secretName: set both'
                               rule: 'self.kind != ''homeassistant'' || (has(self.entity) && has(self.secretName))'
+                            - message: 'stateEntity, toggle and offEffect require kind homeassistant: remove them'
+                              rule: 'self.kind == ''homeassistant'' || !(has(self.stateEntity) || has(self.toggle) || has(self.offEffect))'
+                            - message: 'a button or script could reverse the power state: set stateEntity, or toggle: false if it cannot'
+                              rule: '!(has(self.toggle) && self.toggle || has(self.entity) && self.entity.matches(''^(button|input_button|script)[.]'')) || has(self.stateEntity) || has(self.toggle) && !self.toggle'
+                            - message: 'idleBelowWatts requires a switch that removes power: remove it, and set stateEntity'
+                              rule: '!has(self.idleBelowWatts) || !(has(self.toggle) && self.toggle || has(self.entity) && self.entity.matches(''^(button|input_button|script)[.]'')) && (!has(self.offEffect) || self.offEffect == ''cutPower'')'
                         proxmox:
                           description: 'Use a Proxmox VE virtual machine.'
                           properties:
@@ -2832,6 +2849,11 @@ spec:
                                     type: string
                                   legacyTls:
                                     type: boolean
+                                  offEffect:
+                                    enum:
+                                      - shutdown
+                                      - cutPower
+                                    type: string
                                   powerEntity:
                                     maxLength: 255
                                     minLength: 1
@@ -2843,6 +2865,12 @@ spec:
                                     x-kubernetes-validations:
                                       - messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
                                         rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                                  stateEntity:
+                                    maxLength: 255
+                                    minLength: 1
+                                    type: string
+                                  toggle:
+                                    type: boolean
                                 required:
                                   - address
                                   - kind
@@ -2854,6 +2882,12 @@ spec:
                                     rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                                   - message: 'kind homeassistant requires entity and secretName: set both'
                                     rule: 'self.kind != ''homeassistant'' || (has(self.entity) && has(self.secretName))'
+                                  - message: 'stateEntity, toggle and offEffect require kind homeassistant: remove them'
+                                    rule: 'self.kind == ''homeassistant'' || !(has(self.stateEntity) || has(self.toggle) || has(self.offEffect))'
+                                  - message: 'a button or script could reverse the power state: set stateEntity, or toggle: false if it cannot'
+                                    rule: '!(has(self.toggle) && self.toggle || has(self.entity) && self.entity.matches(''^(button|input_button|script)[.]'')) || has(self.stateEntity) || has(self.toggle) && !self.toggle'
+                                  - message: 'idleBelowWatts requires a switch that removes power: remove it, and set stateEntity'
+                                    rule: '!has(self.idleBelowWatts) || !(has(self.toggle) && self.toggle || has(self.entity) && self.entity.matches(''^(button|input_button|script)[.]'')) && (!has(self.offEffect) || self.offEffect == ''cutPower'')'
                               proxmox:
                                 description: 'Use a Proxmox VE virtual machine.'
                                 properties:
@@ -3211,8 +3245,11 @@ spec:
                                 message: 'http has no request for this operation: set powerOff'
                                 rule: '!has(self.http) || has(self.http.powerOff)'
                               - fieldPath: '.plug'
+                                message: 'set offEffect to shutdown if the button or script asks the operating system to shut down, or else to cutPower'
+                                rule: '!has(self.plug) || has(self.plug.offEffect) || !(has(self.plug.toggle) && self.plug.toggle || has(self.plug.entity) && self.plug.entity.matches(''^(button|input_button|script)[.]''))'
+                              - fieldPath: '.plug'
                                 message: 'plug could remove power from a running machine: set idleBelowWatts to wait for the shutdown, or set cutRunning: true'
-                                rule: '!has(self.plug) || has(self.plug.idleBelowWatts) || (has(self.plug.cutRunning) && self.plug.cutRunning)'
+                                rule: '!(has(self.plug) && (has(self.plug.offEffect) ? self.plug.offEffect == ''cutPower'' : !(has(self.plug.toggle) && self.plug.toggle || has(self.plug.entity) && self.plug.entity.matches(''^(button|input_button|script)[.]'')))) || has(self.plug.idleBelowWatts) || (has(self.plug.cutRunning) && self.plug.cutRunning)'
                               - fieldPath: '.mqtt'
                                 message: 'mqtt could remove power from a running machine: set idleBelowWatts to wait for the shutdown, or set cutRunning: true'
                                 rule: '!has(self.mqtt) || has(self.mqtt.idleBelowWatts) || (has(self.mqtt.cutRunning) && self.mqtt.cutRunning)'
@@ -3537,8 +3574,11 @@ spec:
                           message: 'http has no request for this operation: set powerOff'
                           rule: '!has(self.http) || has(self.http.powerOff)'
                         - fieldPath: '.plug'
+                          message: 'set offEffect to shutdown if the button or script asks the operating system to shut down, or else to cutPower'
+                          rule: '!has(self.plug) || has(self.plug.offEffect) || !(has(self.plug.toggle) && self.plug.toggle || has(self.plug.entity) && self.plug.entity.matches(''^(button|input_button|script)[.]''))'
+                        - fieldPath: '.plug'
                           message: 'plug alone removes power from a running machine: put it last in a sequence after ssh, or set cutRunning: true'
-                          rule: '!has(self.plug) || (has(self.plug.cutRunning) && self.plug.cutRunning)'
+                          rule: '!(has(self.plug) && (has(self.plug.offEffect) ? self.plug.offEffect == ''cutPower'' : !(has(self.plug.toggle) && self.plug.toggle || has(self.plug.entity) && self.plug.entity.matches(''^(button|input_button|script)[.]'')))) || (has(self.plug.cutRunning) && self.plug.cutRunning)'
                         - fieldPath: '.mqtt'
                           message: 'mqtt alone removes power from a running machine: put it last in a sequence after ssh, or set cutRunning: true'
                           rule: '!has(self.mqtt) || (has(self.mqtt.cutRunning) && self.mqtt.cutRunning)'
@@ -4215,7 +4255,7 @@ spec:
                               minLength: 1
                               type: string
                             entity:
-                              description: 'Home Assistant switch, for example `switch.rack_1`. For other kinds, the relay number (default: the first).'
+                              description: 'Home Assistant switch, button or script. For other kinds, the relay number (default: the first).'
                               maxLength: 255
                               minLength: 1
                               type: string
@@ -4242,6 +4282,12 @@ spec:
                             legacyTls:
                               description: 'For HTTPS on old firmware: also accept TLS 1.0 and 1.1, RSA key exchange, small keys and unsafe renegotiation.'
                               type: boolean
+                            offEffect:
+                              description: 'Whether `entity` shuts down or removes power. Default for a switch: `cutPower`. Others have no default.'
+                              enum:
+                                - shutdown
+                                - cutPower
+                              type: string
                             powerEntity:
                               description: 'Home Assistant power sensor, for example `sensor.rack_1_power`.'
                               maxLength: 255
@@ -4256,6 +4302,14 @@ spec:
                                 - message: 'not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'
                                   messageExpression: '''"'' + self + ''" is not a valid name: use lower-case letters, digits, dashes and dots, with a letter or digit at each end'''
                                   rule: 'self.matches(''^[a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*$'')'
+                            stateEntity:
+                              description: 'Home Assistant entity that is on while the machine is on, for example a binary sensor on its power LED.'
+                              maxLength: 255
+                              minLength: 1
+                              type: string
+                            toggle:
+                              description: 'Triggering `entity` reverses the power state. Default: true for a button or script, false for a switch.'
+                              type: boolean
                           required:
                             - address
                             - kind
@@ -4267,6 +4321,12 @@ spec:
                               rule: '!(has(self.idleBelowWatts) && has(self.cutRunning) && self.cutRunning)'
                             - message: 'kind homeassistant requires entity and secretName: set both'
                               rule: 'self.kind != ''homeassistant'' || (has(self.entity) && has(self.secretName))'
+                            - message: 'stateEntity, toggle and offEffect require kind homeassistant: remove them'
+                              rule: 'self.kind == ''homeassistant'' || !(has(self.stateEntity) || has(self.toggle) || has(self.offEffect))'
+                            - message: 'a button or script could reverse the power state: set stateEntity, or toggle: false if it cannot'
+                              rule: '!(has(self.toggle) && self.toggle || has(self.entity) && self.entity.matches(''^(button|input_button|script)[.]'')) || has(self.stateEntity) || has(self.toggle) && !self.toggle'
+                            - message: 'idleBelowWatts requires a switch that removes power: remove it, and set stateEntity'
+                              rule: '!has(self.idleBelowWatts) || !(has(self.toggle) && self.toggle || has(self.entity) && self.entity.matches(''^(button|input_button|script)[.]'')) && (!has(self.offEffect) || self.offEffect == ''cutPower'')'
                         proxmox:
                           description: 'Use a Proxmox VE virtual machine.'
                           properties:
@@ -4746,7 +4806,7 @@ spec:
                       rule: '!((has(self.ipmi) && has(self.ipmi.hardAfterSeconds) && self.ipmi.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.redfish) && has(self.redfish.hardAfterSeconds) && self.redfish.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.amt) && has(self.amt.hardAfterSeconds) && self.amt.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds) && self.proxmox.hardAfterSeconds + 60 > (has(self.timeoutSeconds) ? self.timeoutSeconds : 300)))'
                     - fieldPath: '.sleep'
                       message: 'a sleeping machine loses its memory if power is removed: remove sleep, or remove hardAfterSeconds, hardIfNoSoft and any plug or PDU'
-                      rule: '!has(self.sleep) || !((has(self.ipmi) && has(self.ipmi.hardAfterSeconds)) || (has(self.redfish) && has(self.redfish.hardAfterSeconds)) || (has(self.amt) && has(self.amt.hardAfterSeconds)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds)) || (has(self.ipmi) && has(self.ipmi.hardIfNoSoft) && self.ipmi.hardIfNoSoft) || (has(self.redfish) && has(self.redfish.hardIfNoSoft) && self.redfish.hardIfNoSoft) || (has(self.amt) && has(self.amt.hardIfNoSoft) && self.amt.hardIfNoSoft) || (has(self.proxmox) && has(self.proxmox.hardIfNoSoft) && self.proxmox.hardIfNoSoft) || (has(self.shutdown) && (has(self.shutdown.plug) || has(self.shutdown.mqtt) || has(self.shutdown.snmp) || (has(self.shutdown.http) && (has(self.shutdown.http.offEffect) && self.shutdown.http.offEffect == ''cutPower'')) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardAfterSeconds)) || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardAfterSeconds)) || (has(self.shutdown.amt) && has(self.shutdown.amt.hardAfterSeconds)) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardAfterSeconds)) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardIfNoSoft) && self.shutdown.ipmi.hardIfNoSoft) || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardIfNoSoft) && self.shutdown.redfish.hardIfNoSoft) || (has(self.shutdown.amt) && has(self.shutdown.amt.hardIfNoSoft) && self.shutdown.amt.hardIfNoSoft) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardIfNoSoft) && self.shutdown.proxmox.hardIfNoSoft) || (has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, has(one.plug) || has(one.mqtt) || has(one.snmp) || (has(one.http) && (has(one.http.offEffect) && one.http.offEffect == ''cutPower'')) || (has(one.ipmi) && has(one.ipmi.hardAfterSeconds)) || (has(one.redfish) && has(one.redfish.hardAfterSeconds)) || (has(one.amt) && has(one.amt.hardAfterSeconds)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds)) || (has(one.ipmi) && has(one.ipmi.hardIfNoSoft) && one.ipmi.hardIfNoSoft) || (has(one.redfish) && has(one.redfish.hardIfNoSoft) && one.redfish.hardIfNoSoft) || (has(one.amt) && has(one.amt.hardIfNoSoft) && one.amt.hardIfNoSoft) || (has(one.proxmox) && has(one.proxmox.hardIfNoSoft) && one.proxmox.hardIfNoSoft))))) || (has(self.startup) && (has(self.startup.plug) || has(self.startup.mqtt) || has(self.startup.snmp) || (has(self.startup.http) && (has(self.startup.http.offEffect) && self.startup.http.offEffect == ''cutPower'')))))'
+                      rule: '!has(self.sleep) || !((has(self.ipmi) && has(self.ipmi.hardAfterSeconds)) || (has(self.redfish) && has(self.redfish.hardAfterSeconds)) || (has(self.amt) && has(self.amt.hardAfterSeconds)) || (has(self.proxmox) && has(self.proxmox.hardAfterSeconds)) || (has(self.ipmi) && has(self.ipmi.hardIfNoSoft) && self.ipmi.hardIfNoSoft) || (has(self.redfish) && has(self.redfish.hardIfNoSoft) && self.redfish.hardIfNoSoft) || (has(self.amt) && has(self.amt.hardIfNoSoft) && self.amt.hardIfNoSoft) || (has(self.proxmox) && has(self.proxmox.hardIfNoSoft) && self.proxmox.hardIfNoSoft) || (has(self.shutdown) && ((has(self.shutdown.plug) && (has(self.shutdown.plug.offEffect) ? self.shutdown.plug.offEffect == ''cutPower'' : !(has(self.shutdown.plug.toggle) && self.shutdown.plug.toggle || has(self.shutdown.plug.entity) && self.shutdown.plug.entity.matches(''^(button|input_button|script)[.]'')))) || has(self.shutdown.mqtt) || has(self.shutdown.snmp) || (has(self.shutdown.http) && (has(self.shutdown.http.offEffect) && self.shutdown.http.offEffect == ''cutPower'')) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardAfterSeconds)) || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardAfterSeconds)) || (has(self.shutdown.amt) && has(self.shutdown.amt.hardAfterSeconds)) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardAfterSeconds)) || (has(self.shutdown.ipmi) && has(self.shutdown.ipmi.hardIfNoSoft) && self.shutdown.ipmi.hardIfNoSoft) || (has(self.shutdown.redfish) && has(self.shutdown.redfish.hardIfNoSoft) && self.shutdown.redfish.hardIfNoSoft) || (has(self.shutdown.amt) && has(self.shutdown.amt.hardIfNoSoft) && self.shutdown.amt.hardIfNoSoft) || (has(self.shutdown.proxmox) && has(self.shutdown.proxmox.hardIfNoSoft) && self.shutdown.proxmox.hardIfNoSoft) || (has(self.shutdown.sequence) && self.shutdown.sequence.exists(one, (has(one.plug) && (has(one.plug.offEffect) ? one.plug.offEffect == ''cutPower'' : !(has(one.plug.toggle) && one.plug.toggle || has(one.plug.entity) && one.plug.entity.matches(''^(button|input_button|script)[.]'')))) || has(one.mqtt) || has(one.snmp) || (has(one.http) && (has(one.http.offEffect) && one.http.offEffect == ''cutPower'')) || (has(one.ipmi) && has(one.ipmi.hardAfterSeconds)) || (has(one.redfish) && has(one.redfish.hardAfterSeconds)) || (has(one.amt) && has(one.amt.hardAfterSeconds)) || (has(one.proxmox) && has(one.proxmox.hardAfterSeconds)) || (has(one.ipmi) && has(one.ipmi.hardIfNoSoft) && one.ipmi.hardIfNoSoft) || (has(one.redfish) && has(one.redfish.hardIfNoSoft) && one.redfish.hardIfNoSoft) || (has(one.amt) && has(one.amt.hardIfNoSoft) && one.amt.hardIfNoSoft) || (has(one.proxmox) && has(one.proxmox.hardIfNoSoft) && one.proxmox.hardIfNoSoft))))) || (has(self.startup) && ((has(self.startup.plug) && (has(self.startup.plug.offEffect) ? self.startup.plug.offEffect == ''cutPower'' : !(has(self.startup.plug.toggle) && self.startup.plug.toggle || has(self.startup.plug.entity) && self.startup.plug.entity.matches(''^(button|input_button|script)[.]'')))) || has(self.startup.mqtt) || has(self.startup.snmp) || (has(self.startup.http) && (has(self.startup.http.offEffect) && self.startup.http.offEffect == ''cutPower'')))))'
                 pricing:
                   description: 'Cost of the machine.'
                   properties:
