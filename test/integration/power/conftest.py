@@ -49,7 +49,7 @@ class JobRunner:
         folder = self._folder / name
         folder.mkdir(exist_ok=True)
         for key, value in secrets.items():
-            (folder / key).write_text(f"{value}\n")
+            (folder / key).write_text(f"{value}\n", errors="surrogateescape")
         names = {"username", "ca.crt", "tls.crt", "tokenId"}
         self.secrets |= {line for key, value in secrets.items() if key not in names for line in value.splitlines()}
         return folder
@@ -76,7 +76,7 @@ class JobRunner:
     def assert_no_secret_leaked(self):
         """Assert that no Secret value is in any message. A Job discards all other output."""
         everything = "\n".join(self.messages)
-        assert [secret for secret in self.secrets if "-----" not in secret and secret in everything] == []
+        assert [secret for secret in self.secrets if secret.strip() and "-----" not in secret and secret in everything] == []
 
 
 @pytest.fixture

@@ -132,6 +132,7 @@ class Device:
         machine: The machine that the device controls.
         off_only: The device cannot power the machine on.
         runs_on_machine: The server runs on the machine itself and stops responding when the machine is off.
+        has_button: The commands are toggles.
         transport: "tcp" or "udp". The contract tests put a proxy in front of `port`.
         immune_to: Each `Fault` that cannot occur on this device, with the reason.
     """
@@ -139,6 +140,7 @@ class Device:
     driver = ""
     off_only = False
     runs_on_machine = False
+    has_button = False
     transport = "tcp"
     immune_to = MappingProxyType({})
 

@@ -92,6 +92,24 @@ class HttpDevice(Device):
         request.end_headers()
         request.wfile.write(data)
 
+    def refuse_request(self, number, clock, *, status, retry_after):
+        """Refuse one of the next requests, counted from 0. Return a list that receives the time of each request."""
+        times = []
+
+        def serve(request, method):
+            times.append(clock.monotonic())
+            if len(times) != number + 1:
+                type(self).serve(self, request, method)
+                return
+            request.rfile.read(int(request.headers.get("Content-Length", 0)))
+            request.send_response(status)
+            request.send_header("Retry-After", retry_after)
+            request.send_header("Content-Length", 0)
+            request.end_headers()
+
+        self.serve = serve
+        return times
+
     def moved(self, path):
         """Return the redirect target for `path`, or None."""
 

@@ -1,0 +1,235 @@
+"""Each class of fault in `Fault`, for every test device that is not declared immune to it."""
+
+import itertools
+
+import pytest
+from devices.base import Fault
+from devices.catalog import DEVICES, REAL_SERVERS
+from devices.http import HttpDevice
+from devices.proxy import FaultProxy
+
+from homelab_autoscaler.power import switching
+from homelab_autoscaler.power.driver import ExitCode
+from homelab_autoscaler.power.drivers import talos
+from homelab_autoscaler.power.request import Action
+
+pytestmark = pytest.mark.requirement("CHANGE-15")
+
+FOREVER = 1000
+"""More state reports than one Job asks for."""
+OPPOSITE = {Action.ON: "off", Action.OFF: "on"}
+MALFORMED_VALUES = {"not UTF-8": "hunter2\udcff", "empty": "", "blank": " \t", "two lines": "hunter2\nhunter3"}
+tested_faults = set()
+
+
+def devices_with(fault=None, base=object):
+    """Run a test with each device that can have the fault. CI runs a sample, and the exhaustive suite the rest."""
+    tested_faults.add(fault)
+    cases = [
+        pytest.param(kind, id=kind.__name__, marks=[pytest.mark.partners] * (kind in REAL_SERVERS))
+        for kind in DEVICES
+        if fault not in kind.immune_to and issubclass(kind, base)
+    ]
+    return lambda test: pytest.mark.matrix(short=2)(pytest.mark.parametrize("device", cases, indirect=True)(test))
+
+
+@pytest.fixture
+def device(request, tmp_path, monkeypatch):
+    with request.param(tmp_path) as started, FaultProxy(started) as proxy:
+        monkeypatch.setattr(talos, "_PORT", proxy.port)
+        yield proxy
+
+
+@pytest.fixture
+def actions(device):
+    return [Action.OFF] if device.off_only else [Action.ON, Action.OFF]
+
+
+@pytest.fixture
+def few_polls(monkeypatch):
+    """Shorten a Job that polls until its deadline."""
+    monkeypatch.setattr(switching, "POLL_INTERVAL", 60)
+
+
+def test_every_fault_has_a_test_and_every_immunity_has_a_reason():
+    assert tested_faults >= set(Fault)
+    for kind in DEVICES:
+        assert all(fault in set(Fault) and reason for fault, reason in kind.immune_to.items()), kind
+
+
+@devices_with(Fault.TRANSITION)
+def test_job_waits_for_a_transition_to_end_before_it_decides(runner, device, actions):
+    for action in actions:
+        device.machine.on = action is Action.OFF
+        device.machine.reports = [f"powering_{OPPOSITE[action]}"] * 8
+        assert runner.switch(device, action) is ExitCode.DONE, runner.messages
+        assert device.machine.on is (action is Action.ON)
+        device.machine.reports = [f"powering_{action}"] * 8
+        assert runner.switch(device, action) is ExitCode.DONE, runner.messages
+        assert device.machine.reports == []
+    assert device.commands() == actions
+
+
+@devices_with(Fault.TRANSITION)
+def test_transition_that_never_ends_is_not_a_success(runner, device, actions, few_polls):
+    for action in (Action.QUERY, *actions):
+        for transition in ("powering_on", "powering_off"):
+            device.machine.reports = [transition] * FOREVER
+            assert runner.switch(device, action) is ExitCode.REJECTED, runner.messages
+    assert device.commands() == []
+    device.machine.reports, device.machine.reports_after_command = [], [f"powering_{actions[0]}"] * FOREVER
+    assert runner.switch(device, actions[0]) is ExitCode.UNCONFIRMED, runner.messages
+
+
+@devices_with(Fault.WRONG_STATE)
+def test_one_outdated_answer_decides_nothing(runner, device, actions, few_polls):
+    for action in actions:
+        device.machine.reports, device.machine.reports_after_command = [action], [OPPOSITE[action]]
+        assert runner.switch(device, action) is ExitCode.DONE, runner.messages
+    assert device.commands() == actions
+    device.machine.reports = ["on"]
+    assert runner.switch(device, Action.QUERY) is ExitCode.DONE, runner.messages
+    assert "the machine is off" in runner.messages[-1]
+    device.machine.ignores_commands = True
+    device.machine.reports_after_command = ["on"]
+    assert runner.switch(device, Action.ON) is ExitCode.UNCONFIRMED, runner.messages
+
+
+@devices_with(Fault.UNKNOWN_STATE)
+def test_unknown_state_is_read_again_and_confirms_nothing(runner, device, actions, few_polls):
+    device.machine.reports, device.machine.reports_after_command = ["unknown"], ["unknown"]
+    assert runner.switch(device, Action.ON) is ExitCode.DONE, runner.messages
+    device.machine.ignores_commands = True
+    device.machine.reports, device.machine.reports_after_command = ["unknown"], ["unknown"]
+    assert runner.switch(device, Action.OFF) is ExitCode.UNCONFIRMED, runner.messages
+    assert device.commands() == ["on", "off"]
+    device.machine.reports = ["unknown"] * FOREVER
+    assert runner.switch(device, Action.ON) is not ExitCode.DONE, runner.messages
+
+
+@devices_with(Fault.WRONG_METER)
+@pytest.mark.parametrize("watts", [0.0, -1.0])
+def test_running_machine_keeps_its_power_if_the_meter_is_stuck_low(runner, device, monkeypatch, watts):
+    assert runner.switch(device, Action.ON) is ExitCode.DONE, runner.messages
+    monkeypatch.setattr(type(device.machine), "watts", watts)
+    assert runner.switch(device, Action.OFF, idleBelowWatts=8) is not ExitCode.DONE, runner.messages
+    runner.switch(device, Action.ON, idleBelowWatts=8)
+    assert device.commands() == ["on"], runner.messages
+
+
+@devices_with(Fault.REFUSAL_AFTER_COMMAND)
+def test_refused_command_that_takes_effect_is_a_success(runner, device, actions):
+    device.machine.rejects_after_command = True
+    for action in actions:
+        assert runner.switch(device, action) is ExitCode.DONE, runner.messages
+        assert "already" not in runner.messages[-1]
+    assert device.commands() == actions
+
+
+@devices_with(Fault.LOST_REPLY)
+def test_command_whose_reply_is_lost_is_confirmed_by_the_state(runner, device, actions):
+    device.command_reply = b""
+    for action in actions:
+        assert runner.switch(device, action) is ExitCode.DONE, runner.messages
+    assert device.lost_replies >= len(actions)
+    # Over UDP, the client repeats a request that got no reply.
+    assert device.commands() == actions or (device.transport == "udp" and {*device.commands()} == {*actions})
+
+
+@devices_with(Fault.LOST_REPLY)
+@pytest.mark.parametrize("reply", [b"", b"\0garbage\r\n"], ids=["lost", "garbled"])
+def test_command_without_a_valid_reply_may_have_been_executed(runner, device, actions, limit_requests, few_polls, reply):
+    limit_requests(3)
+    device.machine.ignores_commands, device.command_reply = True, reply
+    assert runner.switch(device, actions[0]) is ExitCode.UNCONFIRMED, runner.messages
+    assert device.lost_replies
+
+
+@devices_with(Fault.LOST_REPLY, base=HttpDevice)
+@pytest.mark.parametrize(
+    "reply",
+    [
+        *(b"%d Error\r\n\r\n" % status for status in (408, 500, 501, 502, 503, 504, 599)),
+        *(b"%d Moved\r\nLocation: /\r\n\r\n" % status for status in (302, 303, 307)),
+        b"200 OK\r\nContent-Length: 100\r\n\r\n{",
+        b"200 OK\r\n\r\n<html>",
+        b"200 OK\r\nContent-Encoding: gzip\r\n\r\nnot gzip",
+        b"200 OK\r\n\r\n" + b"x" * 400_000,
+    ],
+    ids=lambda reply: f"{reply[:3].decode()}-{len(reply)}",
+)
+def test_http_reply_that_is_no_explicit_refusal_leaves_the_result_open(runner, device, actions, few_polls, reply):
+    device.machine.ignores_commands, device.command_reply = True, b"HTTP/1.1 " + reply
+    assert runner.switch(device, actions[0]) is ExitCode.UNCONFIRMED, runner.messages
+    assert len(device.commands()) == 1 or not device.has_button
+
+
+@devices_with(Fault.SLOW)
+def test_time_for_an_answer_comes_from_the_job(runner, device, actions, limit_requests, monkeypatch):
+    """The next test takes too long for CI. This one shows that no fixed timeout applies instead of the Job's."""
+    monkeypatch.setattr(switching, "INITIAL_READ_TIMEOUT", 0)
+    limit_requests(0.05)
+    device.delays = itertools.repeat(1.5)
+    assert runner.switch(device, actions[0]) is ExitCode.CONNECTION, runner.messages
+    assert device.commands() == []
+
+
+@devices_with(Fault.SLOW)
+@pytest.mark.exhaustive
+def test_answer_after_more_than_20_seconds_is_accepted(runner, device, actions, monkeypatch):
+    monkeypatch.setattr(switching, "INITIAL_READ_TIMEOUT", 0)  # A second attempt would get a fast answer.
+    device.delays = iter([22])
+    assert runner.switch(device, actions[0]) is ExitCode.DONE, runner.messages
+
+
+@devices_with(Fault.OUTAGE)
+def test_device_that_is_unreachable_at_first_is_tried_again(runner, device, actions):
+    device.failures = 2
+    assert runner.switch(device, actions[0]) is ExitCode.DONE, runner.messages
+    assert device.commands() == actions[:1]
+
+
+@devices_with(Fault.BUSY)
+def test_command_is_repeated_while_the_device_is_busy(runner, device, actions, few_polls):
+    device.machine.busy_commands = FOREVER
+    assert runner.switch(device, actions[0]) is ExitCode.REJECTED, runner.messages
+    for action in actions:
+        device.machine.busy_commands = 3
+        assert runner.switch(device, action) is ExitCode.DONE, runner.messages
+    assert device.commands() == actions
+
+
+@devices_with(Fault.BUSY, base=HttpDevice)
+def test_each_http_request_is_repeated_after_its_retry_after(runner, device, actions):
+    """Every request of a Job is refused in turn: discovery, login, state, command and confirmation."""
+    for number in itertools.count():
+        device.machine.on = device.off_only
+        times = device.refuse_request(number, runner.clock, status=429, retry_after=40)
+        assert runner.switch(device, actions[0]) is ExitCode.DONE, (number, runner.messages)
+        assert device.commands() == actions[:1] * (number + 1)
+        if len(times) <= number + 1:
+            break
+        assert times[number + 1] - times[number] >= 40 or "already" in runner.messages[-1], number
+
+
+@devices_with()
+def test_malformed_secret_value_is_named_but_not_shown(runner, device, actions):
+    for key, (problem, value) in itertools.product(device.secrets, MALFORMED_VALUES.items()):
+        code = runner.switch(device, Action.QUERY, {**device.secrets, key: value})
+        if (device.driver, key, value.strip()) == ("plug", "username", ""):
+            assert code is ExitCode.DONE, "a plug has a default user"
+            continue
+        assert code is ExitCode.SETTING, (key, problem, runner.messages[-1])
+        assert key in runner.messages[-1], problem
+        assert 'Secret "device"' in runner.messages[-1]
+        assert "hunter" not in runner.messages[-1]
+
+
+@devices_with()
+def test_secret_value_outside_latin_1_is_sent_or_named(runner, device, actions, monkeypatch, limit_requests):
+    monkeypatch.setattr(switching, "INITIAL_READ_TIMEOUT", 0)
+    limit_requests(1)  # An SNMP agent does not answer a wrong community.
+    for key in device.secrets:
+        code = runner.switch(device, Action.QUERY, {**device.secrets, key: "пароль-hunter2"})
+        assert code is not ExitCode.DONE
+        assert (key if code is ExitCode.SETTING else "Secret") in runner.messages[-1], key
