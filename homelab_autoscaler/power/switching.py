@@ -186,13 +186,14 @@ class PowerSwitcher:
             raise CommandRejectedError(
                 "the power button was not pressed, because the power state is unknown. Check what reports the state"
             )
-        repeat_period = REPEAT_PERIOD
+        repeat_period, pause = REPEAT_PERIOD, _FIRST_POLL_INTERVAL
         self._may_have_effect = False
         while (error := self._try_command(command)) is not None:
             if isinstance(error, UnconfirmedError):
                 period, repeat_period = repeat_period, repeat_period * 2
             else:
                 period = 0.0 if _is_temporary(error) and not self._driver.is_toggle(command) else REFUSAL_PERIOD
+            self._poll_interval, pause = pause, min(POLL_INTERVAL, pause * 2)
             if self._took_effect(command, target, error, period):
                 return
 

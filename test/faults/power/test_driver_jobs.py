@@ -9,7 +9,7 @@ from datetime import timedelta
 
 import pytest
 from virtual.cluster import VirtualCluster
-from virtual.drivers import redfish_slot_spec
+from virtual.drivers import DriverRun, redfish_slot_spec
 from virtual.queries import is_off_and_idle, job_commands
 from virtual.request_hooks import RequestHook
 
@@ -85,6 +85,28 @@ def test_unconfirmed_power_on_is_followed_by_shutdown(redfish_cluster):
     redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=120)
     redfish_cluster.until("off", lambda: is_off_and_idle(redfish_cluster))
     assert job_commands(redfish_cluster) == ["on", "off"]
+
+
+@pytest.mark.slow
+@pytest.mark.matrix
+@pytest.mark.parametrize(("status", "is_readable"), [(504, False), (503, False), (504, True), (400, True)])
+def test_machine_that_boots_despite_an_error_reply_is_powered_off_again(
+    redfish_cluster, monkeypatch, status, is_readable
+):
+    claim, forward = redfish_cluster.create_claim(), DriverRun._request
+
+    async def request(run, method, *rest):
+        answer = await forward(run, method, *rest)
+        is_failing = job_commands(redfish_cluster)[-1:] == ["on"] and not has_failed
+        return (status, b"") if is_failing and (method == "POST" or not is_readable) else answer
+
+    has_failed = False
+    monkeypatch.setattr(DriverRun, "_request", request)
+    redfish_cluster.make_unbootable("m")
+    redfish_cluster.until("failed", lambda: redfish_cluster.phase(claim) == "failed", within=900)
+    has_failed = True
+    redfish_cluster.until("off", lambda: is_off_and_idle(redfish_cluster), within=1800)
+    assert job_commands(redfish_cluster)[:2] == ["on", "off"]
 
 
 @pytest.mark.slow

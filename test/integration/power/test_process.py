@@ -76,6 +76,32 @@ def test_terminated_job_reports_that_it_sent_a_command(bmc):
     assert "stopped after it sent a command" in message.read_text()
 
 
+@pytest.mark.matrix
+@pytest.mark.slow
+@pytest.mark.parametrize(("method", "code"), [("GET", ExitCode.REJECTED), ("POST", ExitCode.UNCONFIRMED)])
+def test_job_that_is_terminated_while_it_waits_for_an_answer_reports_its_result(bmc, method, code):
+    is_waiting, release = threading.Event(), threading.Event()
+
+    def serve(request, requested):
+        if requested == method:
+            is_waiting.set()
+            release.wait(60)
+        else:
+            Redfish.serve(bmc, request, requested)
+
+    bmc.serve = serve
+    variables, message = environment(bmc, **{ENV_UNSUSPEND_TOKEN: "lease/1/claim"})
+    with subprocess.Popen(COMMAND, env=variables, stdout=subprocess.DEVNULL) as job:
+        assert is_waiting.wait(60)
+        job.send_signal(signal.SIGTERM)
+        try:
+            assert job.wait(20) == code, "the request itself would time out after more than 30 s"
+        finally:
+            job.kill()
+            release.set()
+    assert "the Job was stopped" in message.read_text()
+
+
 @pytest.fixture
 def main(bmc, capsys):
     """Run a Job in this process. Return its exit code and termination message."""

@@ -10,7 +10,7 @@ from urllib.request import parse_http_list, parse_keqv_list
 from xml.etree import ElementTree as ET
 from xml.sax.saxutils import escape
 
-from devices.base import RejectedCommandError
+from devices.base import BusyCommandError, RejectedCommandError
 from devices.http import HttpDevice
 
 _CIM = "http://schemas.dmtf.org/wbem/wscim/1/cim-schema/2/"
@@ -179,7 +179,9 @@ class Amt(HttpDevice):
         return int(_text(arguments, "service:PowerState"))
 
     def power_state(self):
-        return "PowerState", 2 if self.machine.on else self.state_while_off
+        # AMT has no state for a shutdown in progress. 5 is a power cycle and 14 is a graceful reset.
+        states = {"on": 2, "off": self.state_while_off, "powering_on": 5, "powering_off": 14, "unknown": 1}
+        return "PowerState", self.machine.report(**states)
 
     def available(self):
         if not self.machine.on:
@@ -196,7 +198,7 @@ class Amt(HttpDevice):
             return 2
         try:
             self.machine.command(on=state == 2)
-        except RejectedCommandError:
-            return 4
+        except RejectedCommandError as error:
+            return 2 if isinstance(error, BusyCommandError) else 4
         self.state_while_off = 8
         return 0

@@ -263,3 +263,74 @@ def test_hanging_step_leaves_the_next_step_enough_time_to_force_power_off(device
     code, _ = run.execute_request(PowerRequest(Action.OFF, steps, timeout=300), device.context)
     assert code is ExitCode.DONE
     assert device.commands() == ["off", "off", "force_off"]
+
+
+def test_state_that_keeps_changing_is_never_acted_on(device):
+    device.scripted_reads = [DeviceState.ON, DeviceState.ON, DeviceState.OFF] * 500
+    with pytest.raises(BusyError, match="has not settled"):
+        power_off(device)
+    assert device.command_log == []
+
+
+def test_paused_machine_is_neither_on_nor_off(device):
+    for switch in (power_on, power_off):
+        device.power = DeviceState.PAUSED
+        switch(device)
+    assert device.commands() == ["on", "off"]
+
+
+@pytest.mark.parametrize("state", [DeviceState.POWERING_OFF, DeviceState.UNKNOWN, DeviceState.PAUSED])
+def test_power_off_is_forced_in_any_state_that_is_not_off_and_repeated_while_busy(device, state):
+    device.scripted_reads = [DeviceState.ON] * 3
+    device.power, device.delays["off"] = state, None
+    device.errors["force_off"] = [BusyError("busy"), ConnectError("lost"), BusyError("busy")]
+    assert "was forced off" in power_off(device, after_seconds=30)
+    assert device.commands() == ["off", "force_off"]
+
+
+def test_power_off_is_not_forced_if_no_shutdown_is_known_to_have_arrived(device):
+    device.power = DeviceState.ON
+    device.errors["off"] = UnconfirmedError("HTTP 502")
+    with pytest.raises(UnconfirmedError, match="HTTP 502"):
+        power_off(device, after_seconds=10)
+    assert device.command_log == []
+
+
+def test_unknown_result_is_not_a_success_if_the_device_cannot_report_the_state(device):
+    device.power = DeviceState.NOT_REPORTED
+    device.errors["on"] = [UnconfirmedError("HTTP 504")]
+    with pytest.raises(UnconfirmedError, match="HTTP 504"):
+        power_on(device)
+    assert device.command_log == []
+
+
+def test_silence_after_a_refused_shutdown_does_not_count_as_off(device):
+    device.no_response_means_off = True
+    device.scripted_reads, device.power = [DeviceState.ON] * 3, DeviceState.NO_RESPONSE
+    device.errors["off"] = CommandRejectedError("a password is required")
+    with pytest.raises(CommandRejectedError, match="password"):
+        power_off(device)
+    assert device.context.command_sent
+
+
+@pytest.mark.parametrize("state", [DeviceState.UNKNOWN, DeviceState.NOT_REPORTED])
+def test_toggle_is_not_sent_unless_the_state_is_known(device, state):
+    device.power = state
+    device.is_toggle = lambda _: True
+    with pytest.raises(CommandRejectedError, match="was not pressed"):
+        power_on(device)
+    assert device.command_log == []
+
+
+def test_command_can_teach_a_device_its_state_but_a_probe_fails_without_one(device):
+    device.power = DeviceState.UNKNOWN
+    with pytest.raises(BusyError, match="unknown"):
+        PowerSwitcher(device, 100).read_state(ForceOffPolicy())
+    assert "powered on" in power_on(device)
+
+
+def test_request_may_take_most_of_the_remaining_time(device):
+    PowerSwitcher(device, 400)
+    assert device.context.request_timeout() == 300
+    device.time.now = 400
+    assert device.context.request_timeout() == 2
