@@ -76,7 +76,9 @@ class JobRunner:
     def assert_no_secret_leaked(self):
         """Assert that no Secret value is in any message. A Job discards all other output."""
         everything = "\n".join(self.messages)
-        assert [secret for secret in self.secrets if secret.strip() and "-----" not in secret and secret in everything] == []
+        assert [
+            secret for secret in self.secrets if secret.strip() and "-----" not in secret and secret in everything
+        ] == []
 
 
 @pytest.fixture

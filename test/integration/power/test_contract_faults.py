@@ -138,7 +138,9 @@ def test_command_whose_reply_is_lost_is_confirmed_by_the_state(runner, device, a
 
 @devices_with(Fault.LOST_REPLY)
 @pytest.mark.parametrize("reply", [b"", b"\0garbage\r\n"], ids=["lost", "garbled"])
-def test_command_without_a_valid_reply_may_have_been_executed(runner, device, actions, limit_requests, few_polls, reply):
+def test_command_without_a_valid_reply_may_have_been_executed(
+    runner, device, actions, limit_requests, few_polls, reply
+):
     limit_requests(3)
     device.machine.ignores_commands, device.command_reply = True, reply
     assert runner.switch(device, actions[0]) is ExitCode.UNCONFIRMED, runner.messages

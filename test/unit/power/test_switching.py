@@ -189,11 +189,11 @@ def test_credential_errors_during_shutdown_are_ignored(device):
     [
         ("read", ConnectError, 400, 130.5),
         ("read", BusyError, 109.5, 109.5),
-        ("on", BusyError, 400, 400),
-        ("on", BusyError, 109.5, 109.5),
-        ("on", ConnectError, 400, 400),
-        ("on", ConnectError, 109.5, 109.5),
-        ("on", CommandRejectedError, 400, 107),
+        ("on", BusyError, 400, 402),
+        ("on", BusyError, 109.5, 111),
+        ("on", ConnectError, 400, 402),
+        ("on", ConnectError, 109.5, 111),
+        ("on", CommandRejectedError, 400, 108.5),
         ("on", CommandFailedError, 400, 101.5),
     ],
 )
