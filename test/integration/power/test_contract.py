@@ -1,17 +1,8 @@
 """Behaviour that every power driver must have."""
 
 import pytest
-from devices.amt import Amt
-from devices.home_assistant import HomeAssistant, HomeAssistantButton
+from devices.catalog import DEVICES, as_case
 from devices.hostile import ECHOING_DEVICES, leaked
-from devices.http import Proxmox, Redfish, Shelly, ShellyGen1, Tasmota
-from devices.http_apis import EspHomeButton, EspHomePlug, Nginx
-from devices.ipmi import IpmiBmc
-from devices.mqtt import MqttPlug
-from devices.openssh import OpenSshMachine
-from devices.snmp import Pdu
-from devices.ssh import SshMachine
-from devices.talos import TalosMachine
 
 from homelab_api.driver_catalog import DRIVERS
 from homelab_autoscaler.power import switching
@@ -21,22 +12,14 @@ from homelab_autoscaler.power.request import Action
 
 pytestmark = pytest.mark.requirement("CHANGE-15")
 
-REAL_SERVERS = [IpmiBmc, MqttPlug, Nginx, OpenSshMachine, Pdu]
-"""These need real servers from Debian packages, which `make test-partners` installs."""
-DEVICES = [
-    *(ShellyGen1, Shelly, Tasmota, HomeAssistant, Proxmox, Redfish, Amt, SshMachine, TalosMachine),
-    *(EspHomePlug, EspHomeButton, HomeAssistantButton),
-    *(pytest.param(kind, marks=pytest.mark.partners) for kind in REAL_SERVERS),
-]
-
 
 def test_every_driver_is_covered():
-    tried = {getattr(entry, "values", [entry])[0].driver for entry in DEVICES}
+    tried = {kind.driver for kind in DEVICES}
     assert tried >= DRIVERS.keys() - {"wakeOnLan"}, "wakeOnLan cannot confirm a result and is tested separately"
     assert {kind.driver for kind in ECHOING_DEVICES} == tried
 
 
-@pytest.fixture(params=DEVICES, ids=lambda kind: kind.__name__)
+@pytest.fixture(params=[as_case(kind) for kind in DEVICES])
 def device(request, tmp_path, monkeypatch):
     with request.param(tmp_path) as started:
         if started.driver == "talos":

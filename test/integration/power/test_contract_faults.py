@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 from devices.base import Fault
-from devices.catalog import DEVICES, REAL_SERVERS
+from devices.catalog import DEVICES, as_case
 from devices.http import HttpDevice
 from devices.proxy import FaultProxy
 
@@ -25,11 +25,7 @@ tested_faults = set()
 def devices_with(fault=None, base=object):
     """Run a test with each device that can have the fault. CI runs a sample, and the exhaustive suite the rest."""
     tested_faults.add(fault)
-    cases = [
-        pytest.param(kind, id=kind.__name__, marks=[pytest.mark.partners] * (kind in REAL_SERVERS))
-        for kind in DEVICES
-        if fault not in kind.immune_to and issubclass(kind, base)
-    ]
+    cases = [as_case(kind) for kind in DEVICES if fault not in kind.immune_to and issubclass(kind, base)]
     return lambda test: pytest.mark.matrix(short=2)(pytest.mark.parametrize("device", cases, indirect=True)(test))
 
 

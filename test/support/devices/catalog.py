@@ -1,7 +1,11 @@
 """The devices against which the contract tests run. Every driver that can confirm a result needs at least one."""
 
+import pytest
+
 from devices.amt import Amt
-from devices.http import HomeAssistant, Proxmox, Redfish, Shelly, ShellyGen1, Tasmota
+from devices.home_assistant import HomeAssistant, HomeAssistantButton
+from devices.http import Proxmox, Redfish, Shelly, ShellyGen1, Tasmota
+from devices.http_apis import EspHomeButton, EspHomePlug, Nginx
 from devices.ipmi import IpmiBmc
 from devices.mqtt import MqttPlug
 from devices.openssh import OpenSshMachine
@@ -9,7 +13,25 @@ from devices.snmp import Pdu
 from devices.ssh import SshMachine
 from devices.talos import TalosMachine
 
-REAL_SERVERS = [IpmiBmc, MqttPlug, OpenSshMachine]
+REAL_SERVERS = [IpmiBmc, MqttPlug, Nginx, OpenSshMachine, Pdu]
 """These need real servers from Debian packages, which `make test-partners` installs."""
-DEVICES = [ShellyGen1, Shelly, Tasmota, HomeAssistant, Proxmox, Redfish, Amt, Pdu, SshMachine, TalosMachine]
-DEVICES += REAL_SERVERS
+DEVICES = [
+    ShellyGen1,
+    Shelly,
+    Tasmota,
+    HomeAssistant,
+    HomeAssistantButton,
+    Proxmox,
+    Redfish,
+    Amt,
+    SshMachine,
+    TalosMachine,
+    EspHomePlug,
+    EspHomeButton,
+    *REAL_SERVERS,
+]
+
+
+def as_case(kind):
+    """Return a device class as a test parameter."""
+    return pytest.param(kind, id=kind.__name__, marks=[pytest.mark.partners] if kind in REAL_SERVERS else [])

@@ -50,6 +50,7 @@ class EspHomePlug(HttpDevice):
 class EspHomeButton(EspHomePlug):
     """An ESPHome board on a PC's power button and power LED, with MD5 Digest authentication."""
 
+    has_button = True
     immune_to = MappingProxyType({Fault.TRANSITION: "an LED is on or off", Fault.WRONG_METER: "there is no meter"})
 
     def settings(self):
