@@ -10,7 +10,7 @@ from urllib.request import parse_http_list, parse_keqv_list
 from xml.etree import ElementTree as ET
 from xml.sax.saxutils import escape
 
-from devices.base import BusyCommandError, RejectedCommandError
+from devices.base import NOT_A_RELAY, BusyCommandError, RejectedCommandError
 from devices.http import HttpDevice
 
 _CIM = "http://schemas.dmtf.org/wbem/wscim/1/cim-schema/2/"
@@ -85,6 +85,7 @@ class Amt(HttpDevice):
     """
 
     driver = "amt"
+    immune_to = NOT_A_RELAY
     challenge_format = 'Digest realm="{realm}", nonce="{nonce}",stale="{stale}",qop="auth"'
 
     def __init__(self, folder):

@@ -18,6 +18,19 @@ class Fault(StrEnum):
     BUSY = "answers that it is busy"
 
 
+NOT_A_RELAY = MappingProxyType({Fault.WRONG_METER: "no meter decides whether this driver removes power"})
+ANSWERS_ONLY_WHILE_ON = MappingProxyType(
+    {
+        **NOT_A_RELAY,
+        **dict.fromkeys(
+            (Fault.TRANSITION, Fault.WRONG_STATE, Fault.UNKNOWN_STATE), "the machine either responds or does not"
+        ),
+        Fault.REFUSAL_AFTER_COMMAND: "silence after a refusal does not prove a shutdown, so it is never a success",
+        Fault.BUSY: "the protocol has no temporary refusal of a command",
+    }
+)
+
+
 class RejectedCommandError(Exception):
     """The device rejects the command."""
 

@@ -8,7 +8,7 @@ import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, urlsplit
 
-from devices.base import BusyCommandError, Device, Fault, RejectedCommandError
+from devices.base import NOT_A_RELAY, BusyCommandError, Device, Fault, RejectedCommandError
 from kube_sandbox.net import free_port
 
 USER, PASSWORD = "admin", "s3cret-of-the-device"
@@ -255,6 +255,7 @@ class Redfish(HttpDevice):
     """A Redfish BMC. Unlike the sushy-tools emulator, it can reject or ignore commands."""
 
     driver = "redfish"
+    immune_to = NOT_A_RELAY
     path = "/redfish/v1/Systems/1"
     resets = ("On", "GracefulShutdown", "ForceOff")
 

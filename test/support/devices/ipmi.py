@@ -1,6 +1,6 @@
 """An IPMI BMC, using OpenIPMI's `ipmi_sim`. A shell script keeps the machine's state in files."""
 
-from devices.base import Device, FileBackedMachine
+from devices.base import NOT_A_RELAY, Device, Fault, FileBackedMachine
 from devices.process import ServerProcess, udp_ready
 from kube_sandbox.net import free_port
 
@@ -47,6 +47,10 @@ class IpmiBmc(Device):
 
     driver = "ipmi"
     transport = "udp"
+    immune_to = NOT_A_RELAY | {
+        Fault.TRANSITION: "the power state is one bit",
+        Fault.BUSY: "ipmi_sim has one error code. The protocol tests cover the codes for a busy BMC",
+    }
 
     def __init__(self, folder):
         super().__init__(folder)

@@ -3,7 +3,7 @@
 import subprocess
 import threading
 
-from devices.base import Device, FileBackedMachine
+from devices.base import ANSWERS_ONLY_WHILE_ON, Device, FileBackedMachine
 from devices.process import ServerProcess, tcp_ready
 from devices.unresponsive import UnresponsivePort
 from kube_sandbox.net import free_port
@@ -41,6 +41,7 @@ class OpenSshMachine(Device):
     driver = "ssh"
     off_only = True
     runs_on_machine = True
+    immune_to = ANSWERS_ONLY_WHILE_ON
 
     def __init__(self, folder, forced_by="authorized_keys", sudo_rule=""):
         super().__init__(folder)

@@ -7,7 +7,7 @@ import threading
 
 import asyncssh
 
-from devices.base import Device, RejectedCommandError
+from devices.base import ANSWERS_ONLY_WHILE_ON, Device, RejectedCommandError
 from devices.unresponsive import UnresponsivePort
 from kube_sandbox.net import free_port
 
@@ -25,6 +25,7 @@ class SshMachine(Device):
     driver = "ssh"
     off_only = True
     runs_on_machine = True
+    immune_to = ANSWERS_ONLY_WHILE_ON
 
     def __init__(self, folder, *, hangs_after_login=False):
         super().__init__(folder)

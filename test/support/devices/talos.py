@@ -19,7 +19,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.x509.oid import NameOID
 from sandbox_helpers import protobuf
 
-from devices.base import Device, RejectedCommandError
+from devices.base import ANSWERS_ONLY_WHILE_ON, Device, RejectedCommandError
 from devices.unresponsive import UnresponsivePort
 from homelab_api.externalgrpc.talos_pb2 import ShutdownRequest
 from kube_sandbox.net import free_port
@@ -89,6 +89,7 @@ class TalosMachine(Device):
     driver = "talos"
     off_only = True
     runs_on_machine = True
+    immune_to = ANSWERS_ONLY_WHILE_ON
 
     def __init__(self, folder, authority=None, role="os:operator"):
         super().__init__(folder)
